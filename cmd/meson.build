@@ -26,6 +26,7 @@ programs = {
         'explain.c',
         'export.c',
         'export_secrets.c',
+        'export_services.c',
         'findings.c',
         'incidents.c',
         'level_changes.c',

@@ -58,4 +58,11 @@ enum kap_status apply_check_file(const char *folder, const char *path, struct ka
  * a usage error, prints it, sets `*code` to the exit code and returns NULL. */
 const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code);
 
+struct kap_config;
+struct kap_section;
+/* Finds the descriptor of the section that `id`, which is SECTION or SECTION@ELEMENT, names, by loading a default
+ * configuration. The caller frees `*ret_config`, which owns `*ret`, also after a failure. */
+enum kap_status apply_find_section(const char *id, struct kap_config **ret_config, const struct kap_section **ret,
+                                   struct kap_error *err);
+
 #endif

@@ -1,5 +1,5 @@
 /* The part of `kapacitor apply` that adds and updates configuration sections, users, on-call people and schedules.
- * apply.h declares the two exported functions: apply_access() applies all such files of a directory, and
+ * apply.h declares the exported functions: apply_access() applies all such files of a directory, and
  * apply_check_file() validates one configuration or user file without a server.
  *
  * Each YAML or JSON file is compared with the server's object of the same name, and is sent if it differs, unless the
@@ -96,10 +96,8 @@ static bool is_redacted(const json_t *element, const char *key)
     return false;
 }
 
-/* Finds the descriptor of the section that the file is named after, by loading a default configuration. The caller
- * frees `*ret_config`, which owns `*ret`, also after a failure. */
-static enum kap_status find_section(const struct definition_source *f, struct kap_config **ret_config,
-                                    const struct kap_section **ret, struct kap_error *err)
+enum kap_status apply_find_section(const char *id, struct kap_config **ret_config, const struct kap_section **ret,
+                                   struct kap_error *err)
 {
     static const char *const no_variables[] = { NULL };
     const struct kap_config_args args = { .path = "/dev/null",
@@ -107,7 +105,7 @@ static enum kap_status find_section(const struct definition_source *f, struct ka
                                           .env = no_variables,
                                           .handlers = kap_handler_types,
                                           .sections = kap_daemon_sections };
-    const struct kap_str name = kap_strn(f->id, strcspn(f->id, "@"));
+    const struct kap_str name = kap_strn(id, strcspn(id, "@"));
     KAP_TRY(kap_config_load(&args, ret_config, err));
     for (size_t i = 0; (*ret = kap_config_overridable_at(*ret_config, i)); i++)
         if (kap_str_is(name, (*ret)->name))
@@ -122,7 +120,7 @@ static bool is_sensitive(const struct definition_source *f, const char *key)
     const struct kap_section *section = NULL;
     struct kap_error ignored;
     bool is_hidden = false;
-    if (find_section(f, &config, &section, &ignored) == KAP_OK)
+    if (apply_find_section(f->id, &config, &section, &ignored) == KAP_OK)
         for (const struct kap_prop *p = section->props; p->kind != KAP_PROP_END; p++)
             is_hidden |= p->option && strcasecmp(p->option, key) == 0 && kap_prop_is_hidden(p);
     kap_config_free(config);
@@ -174,7 +172,7 @@ static enum kap_status complete_config(const struct definition_source *f, bool c
     struct kap_config *config = NULL;
     const struct kap_section *section = NULL;
     const char *at = strchr(f->id, '@');
-    enum kap_status st = find_section(f, &config, &section, err);
+    enum kap_status st = apply_find_section(f->id, &config, &section, err);
     if (section && checks_options)
         st = check_options(f, section, err);
     if (section && at && section->element_key && !json_object_get(f->body, section->element_key))

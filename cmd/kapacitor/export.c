@@ -1,6 +1,6 @@
 /* The command `kapacitor export`, which writes the definitions of a server to a local directory that `kapacitor apply`
- * can read (definitions.h has the layout). Users and the configuration are left out. All members of a cluster have the
- * same definitions.
+ * can read (definitions.h has the layout). Users are left out, and so are services (export_services.h) without
+ * -services. All members of a cluster have the same definitions.
  *
  * The directory may already have files if -force is given. A definition then stays in the file that has it, and
  * unchanged files are not rewritten. The new texts are collected in memory before any of them is written. rules.c
@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 
 static struct {
-    bool force;
+    bool force, with_services;
     struct secret_locations secrets;
 } options;
 
@@ -91,6 +91,7 @@ struct export_run {
     const char *dir;
     /* The definitions on the server, and those that the directory already has. */
     struct definitions on_server, in_directory;
+    struct services services;
     /* Maps the path of each file to write to its new text. A JSON null means that the file is removed. */
     json_t *files;
 };
@@ -197,15 +198,38 @@ static enum kap_status collect_rule_files(struct export_run *r, struct kap_error
     return json_object_size(r->files) ? make_dir(folder, err) : KAP_OK;
 }
 
+/* Adds the files of the services that are new or have changed to `r->files`. An option that only the file has is kept,
+ * because `apply` stores no override for an option that has the wanted value already. */
+static enum kap_status collect_service_files(struct export_run *r, struct kap_error *err)
+{
+    for (size_t i = 0; i < r->services.n; i++) {
+        const struct service *s = &r->services.v[i];
+        KAP_AUTO_BUF struct kap_buf yaml = { 0 }, text = { 0 };
+        json_object_update_missing(s->options, s->in_file);
+        if (json_equal(s->options, s->in_file))
+            continue;
+        KAP_TRY(kap_yaml_write(s->options, &yaml, err));
+        KAP_TRY(append_document(s->path, kap_buf_str(&yaml), &text, err));
+        json_object_set_new_nocheck(r->files, s->path, json_stringn_nocheck(kap_buf_str(&text).p, text.n));
+    }
+    return KAP_OK;
+}
+
 /* Collects the texts of all files, writes them, and then removes the files that they replace. */
 static enum kap_status write_files(struct export_run *r, struct kap_error *err)
 {
     const char *path;
     const json_t *text;
     KAP_TRY(make_folders(r->dir, &r->on_server, err));
+    if (r->services.n) {
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/config", r->dir);
+        KAP_TRY(require_empty_folder(folder, err));
+        KAP_TRY(make_dir(folder, err));
+    }
     KAP_TRY(definitions_read(r->dir, &r->in_directory, err));
     KAP_TRY(collect_rule_files(r, err));
-    KAP_TRY(secrets_export(r->dir, options.secrets, &r->in_directory, &r->on_server, err));
+    KAP_TRY(secrets_export(r->dir, options.secrets, &r->in_directory, &r->on_server, &r->services, err));
+    KAP_TRY(collect_service_files(r, err));
     for (size_t i = 0; i < r->on_server.n; i++)
         if (collect_file(r, &r->on_server.v[i], err) != KAP_OK)
             return kap_wrap(err, "%s %s", definition_names[r->on_server.v[i].kind].singular, r->on_server.v[i].id);
@@ -236,10 +260,15 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
         return kap_program_report_error(&err);
     r.files = json_object();
     enum kap_status st = fetch_on_call_and_silences(c, &r.on_server, &err);
+    if (st == KAP_OK && options.with_services)
+        st = services_fetch(c, dir, &r.services, &err);
     if (st == KAP_OK)
         st = write_files(&r, &err);
+    if (st == KAP_OK && !options.with_services)
+        services_warn_of_missing(c, dir);
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_buf_addf(&out, "%zu definitions written to %s\n", r.on_server.n, dir);
+    kap_buf_addf(&out, "%zu definitions written to %s\n", r.on_server.n + r.services.n, dir);
+    services_done(&r.services);
     json_decref(r.files);
     definitions_done(&r.on_server);
     definitions_done(&r.in_directory);
@@ -248,6 +277,8 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
 
 static const struct kap_flag export_flags[] = {
     { KAP_FLAG_BOOL, "force", &options.force, "Write into a directory that holds definitions already." },
+    { KAP_FLAG_BOOL, "services", &options.with_services,
+      "Also write the services that were set up in the console or the API, such as Slack and mail." },
     { KAP_FLAG_STRING, "secret-env", &options.secrets.env_file,
       "Refer to variables for secrets, and append these to this file as NAME='value'." },
     { KAP_FLAG_STRING, "secret-files", &options.secrets.folder,

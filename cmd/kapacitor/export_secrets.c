@@ -35,6 +35,8 @@ struct exporter {
     json_t *secrets;
     /* The existing file of the current definition, or NULL if there is none or it has no references. */
     const struct definition *file;
+    /* The service that is being converted, or NULL for any other definition. */
+    const struct service *service;
     /* Maps each secret that `file` refers to, to its reference. */
     json_t *references;
 };
@@ -123,6 +125,21 @@ static json_t *add_secret(struct exporter *e, const struct cursor *at)
                      unique.p);
 }
 
+/* Returns what the existing file has in place of a secret that the server does not reveal. Without that, returns a new
+ * reference, whose value the user is asked to provide. The caller owns the result. */
+static json_t *refer_to_hidden_secret(struct exporter *e, const struct cursor *at)
+{
+    if (at->in_file)
+        return json_incref(at->in_file);
+    json_t *reference = add_secret(e, at);
+    const char *folder = e->locations.folder;
+    const char *target = kap_json_get_cstr(reference, folder ? KAP_REFERENCE_FILE : KAP_REFERENCE_ENV);
+    fprintf(stderr, "%s: warning: the server does not reveal \"%s\"; before apply, put it into %s%s%s\n",
+            e->service->path, at->key, folder ? folder : "the variable", folder ? "/" : " ",
+            reference ? target + e->prefix.n : "");
+    return reference;
+}
+
 /* Sets `*ret` to a new reference if the string is to be replaced by one. Existing references are reused where possible.
  * Fails if a new secret has no location, or has white space that a reference would lose. */
 static enum kap_status replace_string(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
@@ -170,7 +187,9 @@ static enum kap_status replace_in_field(struct exporter *e, const struct cursor 
  * reference. */
 static enum kap_status replace_secrets(struct exporter *e, const struct cursor *at, json_t **ret, struct kap_error *err)
 {
-    if (json_string_length(at->value))
+    if (e->service && json_is_null(at->value))
+        *ret = refer_to_hidden_secret(e, at);
+    if (json_string_length(at->value) && (e->file || has_location(e)))
         return replace_string(e, at, ret, err);
     for (void *it = json_object_iter(at->value); it; it = json_object_iter_next(at->value, it))
         KAP_TRY(replace_in_field(e, at, json_object_iter_key(it), err));
@@ -188,17 +207,22 @@ static enum kap_status replace_secrets(struct exporter *e, const struct cursor *
     return KAP_OK;
 }
 
+/* A reference in what the server has stored was written by a user of the API. Exporting it would let that user choose
+ * which file or variable `apply` or the server reads. */
+static enum kap_status report_planted_reference(struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL,
+                    "it has a member " KAP_REFERENCE_FILE " or " KAP_REFERENCE_ENV
+                    ", which a file would turn into a reference: remove it on the server");
+}
+
 /* Replaces the secrets of one definition, and stores the version with references in its `unresolved_body`. A secret
  * inside a script cannot be replaced, and causes a warning. */
 static enum kap_status convert_definition(struct exporter *e, struct definition *d, struct kap_error *err)
 {
     static const char *const parts[] = { "options", "vars", "contacts", "calendar" };
-    /* A reference in the server's definition was written by a user of the API. Exporting it would let that user choose
-     * which file or variable `apply` or the server reads. */
     if (kap_has_references(secrets_find_part(d)))
-        return kap_fail(err, KAP_EINVAL,
-                        "it has a member " KAP_REFERENCE_FILE " or " KAP_REFERENCE_ENV
-                        ", which a file would turn into a reference: remove it on the server");
+        return report_planted_reference(err);
     if (!e->file && !has_location(e))
         return KAP_OK;
     KAP_AUTO_FREE char *name = kap_asprintf("%s %s", definition_names[d->kind].singular, d->id);
@@ -217,6 +241,26 @@ static enum kap_status convert_definition(struct exporter *e, struct definition 
         st = replace_in_field(e, &top, parts[i], err);
     json_decref(top.masked);
     return st == KAP_OK ? secrets_insert_placeholders(d, err) : st;
+}
+
+/* Replaces the secrets in the options of a service. */
+static enum kap_status convert_service(struct exporter *e, const struct service *s, struct kap_error *err)
+{
+    if (kap_has_references(s->options))
+        return report_planted_reference(err);
+    KAP_AUTO_FREE char *name = kap_asprintf("config %s", s->id);
+    const struct definition file = { .path = s->path };
+    const struct cursor top = { s->options, s->masked, s->in_file, "", name };
+    enum kap_status st = KAP_OK;
+    e->service = s;
+    e->file = kap_has_references(s->in_file) ? &file : NULL;
+    json_object_clear(e->references);
+    visit_references(e, s->in_file, remember_reference);
+    for (void *it = json_object_iter(s->options); it && st == KAP_OK; it = json_object_iter_next(s->options, it))
+        st = replace_in_field(e, &top, json_object_iter_key(it), err);
+    e->file = NULL;
+    e->service = NULL;
+    return st;
 }
 
 /* --- Writing the secrets --- */
@@ -280,12 +324,14 @@ static enum kap_status prepare_folder(const char *folder, const char *dir, struc
 
 /* Replaces the secrets in all definitions, and then writes the new secrets to their location. */
 static enum kap_status export_all(struct exporter *e, const struct definitions *present, struct definitions *all,
-                                  struct kap_error *err)
+                                  const struct services *services, struct kap_error *err)
 {
     const char *name;
     const json_t *secret;
     for (size_t i = 0; i < present->n; i++)
         visit_references(e, present->v[i].unresolved_body, reserve_name);
+    for (size_t i = 0; i < services->n; i++)
+        visit_references(e, services->v[i].in_file, reserve_name);
     for (size_t i = 0; i < all->n; i++) {
         struct definition *d = &all->v[i];
         const struct definition *file = definitions_find(present, d->kind, d->id);
@@ -293,6 +339,9 @@ static enum kap_status export_all(struct exporter *e, const struct definitions *
         if (convert_definition(e, d, err) != KAP_OK)
             return kap_wrap(err, "%s %s", definition_names[d->kind].singular, d->id);
     }
+    for (size_t i = 0; i < services->n; i++)
+        if (convert_service(e, &services->v[i], err) != KAP_OK)
+            return kap_wrap(err, "service %s", services->v[i].id);
     json_object_foreach(e->secrets, name, secret)
     {
         if (json_is_string(secret) && e->locations.folder)
@@ -304,12 +353,12 @@ static enum kap_status export_all(struct exporter *e, const struct definitions *
 }
 
 enum kap_status secrets_export(const char *dir, struct secret_locations locations, const struct definitions *present,
-                               struct definitions *all, struct kap_error *err)
+                               struct definitions *all, const struct services *services, struct kap_error *err)
 {
     struct exporter e = { .locations = locations, .secrets = json_object(), .references = json_object() };
     enum kap_status st = locations.folder ? prepare_folder(locations.folder, dir, &e.prefix, err) : KAP_OK;
     if (st == KAP_OK)
-        st = export_all(&e, present, all, err);
+        st = export_all(&e, present, all, services, err);
     kap_buf_done(&e.prefix);
     json_decref(e.secrets);
     json_decref(e.references);

@@ -7,6 +7,7 @@
 #define KAP_CMD_KAPACITOR_SECRETS_H
 
 #include "definitions.h"
+#include "export_services.h"
 
 /* Returns the part of the body in which references are allowed, such as a task's vars or a handler's options, or NULL
  * if there is none. The result is borrowed. */
@@ -38,8 +39,8 @@ struct secret_locations {
 };
 /* Replaces the secrets in the server's definitions `all` by references, and writes the new secrets to their location.
  * `present` has the definitions that are already in the directory `dir`, whose references are kept where possible.
- * Implemented in export_secrets.c. */
+ * The options of the `services` are treated likewise. Implemented in export_secrets.c. */
 enum kap_status secrets_export(const char *dir, struct secret_locations locations, const struct definitions *present,
-                               struct definitions *all, struct kap_error *err);
+                               struct definitions *all, const struct services *services, struct kap_error *err);
 
 #endif

@@ -14,7 +14,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 LOG = {'kind': 'log', 'options': {'path': '/dev/null'}}
@@ -166,6 +166,34 @@ class Definitions(WithServer):
         self.configure('smtp/', {'set': {'to': ['ops@example.org']}})
         self.a.post('/alerts/topics/storage/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
         self.assertNotIn('warning', plan(on_call))
+
+    def test_a_new_server_notifies_through_exported_services(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        self.configure('slack', {'add': {'workspace': 'chat', 'enabled': True, 'default': False, 'url': sink.url}})
+        self.configure('httppost', {'add': {'endpoint': 'hook', 'url': sink.url, 'headers': {'X-Key': 'sesame'}}})
+        self.configure('smtp/', {'set': {'enabled': True, 'port': 2525, 'from': 'k@example.org', 'to': ['a@example.org'], 'password': 'sesame'}})
+        mail = self.a.get('/config/smtp/')['options']
+        self.a.post('/alerts/topics/storage/handlers', {'id': 'chat', 'kind': 'slack', 'options': {'workspace': 'chat'}})
+        site, keys = self.a.folder / 'site', self.a.folder / 'keys'
+        self.assertRegex(self.run_client('export', site), 'add -services .*slack@chat')
+        self.assertFalse((site / 'config').exists())
+        export = 'export', '-force', '-services', '-secret-files', keys, site
+        hidden = {'CONFIG_SLACK_CHAT_URL': sink.url, 'CONFIG_HTTPPOST_HOOK_HEADERS_X_KEY': 'sesame', 'CONFIG_SMTP_PASSWORD': 'sesame'}
+        self.assertEqual(set(re.findall(f'put it into {keys}/(.*)', self.run_client(*export))), set(hidden))
+        files = {path: path.read_text() for path in site.glob('config/*')}
+        self.assertNotRegex(''.join(files.values()), 'sesame|xxxxx')
+        for name, secret in hidden.items():
+            (keys / name).write_text(secret)
+        self.assertNotIn('warning', self.run_client(*export))
+        self.assertEqual({path: path.read_text() for path in site.glob('config/*')}, files)
+        self.assertNotIn('slack', self.run_client('apply', site))
+        self.a = self.start_server()
+        self.run_client('apply', site)
+        self.assertEqual(self.a.get('/config/smtp/')['options'], mail)
+        self.assertIn('X-Key', self.a.get('/config/httppost/hook')['options']['headers'])
+        self.a.write('disk,host=db1 v=99')
+        wait_for('the chat is notified', sink.all)
 
 
 if __name__ == '__main__':
