@@ -11,6 +11,7 @@
 
 #include <curl/curl.h>
 #include <strings.h>
+#include <unistd.h>
 
 #define MAX_RESPONSE_BYTES ((size_t)256 << 20)
 
@@ -114,9 +115,36 @@ static size_t receive_body(char *p, size_t size, size_t n, void *ctx)
     return b->failed ? 0 : size * n;
 }
 
+static bool uses_https(const struct kap_client *c)
+{
+    return kap_str_is_nocase(kap_url_split(kap_str(c->base)).scheme, "https");
+}
+
+/* Returns the advice that ends the message about a failed transfer, or "". */
+static const char *choose_advice(const struct kap_client *c, CURLcode code, const char *reason)
+{
+    const char *authority = getenv("SSL_CERT_FILE");
+    if (!uses_https(c) && (code == CURLE_GOT_NOTHING || code == CURLE_RECV_ERROR))
+        return "; if it uses HTTPS, set KAPACITOR_URL or -url to https://HOST:PORT";
+    if (code != CURLE_PEER_FAILED_VERIFICATION || !(strstr(reason, "issuer") || strstr(reason, "signed")))
+        return "";
+    if (authority && *authority && access(authority, R_OK) != 0)
+        return "; the file that SSL_CERT_FILE names cannot be read";
+    return "; set SSL_CERT_FILE to the file of its certificate authority, such as ca.pem";
+}
+
+static enum kap_status report_unreachable(const struct kap_client *c, CURLcode code, const char *curl_error,
+                                          struct kap_error *err)
+{
+    const char *reason = *curl_error ? curl_error : curl_easy_strerror(code);
+    return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s%s", c->public_url, reason,
+                    choose_advice(c, code, reason));
+}
+
 /* Converts an error response to a status and a message. The message is the "error" of a JSON body, or else the body's
  * readable text. */
-static enum kap_status report_error_response(long status, const struct kap_buf *response, struct kap_error *err)
+static enum kap_status report_error_response(const struct kap_client *c, long status, const struct kap_buf *response,
+                                             struct kap_error *err)
 {
     const enum kap_status st = status == 404 ? KAP_ENOTFOUND : status == 400 ? KAP_EINVAL : KAP_EIO;
     json_t *json = json_loadb(response->n ? response->p : "", response->n, 0, NULL);
@@ -124,8 +152,8 @@ static enum kap_status report_error_response(long status, const struct kap_buf *
     if (text && status == 401 && strstr(text, "unable to parse authentication credentials"))
         kap_fail(err, st,
                  "the server requires a login: set KAPACITOR_TOKEN, or set KAPACITOR_URL or -url to "
-                 "http://USER:PASSWORD@HOST:PORT (%s)",
-                 text);
+                 "%s://USER:PASSWORD@HOST:PORT (%s)",
+                 uses_https(c) ? "https" : "http", text);
     else if (text)
         kap_fail(err, st, "%s", text);
     else if (response->n > 0)
@@ -212,10 +240,9 @@ static enum kap_status stream_response(struct kap_client *c, const char *path, c
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     enum kap_status st = KAP_OK;
     if (code != CURLE_OK && !f.is_stopped)
-        st = kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->public_url,
-                      curl_error[0] ? curl_error : curl_easy_strerror(code));
+        st = report_unreachable(c, code, curl_error, err);
     else if (!f.is_stopped && (status < 200 || status > 299))
-        st = report_error_response(status, &f.error_body, err);
+        st = report_error_response(c, status, &f.error_body, err);
     kap_buf_done(&f.error_body);
     return st;
 }
@@ -292,12 +319,11 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     if (code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms)
         return report_timeout(c, method, err);
     if (code != CURLE_OK)
-        return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->public_url,
-                        curl_error[0] ? curl_error : curl_easy_strerror(code));
+        return report_unreachable(c, code, curl_error, err);
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status < 200 || status > 299)
-        return report_error_response(status, &response, err);
+        return report_error_response(c, status, &response, err);
     if (out)
         kap_buf_add(out, kap_buf_str(&response));
     return KAP_OK;

@@ -342,6 +342,10 @@ class Running(unittest.TestCase):
             done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', member.url, 'list', 'tasks'], env=os.environ | environment,
                                   capture_output=True, text=True)
             self.assertEqual(done.returncode, code, (environment, done.stderr))
+        for url, environment, advice in ((member.url, {}, 'set SSL_CERT_FILE'), (member.url, {'SSL_CERT_FILE': '/nowhere'}, 'cannot be read'),
+                                         (member.url.replace('https', 'http'), {}, 'if it uses HTTPS')):
+            done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', url, 'status'], env=os.environ | environment, capture_output=True, text=True)
+            self.assertIn(advice, done.stderr)
 
     def test_secrets_are_nowhere_to_be_read(self):
         """Canaries in files, the environment and definitions, looked for in the log, all pages of a lesser user and the process."""
