@@ -354,8 +354,10 @@ void convert_read_file(struct conversion *cv)
     report_partial_configs(cv, first);
     if (!cv->root && node_find(first, "alertmanager"))
         convert_report_error(cv, first, "these Helm values have no alertmanager.config.route; " GENERATED_SECRET);
+    if (!cv->root && (node_find(first, "groups") || node_find(node_find(first, "spec"), "groups")))
+        convert_report_error(cv, first, "it has rules, and no key \"route\"; copy rule files to DIR/rules as they are");
     if (!node_use(cv, cv->root, NODE_MAP))
-        convert_report_error(cv, first, "it has no key \"route\", so it is no configuration of Alertmanager");
+        convert_report_error(cv, first, "it has no key \"route\", so it is not an Alertmanager configuration");
 }
 
 /* --- Files that the configuration names --- */

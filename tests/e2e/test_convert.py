@@ -168,7 +168,7 @@ class Files(Converting):
                     ('routes: [{match_re: {a: (}}]', 'missing closing'), ('routes: [{mute_time_intervals: [x]}]', 'no time interval'), ('a: *b', 'anchor')]
         cases = [(SMALL.replace('receivers', f'  {text}\nreceivers'), f'3: .*{cause}') for text, cause in in_route]
         cases += [('', '1: .*"route"'), (SMALL + '- name: a', '7: .*twice'), (SMALL.replace(URL, '<secret>'), '6: url'),
-                  (SMALL + '  email_configs: [{to: a@b}]', '7: .*from is missing')]
+                  (SMALL + '  email_configs: [{to: a@b}]', '7: .*from is missing'), ('groups: []', '1: .*copy rule files')]
         for text, message in cases:
             self.assertRegex(self.convert(text, 1), 'am.yml:' + message)
         self.assertFalse(self.site.exists())
