@@ -143,6 +143,27 @@ class Alerts(WithServer):
         wait_for('both are open', lambda: {'one/db2:/mem', 'two/db2:/mem'} <= set(self.list_alerts('unacknowledged')))
         self.assertRegex(self.run_client('alert', 'end', 'db2:/mem', code=2), r'write \w+/db2:/mem or \w+/db2:/mem')
 
+    def test_a_partly_acknowledged_incident_says_so(self):
+        self.run_client('apply', self.write_files({
+            'people/ann.json': {'contacts': [LOG]}, 'schedules/ops.json': {'rotations': [{'people': ['ann']}]},
+            'handlers/h.json': {'topic': 'alertmanager', 'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}}}))
+        self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'host': 'db1'}} for name in ('Load', 'Swap', 'Ping')])
+        incident = wait_for('one incident', lambda: [i['id'] for i in self.a.get('/alerts/incidents')['incidents'] if i['open'] == 3])[0]
+        self.assertRegex(self.run_client('incident', 'list'), f'{incident} .* unacknowledged ')
+        self.assertRegex(self.run_client('alerts', 'incidents'), f'{incident} .* free ')
+        self.assertEqual(len(self.run_client('incident', 'show', incident).splitlines()), 4)
+        self.assertIn('mean "alertmanager/Load{host=', self.run_client('alert', 'why', 'alertmanager/Load', code=3))
+        self.run_client('alert', 'ack', '-by', 'ann', 'Load{host="db1"}')
+        wait_for('the report counts it', lambda: 'ann (1 of 3)' in self.run_client('alert', 'report'))
+        self.assertIn('1 of 3 acknowledged', self.run_client('incident', 'list'))
+        self.run_client('incident', 'ack', '-by', 'ann', incident)
+        wait_for('all are acknowledged', lambda: len(self.list_alerts('acknowledged')) == 3)
+        self.assertNotIn(' of 3', self.run_client('alert', 'report'))
+        self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Late', 'host': 'db1'}}])
+        wait_for('an alert that joins is covered', lambda: len(self.list_alerts('acknowledged')) == 4)
+        self.run_client('alert', 'unack', incident)
+        wait_for('none is acknowledged', lambda: not self.list_alerts('acknowledged'))
+
 
 class Definitions(WithServer):
     def configure(self, path, change):
