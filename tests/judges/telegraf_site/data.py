@@ -1,37 +1,38 @@
 """What the hosts collect: Telegraf's default inputs, `net` and `docker`, with planted problems whose notifications are known."""
 import collections
 import functools
-import random
 import re
+import zlib
 
 INTERVAL = 10  # seconds between two rounds
 LINES = 48  # of a host in a round
-KINDS = 15  # Hosts of one kind have equal values.
+KINDS = 15  # Hosts of one kind have the same role and data centre, and replace a container at the same time.
 ROLES = 'web db cache queue batch'.split()
 
-# Suffixes: % a float of 20 to 30, . a float 0, # an integer of 200 to 300, * bytes, + a counter, none an integer 0.
+# A field without a suffix is the integer 0, and one with a dot is the float 0. With another suffix, each series has its own values:
+# gauges are % a percentage, ~ a load, # a count and * bytes; + is a counter; constants are ! small, $ large and & an ID.
 FIELDS = {
     'cpu': 'usage_user% usage_system% usage_idle% usage_nice. usage_iowait% usage_irq. usage_softirq% usage_steal. usage_guest. usage_guest_nice.',
-    'mem': 'active* available* available_percent% buffered* cached* commit_limit* committed_as* dirty# free* high_free high_total huge_page_size# '
+    'mem': 'active* available* available_percent% buffered* cached* commit_limit$ committed_as* dirty# free* high_free high_total huge_page_size! '
            'huge_pages_free huge_pages_total inactive* low_free low_total mapped* page_tables* shared* slab* sreclaimable* sunreclaim* swap_cached '
-           'swap_free* swap_total* total* used* used_percent% vmalloc_chunk vmalloc_total* vmalloc_used* write_back write_back_tmp',
-    'swap': 'total* used* free* used_percent% | in+ out+',
-    'disk': 'total* free* used* used_percent% inodes_total* inodes_free* inodes_used* inodes_used_percent%',
+           'swap_free* swap_total$ total$ used* used_percent% vmalloc_chunk vmalloc_total$ vmalloc_used* write_back write_back_tmp',
+    'swap': 'total$ used* free* used_percent% | in+ out+',
+    'disk': 'total$ free* used* used_percent% inodes_total$ inodes_free* inodes_used* inodes_used_percent%',
     'diskio': 'reads+ writes+ read_bytes+ write_bytes+ read_time+ write_time+ io_time+ weighted_io_time+ iops_in_progress merged_reads+ '
               'merged_writes+ io_await% io_svctm% io_util%',
-    'net': 'bytes_sent+ bytes_recv+ packets_sent+ packets_recv+ err_in err_out drop_in drop_out speed#',
-    'system': 'load1% load5% load15% n_cpus# n_users n_unique_users | uptime | uptime_format',
+    'net': 'bytes_sent+ bytes_recv+ packets_sent+ packets_recv+ err_in err_out drop_in drop_out speed!',
+    'system': 'load1~ load5~ load15~ n_cpus! n_users n_unique_users | uptime | uptime_format',
     'processes': 'blocked zombies stopped running# sleeping# total# unknown dead paging total_threads# idle#',
-    'kernel': 'boot_time* context_switches+ entropy_avail# interrupts+ processes_forked+',
-    'docker': 'n_containers# n_containers_paused n_containers_running# n_containers_stopped n_cpus# n_goroutines# n_images# n_listener_events '
-              'n_used_file_descriptors# | memory_total*',
-    'docker_container_cpu': 'container_id throttling_periods+ throttling_throttled_periods throttling_throttled_time usage_in_kernelmode+ '
+    'kernel': 'boot_time$ context_switches+ entropy_avail! interrupts+ processes_forked+',
+    'docker': 'n_containers! n_containers_paused n_containers_running! n_containers_stopped n_cpus! n_goroutines# n_images! n_listener_events '
+              'n_used_file_descriptors# | memory_total$',
+    'docker_container_cpu': 'container_id& throttling_periods+ throttling_throttled_periods throttling_throttled_time usage_in_kernelmode+ '
                             'usage_in_usermode+ usage_percent% usage_system+ usage_total+',
-    'docker_container_mem': 'container_id active_anon* active_file* inactive_anon* inactive_file* limit* max_usage pgfault+ pgmajfault+ '
+    'docker_container_mem': 'container_id& active_anon* active_file* inactive_anon* inactive_file* limit$ max_usage pgfault+ pgmajfault+ '
                             'unevictable usage* usage_percent%',
-    'docker_container_net': 'container_id rx_bytes+ rx_dropped rx_errors rx_packets+ tx_bytes+ tx_dropped tx_errors tx_packets+',
-    'docker_container_blkio': 'container_id io_service_bytes_recursive_read+ io_service_bytes_recursive_write+',
-    'docker_container_status': 'container_id exitcode oomkilled pid# restart_count started_at* uptime_ns+',
+    'docker_container_net': 'container_id& rx_bytes+ rx_dropped rx_errors rx_packets+ tx_bytes+ tx_dropped tx_errors tx_packets+',
+    'docker_container_blkio': 'container_id& io_service_bytes_recursive_read+ io_service_bytes_recursive_write+',
+    'docker_container_status': 'container_id& exitcode oomkilled pid! restart_count started_at$ uptime_ns+',
 }
 PARTS = {
     'cpu': [{'cpu': f'cpu{i}'} for i in [*range(8), '-total']],
@@ -53,6 +54,12 @@ PROBLEMS = {
 @functools.cache
 def split_fields(fields):
     return re.findall(r'(\w+)(\S?)', fields)
+
+
+@functools.lru_cache(16384)
+def describe_value(name, suffix, part):
+    """Returns the value itself, or the pattern from which body.c computes it."""
+    return {'': '0i', '.': '0'}.get(suffix) or f'{zlib.crc32(f"{name} {part}".encode()):08x}{suffix}'
 
 
 class Data:
@@ -98,18 +105,17 @@ class Data:
     @functools.lru_cache(8192)
     def form(self, kind, round, planted):
         """The lines of a host, in the form that body.c reads."""
-        chance, lines = random.Random(round * KINDS + kind).random, []
-        value = {'%': lambda: repr(20 + 10 * chance()), '.': lambda: '0', '#': lambda: f'{200 + int(100 * chance())}i', '': lambda: '0i',
-                 '*': lambda: f'{int(1e6 * chance()) * 4096}i', '+': lambda: f'{int(1e8 + 1e4 * (round + chance()))}i'}
-        fixed = {'uptime': f'{86400 + round * INTERVAL}i', 'uptime_format': '"1 day,  0:00"', 'oomkilled': 'false',
-                 'container_id': '"@@@@@%059x"' % (7 ** 84)}
+        lines = []
+        fixed = {'uptime': '00000000^', 'uptime_format': '"1 day,  0:00"', 'oomkilled': 'false'}
         for measurement, sets in FIELDS.items():
             for part in self.containers(kind, round) if 'container' in measurement else PARTS.get(measurement, [{}]):
                 tags = {'dc': f'dc{kind % 3}', 'host': 'host@@@@@', 'role': ROLES[kind % 5], **part}
                 key = measurement + ''.join(f',{k}={v}' for k, v in sorted(tags.items()))
                 given = fixed | {f: v for m, tag, f, v in planted if m == measurement and tag in ('', *part.values())}
+                container = part.get('container_name')
                 for fields in sets.split('|'):
-                    texts = [f'{name}={given.get(name) or value[sort]()}' for name, sort in split_fields(fields)]
+                    texts = [f'{name}={given.get(name) or describe_value(name, suffix, container if suffix == "&" else key)}'
+                             for name, suffix in split_fields(fields)]
                     lines.append('\t'.join([key, *texts, f' {self.time(round)}000000000\n']))
         assert len(lines) == LINES
         return ''.join(lines).encode()

@@ -25,7 +25,7 @@ class Bodies:
         for round in rounds:
             form = self.data.form(host % KINDS, round, self.data.planted(round).get(host, ()))
             seed = ctypes.c_uint64(hash((round, host)) * self.shuffles)
-            size = self.library.add_lines(self.buffer, ctypes.c_size_t(size), form, host, seed)
+            size = self.library.add_lines(self.buffer, ctypes.c_size_t(size), form, host, round, seed)
         return size
 
     def make_text(self, host: int, rounds: list[int]) -> bytes:
