@@ -39,21 +39,21 @@ enum {
 
 /* --- Series --- */
 
-/* Returns the first space, backslash or newline from `p` on, or `end` if there is none. */
-static const char *find_key_end(const char *p, const char *end)
+/* Returns the first `stop`, backslash or newline from `p` on, or `end` if there is none. */
+ALWAYS_INLINE const char *find_stop(const char *p, const char *end, char stop)
 {
 #ifdef __SSE2__
-    const __m128i space = _mm_set1_epi8(' '), backslash = _mm_set1_epi8('\\'), newline = _mm_set1_epi8('\n');
+    const __m128i stops = _mm_set1_epi8(stop), backslash = _mm_set1_epi8('\\'), newline = _mm_set1_epi8('\n');
     for (; end - p >= 16; p += 16) {
         const __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
-        const __m128i hit = _mm_or_si128(_mm_or_si128(_mm_cmpeq_epi8(v, space), _mm_cmpeq_epi8(v, backslash)),
+        const __m128i hit = _mm_or_si128(_mm_or_si128(_mm_cmpeq_epi8(v, stops), _mm_cmpeq_epi8(v, backslash)),
                                          _mm_cmpeq_epi8(v, newline));
         const int mask = _mm_movemask_epi8(hit);
         if (mask)
             return p + __builtin_ctz((unsigned)mask);
     }
 #endif
-    while (p < end && *p != ' ' && *p != '\\' && *p != '\n')
+    while (p < end && *p != stop && *p != '\\' && *p != '\n')
         p++;
     return p;
 }
@@ -62,7 +62,7 @@ static const char *find_key_end(const char *p, const char *end)
  * has escapes. */
 static struct kap_series *look_up_series(struct kap_line_parser *lp, const char *p)
 {
-    const char *stop = find_key_end(p, lp->end);
+    const char *stop = find_stop(p, lp->end, ' ');
     if (stop == lp->end || *stop != ' ')
         return NULL;
     const struct kap_str key = kap_strn(p, (size_t)(stop - p));
@@ -226,8 +226,7 @@ ALWAYS_INLINE const struct kap_line_shape *get_shape(struct kap_line_parser *lp,
 static const char *parse_string(struct kap_line_parser *lp, const char *p, struct kap_value *v)
 {
     const char *start = ++p, *end = lp->end;
-    while (p < end && *p != '"' && *p != '\\' && *p != '\n')
-        p++;
+    p = find_stop(p, end, '"');
     if (p == end || *p != '"' || !kap_ends_value(p + 1, end))
         return NULL;
     const struct kap_str s = kap_strn(start, (size_t)(p - start));
@@ -268,6 +267,14 @@ ALWAYS_INLINE const char *parse_value(struct kap_line_parser *lp, const char *p,
     }
 }
 
+ALWAYS_INLINE void store_value(struct kap_line_parser *lp, const struct kap_value *v, union kap_cell *ret)
+{
+    if (v->type == KAP_STRING)
+        ret->s = kap_line_box_string(lp->out, v->s);
+    else
+        ret->i = v->type == KAP_BOOL ? v->b : v->i;
+}
+
 /* Parses the value of field `number` into a cell when it is not a short number of the predicted type, and updates the
  * predicted type. Returns the address after it, or NULL. */
 static const char *parse_unpredicted_value(struct kap_line_parser *lp, uint32_t number, const char *p,
@@ -277,10 +284,7 @@ static const char *parse_unpredicted_value(struct kap_line_parser *lp, uint32_t 
     p = parse_value(lp, p, &v);
     if (!p || lp->opts->discard)
         return p;
-    if (v.type == KAP_STRING)
-        ret->s = kap_line_box_string(lp->out, v.s);
-    else
-        ret->i = v.type == KAP_BOOL ? v.b : v.i;
+    store_value(lp, &v, ret);
     if (v.type != lp->layout->keys[number].type)
         change_type(lp->layout, number, v.type);
     return p;
@@ -430,34 +434,106 @@ ALWAYS_INLINE const char *parse_timestamp(struct kap_line_parser *lp, const char
     return parse_new_timestamp(lp, p, ret_ns);
 }
 
+/* --- Lines whose fields come in varying order --- */
+
+/* Parses the field at `p`, whose name is all that precedes the next '='. Returns the address after it, or NULL. */
+static const char *parse_raw_field(struct kap_line_parser *lp, const char *p, struct kap_line_raw_field *ret)
+{
+    const char *equals = find_stop(p, lp->end, '=');
+    struct kap_value v;
+    ret->name = kap_strn(p, (size_t)(equals - p));
+    if (equals == lp->end || *equals != '=' || !(p = parse_value(lp, equals + 1, &v)))
+        return NULL;
+    ret->type = v.type;
+    store_value(lp, &v, &ret->cell);
+    return p;
+}
+
+/* Like a fields_fn, but for raw fields. */
+static uint32_t parse_raw_fields(struct kap_line_parser *lp, const char **line, struct kap_line_raw_field *ret)
+{
+    const char *p = *line;
+    for (uint32_t n = 0; n < KAP_LINE_FIELDS && (p = parse_raw_field(lp, p, &ret[n++])); p++)
+        if (p == lp->end || *p != ',') {
+            *line = p;
+            return n;
+        }
+    return 0;
+}
+
+#ifdef KAP_LINE_VECTORS
+static bool has_avx2(void)
+{
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2");
+}
+
+/* Like parse_raw_fields(), for a line that READ_AHEAD_BYTES follow. */
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static uint32_t
+parse_raw_fields_avx2(struct kap_line_parser *lp, const char **line, struct kap_line_raw_field *ret)
+{
+    const char *p = *line;
+    for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++) {
+        struct kap_line_raw_field *field = &ret[n++];
+        const size_t length = _tzcnt_u64(kap_line_find_ends(p));
+        field->name = kap_strn(p, _tzcnt_u64(kap_line_find_range(p, '=', '=')));
+        field->type = kap_line_parse_number_avx2(p + field->name.n + 1, p + length, true, &field->cell);
+        if (field->type != KAP_MISSING && length < 64)
+            p += length;
+        else if (!(p = parse_raw_field(lp, p, field)))
+            return 0;
+        if (*p != ',') {
+            *line = p;
+            return *p == ' ' || *p == '\n' ? n : 0;
+        }
+    }
+    return 0;
+}
+#endif
+
+/* Stores the values in the batch's next cells, sorted by name. Returns their shape, or NULL if the line needs the slow
+ * path. The names of a known shape have been validated when it was created. */
+static const struct kap_line_shape *store_sorted(struct kap_line_parser *lp, const struct kap_family *family,
+                                                 const struct kap_line_raw_field *fields, uint32_t n)
+{
+    union kap_cell *cells = lp->out->cells + lp->out->ncells;
+    const struct kap_line_shape *shape = kap_line_store_known(family, fields, n, lp->end, cells);
+    if (shape)
+        return shape;
+    const struct kap_sym *keys[KAP_LINE_FIELDS];
+    for (uint32_t i = 0; i < n; i++)
+        if (!(keys[i] = parse_plain_key(lp, fields[i].name.p)))
+            return NULL;
+    return kap_line_store_new(lp->out, family, fields, keys, n, cells);
+}
+
 /* Parses the fields and timestamp of a line whose measurement has no fixed order of fields, and appends the point with
  * its fields sorted. Returns the end of the line, or NULL. */
 static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line_parser *lp, struct kap_series *s,
-                                                                 const char *p)
+                                                                 const char *p, const char *end)
 {
     struct kap_line_batch *b = lp->out;
-    struct kap_field read[KAP_LINE_FIELDS];
-    uint32_t n = 0;
-    for (;; p++) {
-        if (n == KAP_LINE_FIELDS || !(read[n].key = parse_plain_key(lp, p)) ||
-            !(p = parse_value(lp, p + read[n].key->n + 1, &read[n].v)))
-            return NULL;
-        n++;
-        if (p == lp->end || *p != ',')
-            break;
-    }
+    struct kap_line_raw_field fields[KAP_LINE_FIELDS];
+    uint32_t n;
+#ifdef KAP_LINE_VECTORS
+    if (!end && !lp->opts->portable && has_avx2())
+        n = parse_raw_fields_avx2(lp, &p, fields);
+    else
+#endif
+        n = parse_raw_fields(lp, &p, fields);
+    const struct kap_line_shape *shape = n ? store_sorted(lp, s->family, fields, n) : NULL;
+    if (!shape)
+        return NULL;
     int64_t time_ns = lp->default_ns;
     if (p == lp->end || *p != ' ')
         b->assigned_ns = time_ns;
     else if (!(p = parse_timestamp(lp, p + 1, lp->end, &time_ns)))
         return NULL;
-    const struct kap_line_shape *shape = kap_line_store_sorted(b, s->family, read, n, b->cells + b->ncells);
-    if (!shape)
-        return NULL;
     b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, (uint32_t)b->ncells, s->id };
     b->ncells += n;
     return p;
 }
+
+/* --- The line loop --- */
 
 /* Parses one line and appends its point. Returns the end of the line, or NULL if the line needs the slow path. */
 ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
@@ -476,7 +552,7 @@ ALWAYS_INLINE const char *parse_line(struct kap_line_parser *lp, const char *p, 
         __builtin_prefetch(b->cells + b->ncells + PREFETCH_POINTS * 2, 1);
     }
     if (__builtin_expect(wanted && !lp->layout, 0))
-        return parse_shuffled_line(lp, s, p);
+        return parse_shuffled_line(lp, s, p, end);
     const uint32_t n = read_fields(lp, &p, end, b->cells + b->ncells);
     const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? get_shape(lp, n) : &kap_line_no_fields;
     if (!shape)
@@ -524,11 +600,6 @@ __attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *validate_line
                                                                                        const char *p, const char *limit)
 {
     return parse_lines(lp, p, NULL, limit, false, validate_fields_avx2);
-}
-
-static bool has_avx2(void)
-{
-    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2");
 }
 #endif
 

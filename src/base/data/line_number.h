@@ -1,4 +1,4 @@
-/* Fast parsing of the numbers in InfluxDB line protocol. Only line_fast_path.c includes this file. A function here
+/* Fast parsing of the numbers in InfluxDB line protocol. Only line_fast_path.c and tests include it. A function here
  * gives up on any unusual spelling, which is then left to more general code.
  *
  * The portable functions handle eight characters at once in a 64-bit word. After an XOR of each byte with '0', exactly
@@ -246,6 +246,39 @@ KAP_WITH_AVX2 bool kap_line_are_plain_fields(const char *p, uint64_t ends, unsig
 }
 #endif
 
+/* Computes the double that is nearest to m / 10^`places`, for m > 0 and at most 19 places. Returns false in the few cases
+ * that it cannot decide. The product with a truncated reciprocal bounds the quotient from both sides, and if both bounds
+ * round to the same double, so does the quotient. */
+static inline bool kap_divide_by_power_of_ten(uint64_t m, size_t places, double *ret)
+{
+#ifdef __SIZEOF_INT128__
+    /* 10^-(i + 1) is slightly more than factor / 2^shift. */
+    static const struct {
+        uint64_t factor;
+        int shift;
+    } reciprocals[] = {
+        { 0xcccccccccccccccc, 67 },  { 0xa3d70a3d70a3d70a, 70 },  { 0x83126e978d4fdf3b, 73 },
+        { 0xd1b71758e219652b, 77 },  { 0xa7c5ac471b478423, 80 },  { 0x8637bd05af6c69b5, 83 },
+        { 0xd6bf94d5e57a42bc, 87 },  { 0xabcc77118461cefc, 90 },  { 0x89705f4136b4a597, 93 },
+        { 0xdbe6fecebdedd5be, 97 },  { 0xafebff0bcb24aafe, 100 }, { 0x8cbccc096f5088cb, 103 },
+        { 0xe12e13424bb40e13, 107 }, { 0xb424dc35095cd80f, 110 }, { 0x901d7cf73ab0acd9, 113 },
+        { 0xe69594bec44de15b, 117 }, { 0xb877aa3236a4b449, 120 }, { 0x9392ee8e921d5d07, 123 },
+        { 0xec1e4a7db69561a5, 127 },
+    };
+    if (places == 0)
+        return false;
+    const int zeros = __builtin_clzll(m);
+    const int64_t low = (int64_t)((__uint128_t)(m << zeros) * reciprocals[places - 1].factor >> 65);
+    const uint64_t scale_bits = (uint64_t)(1023 + 65 - zeros - reciprocals[places - 1].shift) << 52;
+    double scale;
+    memcpy(&scale, &scale_bits, sizeof scale);
+    *ret = (double)low * scale;
+    return (double)low == (double)(low + 2);
+#else
+    return false;
+#endif
+}
+
 /* Parses a number without an exponent and with at most 19 digits: [-]digits[.digits], [-]digits with the suffix i, or
  * digits with the suffix u. The value must end after it. Returns the address after the number, or NULL if the text has
  * another form.
@@ -278,6 +311,8 @@ static inline const char *kap_line_parse_number(const char *p, const char *end, 
     double f;
     if (m <= UINT64_C(1) << 53)
         f = negative ? -((double)m / kap_exact_power[fraction]) : (double)m / kap_exact_power[fraction];
+    else if (kap_divide_by_power_of_ten(m, (size_t)fraction, &f))
+        f = negative ? -f : f;
     else if (!kap_number_parse(start, (size_t)(p - start), &f))
         return NULL;
     kap_value_put_f(ret, f);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/data/line.h"
+#include "base/data/line_number.h"
 #include "base/data/line_sorted.h"
 
 #include <inttypes.h>
@@ -637,6 +638,52 @@ TEST_WITH(equal_sets_of_fields_share_a_shape, set_up, tear_down)
         show(&want, &b);
         assert_string_equal(got.p, want.p);
         kap_line_batch_done(&b);
+    }
+}
+
+/* The names differ in one character, at any place, so each must be compared whole with those of the known sets. Some of
+ * the characters make a line invalid, or move the end of a name or value. */
+TEST(damaged_shuffled_lines_are_parsed_as_by_the_slow_path)
+{
+    static const char damage[] = "xy0i.-=, \"\\\n\t!#";
+    struct kap_random r;
+    kap_random_seed(&r, 6);
+    for (int length = 0; length < 80; length++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 };
+        set_up(NULL);
+        for (int i = 0; i < 200; i++) {
+            kap_buf_adds(&body, "m ");
+            const size_t start = body.n;
+            kap_buf_addf(&body, "%s%0*d=123456i%s 1\n", i % 2 ? "a=1.5,b=t," : "", length, 0,
+                         i % 2 ? "" : ",b=t,a=1.5");
+            if (i >= 6)
+                body.p[start + kap_random_below(&r, body.n - start)] = damage[kap_random_below(&r, sizeof damage - 1)];
+        }
+        KAP_AUTO_FREE char *want = parse(kap_buf_str(&body), "n", CAREFUL);
+        for (enum way way = USUAL; way <= PIECES; way++) {
+            KAP_AUTO_FREE char *got = parse(kap_buf_str(&body), "n", way);
+            assert_string_equal(got, want);
+        }
+        tear_down(NULL);
+    }
+}
+
+TEST(long_decimals_are_rounded_as_by_strtod)
+{
+    struct kap_random r;
+    kap_random_seed(&r, 7);
+    for (int i = 0; i < 200000; i++) {
+        char digits[24], text[48];
+        /* Every other number lies at or next to the middle between two doubles. */
+        const uint64_t middle = (kap_random_u64(&r) >> 12 | UINT64_C(1) << 52) * 1000 + 499 + kap_random_below(&r, 3);
+        const int n = snprintf(digits, sizeof digits, "%" PRIu64, i % 2 ? middle : kap_random_u64(&r) >> (1 + i % 11));
+        const int leading = i % 2 ? n - 3 : (int)kap_random_below(&r, (uint64_t)n + 1);
+        const char *end = text +
+                          snprintf(text, sizeof text, "%s%.*s.%s", i % 3 ? "" : "-", leading, digits, digits + leading);
+        struct kap_value got = { 0 };
+        assert_ptr_equal(kap_line_parse_number(text, end, &got), end);
+        if (got.f != strtod(text, NULL))
+            fail_msg("%s is parsed as %.17g", text, got.f);
     }
 }
 
