@@ -14,6 +14,7 @@
 #include <time.h>
 
 #define TRIM_ROUND_NS (500 * KAP_MS)
+#define MAX_ALLOWANCE_NS (50 * KAP_MS)
 enum {
     /* The pause after a trim is this many times its processor time, but between a second and a minute. */
     PAUSE_FACTOR = 1000,
@@ -21,6 +22,9 @@ enum {
     ROUNDS_AFTER_BURST = 8,
     /* A server is calm while it uses less than 1/20 of a processor. */
     CALM_DIVISOR = 20,
+    /* The rounds that ignore the pause may take 1/200 of the processor time that the server has used for other work. A
+     * steady load near the limit of calm would otherwise count as one burst after another. */
+    ALLOWANCE_DIVISOR = 200,
 };
 /* How much memory must have become free since the last trim for another one, on a busy and on a calm server. */
 #define BUSY_MIN_BYTES ((size_t)4 << 20)
@@ -36,6 +40,8 @@ struct kap_trimmer {
     int64_t at_ns, used_ns;
     /* Monotonic time at which the pause ends. */
     int64_t next_ns;
+    /* The processor time that is left for rounds that ignore the pause. The last of them may overdraw it. */
+    int64_t allowance_ns;
     /* Number of consecutive calm rounds. */
     unsigned calm_rounds;
 };
@@ -52,6 +58,7 @@ static bool was_calm(struct kap_trimmer *t)
 {
     const int64_t now_ns = read_clock(CLOCK_MONOTONIC), used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
     const bool is_calm = (used_ns - t->used_ns) * CALM_DIVISOR < now_ns - t->at_ns;
+    t->allowance_ns = KAP_MIN(t->allowance_ns + (used_ns - t->used_ns) / ALLOWANCE_DIVISOR, MAX_ALLOWANCE_NS);
     t->at_ns = now_ns;
     t->used_ns = used_ns;
     return is_calm;
@@ -75,12 +82,14 @@ static int64_t run_round(void *ctx)
 {
     struct kap_trimmer *t = ctx;
     t->calm_rounds = was_calm(t) ? t->calm_rounds + 1 : 0;
-    if (t->at_ns < t->next_ns && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST))
+    const bool is_paused = t->at_ns < t->next_ns;
+    if (is_paused && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST || t->allowance_ns <= 0))
         return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
     trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
+    t->allowance_ns -= is_paused ? took_ns : 0;
     t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE));
     return TRIM_ROUND_NS;
 }
@@ -88,6 +97,7 @@ static int64_t run_round(void *ctx)
 struct kap_trimmer *kap_trimmer_new(void)
 {
     struct kap_trimmer *t = KAP_NEW(struct kap_trimmer);
+    t->allowance_ns = MAX_ALLOWANCE_NS;
     kap_timer_start(&t->timer, "trimmer", run_round, t, TRIM_ROUND_NS);
     return t;
 }
