@@ -3,6 +3,7 @@
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
+#include "api/http/idle_buffer.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -42,6 +43,8 @@ struct kap_http_thread {
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
     _Atomic bool is_stopping;
+    /* The thread had MANY_CONNECTIONS or more after its latest pass. */
+    bool has_many_connections;
     /* The list of active watches, and when they were last called. */
     struct kap_http_watch *watches;
     int64_t watched_ns;
@@ -49,6 +52,8 @@ struct kap_http_thread {
      * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
     struct kap_admission *admission;
+    /* The buffers to release after the current pass. */
+    struct kap_idle_buffer *idle_buffers;
     /* The monotonic time at which to try accepting again after a shortage of descriptors, or 0 if there is none. */
     int64_t resume_at_ns;
     /* Until this monotonic time the library runs even without events, as it needs several passes to resume. */
@@ -119,6 +124,12 @@ static unsigned count_connections(const struct kap_http_thread *t)
     return MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
 }
 
+void kap_http_thread_offer_buffer(struct kap_idle_buffer *buffer, int64_t idle_ns)
+{
+    if (idle_ns >= AGENT_IDLE_NS && current->has_many_connections)
+        kap_idle_buffer_schedule(buffer, &current->idle_buffers);
+}
+
 /* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes, and
  * during a shortage without connections, in which the library would call accept() in a busy loop. */
 static int compute_pause_ms(const struct kap_http_thread *t)
@@ -126,7 +137,7 @@ static int compute_pause_ms(const struct kap_http_thread *t)
     if (t->resume_at_ns && count_connections(t) == 0)
         return WATCH_MS;
     const int64_t left_ns = t->pause_until_ns ? t->pause_until_ns - kap_clock_mono(&kap_clock_system) : 0;
-    if (left_ns <= 0 || count_connections(t) < MANY_CONNECTIONS)
+    if (left_ns <= 0 || !t->has_many_connections)
         return 0;
     return (int)(left_ns / KAP_MS) + 1;
 }
@@ -191,6 +202,8 @@ static void *run_event_loop(void *arg)
         if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
             resume_accepting(t);
         MHD_run(t->daemon);
+        t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
+        kap_idle_buffers_release(&t->idle_buffers);
         if (t->watches)
             call_watches(t);
         wait_for_work(t, library_fd, kap_admission_end_pass(t->admission));

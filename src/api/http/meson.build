@@ -8,6 +8,7 @@ sources += files(
     'first_admin.c',
     'http_thread.c',
     'httpd.c',
+    'idle_buffer.c',
     'jwt.c',
     'origin.c',
     'password_checks.c',

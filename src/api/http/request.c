@@ -19,6 +19,17 @@
 
 #define JSON_TYPE "application/json; charset=utf-8"
 
+/* The ID of a request is no secret, so it needs no system call of its own. */
+static void make_request_id(kap_uuid ret)
+{
+    static _Thread_local struct kap_random generator;
+    static _Thread_local bool is_seeded;
+    if (!is_seeded)
+        kap_random_system(&generator, sizeof generator);
+    is_seeded = true;
+    kap_uuid_random(&generator, ret);
+}
+
 struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *conn, const char *uri)
 {
     struct kap_request *rq = KAP_NEW(struct kap_request);
@@ -28,7 +39,7 @@ struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *
     rq->uri = kap_arena_strdup(rq->arena, uri);
     rq->start_wall = kap_clock_system.wall_ns(NULL);
     rq->start_mono = kap_clock_system.mono_ns(NULL);
-    kap_uuid_new(rq->id);
+    make_request_id(rq->id);
     kap_mutex_init(&rq->stream_lock, "http/request:stream");
     pthread_cond_init(&rq->stream_wakes, NULL);
     return rq;
@@ -72,6 +83,7 @@ void kap_request_free(struct kap_request *rq)
     kap_http_watch_end(&rq->watch);
     if (rq->has_stream && rq->stream.done)
         rq->stream.done(rq->stream.ctx);
+    kap_buf_done(&rq->joined);
     kap_unpacker_free(rq->unpacker);
     if (rq->intake)
         rq->route->intake->done(rq->intake);

@@ -36,6 +36,10 @@ struct kap_request {
     void *route_ctx;
     struct kap_arena *arena;
     const char *method, *uri, *protocol;
+    /* Where the request begins in the library's buffer, or NULL before its headers are complete. */
+    const char *first_line;
+    /* For how long the connection had been idle before the request. */
+    int64_t idle_ns;
     /* The decoded path, and the part of it that follows the route's pattern. */
     struct kap_str path, tail;
     struct kap_query_pair *query;
@@ -73,6 +77,8 @@ struct kap_request {
     const char *unpack_error;
     /* The body is discarded, because the memory budget or admission control has refused it. */
     bool is_body_refused;
+    /* Small pieces of a gzip body that are not decompressed yet. */
+    struct kap_buf joined;
     /* The decompressor, while a gzip body is arriving. */
     struct kap_unpacker *unpacker;
     /* The state of a write in admission control. */
@@ -161,6 +167,8 @@ uint64_t kap_request_drain_limit(const struct kap_request *rq);
 /* Processes a piece of the body: decompresses it, and buffers it or passes it to the intake. Returns false if the
  * connection should be closed. */
 bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t n);
+/* Processes what is left of the body after its last piece. */
+void kap_request_end_body(struct kap_request *rq);
 /* Frees the body and releases its memory charge early, while the request waits for its response. */
 void kap_request_drop_body(struct kap_request *rq);
 /* Returns the error message for a complete body that cannot be used, and stores its HTTP status. Returns NULL if the

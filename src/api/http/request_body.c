@@ -8,6 +8,10 @@
 
 #include <strings.h>
 
+/* Telegraf sends gzip in chunks of 240 bytes. The decompressor and the parser are slow near the ends of their input, so
+ * pieces are joined up to this size. Like the decompressor, that buffer is not charged to the budget. */
+enum { JOINED_BYTES = 16000 };
+
 /* Starts the route's intake, if it has one. The body is buffered instead if access has not been granted yet, or if it
  * has a Content-Encoding other than gzip. */
 static void begin_intake(struct kap_request *rq)
@@ -75,6 +79,32 @@ static void decompress_piece(struct kap_request *rq, struct kap_str compressed)
         kap_unpacker_free(KAP_STEAL(rq->unpacker));
 }
 
+static void decompress_joined(struct kap_request *rq)
+{
+    if (rq->joined.n)
+        decompress_piece(rq, kap_buf_str(&rq->joined));
+    kap_buf_reset(&rq->joined);
+}
+
+static void add_compressed(struct kap_request *rq, struct kap_str piece)
+{
+    if (rq->joined.n + piece.n > JOINED_BYTES)
+        decompress_joined(rq);
+    if (piece.n > JOINED_BYTES) {
+        decompress_piece(rq, piece);
+        return;
+    }
+    if (!rq->joined.p)
+        (void)kap_buf_reserve(&rq->joined, JOINED_BYTES);
+    kap_buf_add(&rq->joined, piece);
+}
+
+void kap_request_end_body(struct kap_request *rq)
+{
+    decompress_joined(rq);
+    kap_buf_done(&rq->joined);
+}
+
 /* Even a body that is too large is read to its end, up to this limit, because a client that is still sending would not
  * see the response. */
 uint64_t kap_request_drain_limit(const struct kap_request *rq)
@@ -93,7 +123,7 @@ bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t
     if (rq->body.p == NULL && !rq->intake && rq->route->flags & KAP_ROUTE_LARGE)
         kap_bodies_reuse_buffer(kap_httpd_bodies(rq->server), &rq->body);
     if (rq->is_gzipped)
-        decompress_piece(rq, kap_strn(data, n));
+        add_compressed(rq, kap_strn(data, n));
     else
         add_text(rq, kap_strn(data, n));
     return true;
