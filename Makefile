@@ -86,7 +86,7 @@ bench: build $(if $(REFERENCE),setup-soak)
 	@scripts/compile $(RELEASE)
 	@bench/run $(RELEASE) $(if $(REFERENCE),--reference "$(REFERENCE)") $(if $(filter-out 0,$(CONTINUE)),--continue)
 bench-check: setup-all $(RELEASE)/build.ninja
-	@scripts/compile $(RELEASE) bench/bench-parse bench/bench-tasks
+	@scripts/compile $(RELEASE) cmd/kapacitord bench/bench-parse bench/bench-tasks
 	@bench/check $(RELEASE)
 fuzz: setup-soak
 	@scripts/fuzz $(FUZZ) $(FUZZ_SECONDS)

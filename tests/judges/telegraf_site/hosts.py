@@ -14,11 +14,8 @@ from members import Member
 from outputs import BATCH, BUFFER, TIMEOUT
 
 from .data import LINES
-from .native import Bodies
+from .native import HEAD, Bodies
 from .notifications import Notifications
-
-HEAD = (b'POST /write?db=telegraf HTTP/1.1\r\nHost: %s:9092\r\nUser-Agent: Telegraf\r\nTransfer-Encoding: chunked\r\n'
-        b'Content-Encoding: gzip\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n%s')
 
 
 @dataclass

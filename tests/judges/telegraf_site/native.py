@@ -5,6 +5,9 @@ from pathlib import Path
 
 from .data import KINDS, Data
 
+HEAD = (b'POST /write?db=telegraf HTTP/1.1\r\nHost: %s:9092\r\nUser-Agent: Telegraf\r\nTransfer-Encoding: chunked\r\n'
+        b'Content-Encoding: gzip\r\nContent-Type: text/plain; charset=utf-8\r\n\r\n%s')
+
 
 def build_library(name: str, folder: Path, *libraries: str) -> str:
     library = str(folder / f'{name}.so')
