@@ -29,8 +29,12 @@ def render_site(servers: list[Figures]) -> str:
     rows.append(['notifications until its run ended', ours['notifications'], theirs['notifications'], ''])
     rows.append(['[findings](../tests/judges/README.md#site)',
                  *('none' if server['right'] else ', '.join(server['findings']) for server in servers), ''])
+    notes = ''
+    if 'disk_minutes' in ours:
+        notes = ('\nThe disk figures are those of minutes {} to {}. A program that only receives, inflates and scans the requests takes '
+                 '{:.1f} µs a point.').format(*ours['disk_minutes'], ours['floor_us'])
     return f'''{ours['hosts']:,} simulated hosts write 48 of Telegraf's lines every 10 s to 100 tasks. Both servers run at the same time.
-The costs are those of minutes {ours['minutes'][0]} to {ours['minutes'][1]}; windows of up to an hour are still filling then.
+The costs are those of minutes {ours['minutes'][0]} to {ours['minutes'][1]}; windows of up to an hour are still filling then.{notes}
 
 {format_table(['', 'this', REFERENCE, 'times better'], rows)}'''
 

@@ -7,6 +7,7 @@ from .programs import NoFigures, run_program
 from .workloads import Medians, check_workloads, run_workloads
 
 HOSTS, MORE_HOSTS, SITE_MINUTES = 300, 1000, '10..12'
+DISK_MINUTES = '2..32'  # Checkpoints are minutes apart, so a shorter time would depend on how many fall into it.
 # By the share of their points that the reference gets. With all points it would take several minutes more.
 WORKLOADS = {.25: 'ingest,threshold_nopersist,window_mean,eval_chain,join', 1: 'alert_storm,window_memory,alert_latency'}
 COST_STACKS = 'kapacitor,prometheus,victoria'  # Two cores have no room for the three further Prometheus of rule-files.
@@ -16,7 +17,8 @@ HEAD_START = 90  # seconds. The faults then end before the measured minutes of t
 
 def measure_site(hosts: int, *servers: object) -> Any:
     """The first server is ours. The findings of the reference are published with its figures."""
-    found = run_program('site', *servers, '--hosts', hosts, '--minutes', SITE_MINUTES, within_minutes=16, check=False)
+    found = run_program('site', *servers, '--hosts', hosts, '--minutes', SITE_MINUTES, '--disk-minutes', DISK_MINUTES,
+                        within_minutes=36, check=False)
     if not found[0]['right']:
         raise NoFigures('the judge found: ' + ', '.join(found[0]['findings']))
     if not all('cpu_us' in server for server in found):
