@@ -18,6 +18,8 @@
 enum {
     /* The pause after a trim is this many times its processor time, but between a second and a minute. */
     PAUSE_FACTOR = 1000,
+    /* The same after a round that has found little free memory, as in a large heap under a steady load. */
+    STEADY_PAUSE_FACTOR = 5000,
     /* The pause is ignored in this many calm rounds after a burst, during which the burst's memory becomes free. */
     ROUNDS_AFTER_BURST = 8,
     /* A server is calm while it uses less than 1/20 of a processor. */
@@ -64,17 +66,20 @@ static bool was_calm(struct kap_trimmer *t)
     return is_calm;
 }
 
-/* Releases the caches of events and small objects. Then trims the heap if at least `min_bytes` have become free. */
-static void trim(struct kap_trimmer *t, size_t min_bytes)
+/* Releases the caches of events and small objects. Then trims the heap if at least `min_bytes` have become free.
+ * Returns how many have. */
+static size_t trim(struct kap_trimmer *t, size_t min_bytes)
 {
     kap_events_trim();
     kap_small_trim();
     const size_t free_bytes = mallinfo2().fordblks;
     t->baseline_bytes = KAP_MIN(t->baseline_bytes, free_bytes);
-    if (free_bytes - t->baseline_bytes < min_bytes)
-        return;
-    malloc_trim(0);
-    t->baseline_bytes = mallinfo2().fordblks;
+    const size_t freed_bytes = free_bytes - t->baseline_bytes;
+    if (freed_bytes >= min_bytes) {
+        malloc_trim(0);
+        t->baseline_bytes = mallinfo2().fordblks;
+    }
+    return freed_bytes;
 }
 
 /* The timer's callback. Returns the time until the next round. */
@@ -86,11 +91,12 @@ static int64_t run_round(void *ctx)
     if (is_paused && (t->calm_rounds == 0 || t->calm_rounds > ROUNDS_AFTER_BURST || t->allowance_ns <= 0))
         return TRIM_ROUND_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
-    trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
+    const size_t freed_bytes = trim(t, t->calm_rounds ? CALM_MIN_BYTES : BUSY_MIN_BYTES);
+    const int64_t factor = freed_bytes < BUSY_MIN_BYTES ? STEADY_PAUSE_FACTOR : PAUSE_FACTOR;
     const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
     t->used_ns += took_ns;
     t->allowance_ns -= is_paused ? took_ns : 0;
-    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(PAUSE_FACTOR * took_ns, KAP_MINUTE));
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, KAP_MIN(factor * took_ns, KAP_MINUTE));
     return TRIM_ROUND_NS;
 }
 
