@@ -276,7 +276,9 @@ static void parse_first_bytes(struct intake *i)
 void kap_write_intake_piece(void *intake, struct kap_str text)
 {
     struct intake *i = intake;
-    for (; text.n && i->bytes < BOM_BYTES; text = kap_strn(text.p + 1, text.n - 1)) {
+    /* No byte-order mark begins with an ASCII character, so the usual first line need not be cut and joined again. */
+    const bool has_no_mark = i->bytes == 0 && text.n >= BOM_BYTES && (unsigned char)*text.p < 0x80;
+    for (; !has_no_mark && text.n && i->bytes < BOM_BYTES; text = kap_strn(text.p + 1, text.n - 1)) {
         i->start[i->bytes++] = *text.p;
         if (i->bytes == BOM_BYTES)
             parse_first_bytes(i);

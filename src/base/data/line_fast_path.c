@@ -514,6 +514,10 @@ static __attribute__((noinline)) const char *parse_shuffled_line(struct kap_line
     struct kap_line_batch *b = lp->out;
     struct kap_line_raw_field fields[KAP_LINE_FIELDS];
     uint32_t n;
+    if (lp->next) { /* The series keys of such agents are often longer than what the prediction has prefetched. */
+        __builtin_prefetch((const char *)lp->next + 128);
+        __builtin_prefetch((const char *)lp->next + 192);
+    }
 #ifdef KAP_LINE_VECTORS
     if (!end && !lp->opts->portable && has_avx2())
         n = parse_raw_fields_avx2(lp, &p, fields);
