@@ -3,6 +3,7 @@
 
 usage: test_store_outages.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import itertools
 import json
 import pathlib
 import sys
@@ -114,6 +115,40 @@ class Mocked(Site):
         self.wait_for_alert('Down fra')
         self.member.client('kapacitor', 'export', self.site / 'copy')
         self.assertIn('# kapacitor-store: fra\n', (self.site / 'copy/rules/other.yml').read_text())
+
+
+class Elsewhere(Site):
+    def test_a_leader_without_the_rule_stops_the_watchdog_and_explains_its_end(self):
+        responses = [[{}]]
+        store = self.serve(MockStore(lambda *_: responses[-1]))
+        cluster = self.enterContext(Cluster(BUILD, 'bc', make_section(store)))
+        for member in cluster.members:
+            member.config.write_text(member.config.read_text().replace('[cluster]', '[cluster]\ntask-redundancy = 1'))
+        cluster.start()
+        cluster.join()
+        wait_one_view(cluster.members)
+        follower, leader = sorted(cluster.members, key=lambda member: member.stats('kapacitor_alerts')['leads'])
+        leader.post('/alerts/topics/alertmanager/handlers', {'id': 'switch', 'kind': 'post', 'repeat': '1s', 'options': {'url': self.switch.url}})
+        for task in map('rule{}'.format, itertools.count()):
+            script = f"batch|queryProm('vector(1)')|rule('{task}')|alert().fromLabels().topic('alertmanager')"
+            leader.post('/tasks', {'id': task, 'status': 'enabled', 'script': script})
+            wait_for('one member runs the rule', lambda: (task in leader.running()) != (task in follower.running()))
+            if task in follower.running():
+                break
+            leader.client('kapacitor', 'delete', 'tasks', task)
+
+        def list_calls():
+            return [d.event['id'] for d in self.switch.all()]
+        wait_for('the switch is called again', lambda: list_calls().count(task) >= 2)
+        responses.append(BACK_END_DOWN)
+        leader.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'marker'}}])
+        wait_for('only the posted alert is repeated', lambda: list_calls()[-8:] == ['marker'] * 8, 60)
+        calls = list_calls().count(task)
+        responses.append([])
+        wait_for('the switch is called', lambda: list_calls().count(task) > calls, 60)
+        why = 'kapacitor', 'alerts', 'why', f'alertmanager/{task}'
+        wait_for('the delay is explained', lambda: 'Its end is held back: the series is gone' in leader.client(*why)[1], 60, 1)
+        self.assertNotIn(task, leader.running())
 
 
 class Beside(Site):

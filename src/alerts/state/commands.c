@@ -9,6 +9,7 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "alerts/state/evaluations.h"
 #include "alerts/state/evaluators.h"
 #include "alerts/state/group_event.h"
 #include "alerts/state/succession.h"
@@ -32,7 +33,8 @@ enum command {
     FORGET_TASK,
     TAKE_OVER,
     UNANSWERED,
-    SET_THREAD
+    SET_THREAD,
+    UNEVALUATED
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -377,6 +379,21 @@ static void execute_forget_task(struct kap_topics *ts, struct kap_reader *r, str
     if (!ts->opts.persist || !kap_topics_has_due_recoveries(ts, task))
         kap_topics_delete_task_topics(ts, task, last_run_ns);
     kap_lock(&ts->lock);
+}
+
+/* --- Rules that cannot be evaluated --- */
+
+void kap_command_add_unevaluated(struct kap_str task, struct kap_buf *out)
+{
+    if (out->n == 0)
+        kap_add_u64(out, UNEVALUATED);
+    kap_add_str(out, task);
+}
+
+static void execute_unevaluated(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    while (r->in.n && !r->bad)
+        kap_evaluations_note_report(ts, kap_get_bytes(r, "task"));
 }
 
 /* --- Advancing an escalation --- */
@@ -748,6 +765,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [DELETE_TOPIC] = execute_delete_topic,
         [FORGET_TASK] = execute_forget_task,
         [TAKE_OVER] = execute_take_over,
+        [UNEVALUATED] = execute_unevaluated,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -600,7 +600,12 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
     if (!r->queued_ns)
         r->queued_ns = v->now_ns;
     if (v->now_ns - r->queued_ns >= h->rules.repeat_ns) {
-        if (kap_due_matches(v, h, KAP_LEVEL_OK) && !kap_evaluations_have_expired(v->alert, kap_reconcile_get_latest(v)))
+        if (kap_evaluations_have_expired(v->ts, v->alert, kap_reconcile_get_latest(v))) {
+            /* The repetition stays due, so that a short outage does not cost a whole `repeat` time. */
+            kap_reconcile_again(v, v->now_ns + KAP_MIN(h->rules.repeat_ns, 10 * KAP_S));
+            return;
+        }
+        if (kap_due_matches(v, h, KAP_LEVEL_OK))
             kap_due_send(v, r, h, KAP_LEVEL_OK);
         r->queued_ns = v->now_ns;
     }

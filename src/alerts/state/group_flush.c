@@ -122,7 +122,7 @@ static void assign_role(struct flush *f, size_t i)
     const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
     const enum kap_level level = m->alert->level, sent = m->entry->level;
     if (role == FIRING && !f->may_repeat)
-        f->may_repeat = !kap_evaluations_have_expired(m->alert, kap_reconcile_get_representative(&v));
+        f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));
     kap_reconcile_done(&v);
     f->roles[i] = role;
     f->counts[role]++;

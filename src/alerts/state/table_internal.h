@@ -311,6 +311,8 @@ struct kap_task_rules {
     int64_t since_ns;
     /* Oldest run of the task that has raised a source. */
     int64_t oldest_run_ns;
+    /* Monotonic time until which a member's report counts that it cannot evaluate the task (evaluations.h). */
+    int64_t unevaluated_until_ns;
     /* The task has not run for longer than it takes to define it again. */
     bool is_stopped;
     /* `nodes` has the alert nodes of the present run. */

@@ -7,6 +7,7 @@
  * present run. table_internal.h describes the functions. */
 #include "alerts/state/table_internal.h"
 
+#include "alerts/state/evaluations.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -219,6 +220,7 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
     if (kap_map_len(changed))
         schedule_task_rows(ts, changed);
     kap_map_free(changed);
+    kap_evaluations_report_expired(ts);
     return wall_ns + POLL_NS;
 }
 

@@ -4,6 +4,7 @@
 #include "api/console/alert_explain.h"
 
 #include "api/v1/problem_checks.h"
+#include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
 #include "base/gotime.h"
@@ -157,10 +158,12 @@ static void write_delayed_end(struct response *a)
         kap_json_member_str(&a->j, "end-held-by", kap_buf_str(&reason));
 }
 
-/* Responds with the explanation of a listed alert. */
+/* Responds with the explanation of a listed alert. Only a member that runs the task knows why an open one does not end. */
 static void reply_explanation(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
                               int64_t now_ns)
 {
+    if (alert->level != KAP_LEVEL_OK && kap_proxy_for_task(api, rq, alert->task))
+        return;
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
     struct response a = { .api = api, .alert = alert, .silences = &silences };
     kap_alert_explain_silences(api, alert, now_ns, &silences);
