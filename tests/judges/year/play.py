@@ -9,12 +9,12 @@ from pathlib import Path
 from members import Broken
 from verdict import Verdict
 
-from .clock import DAY, HOUR, MINUTE, WEEK, Clock
+from .clock import DAY, HOUR, MINUTE, Clock
 from .judge import Problem, judge_year
 from .plan import EVENTS_A_YEAR, FIRST_HOSTS, START, TEAMS, Event, describe_time, make_plan
 from .site import Host, Site
 
-ACTIONS = tuple(EVENTS_A_YEAR)
+ACTIONS = (*EVENTS_A_YEAR, 'daily-scaling')
 TEMPORARY_VOLUME = '/mnt/restore'
 REPORT_INTERVAL = 30  # The team looks at the open alerts after every second report.
 SILENCE = 6 * MINUTE  # The rule host_silent needs up to four minutes to notice a silent host.
@@ -24,11 +24,14 @@ SINGLE_STEP, CLUSTER_STEP = 5, 0.95
 
 
 class Year:
-    """Plays the hosts and the team. Each week is some minutes with data, and then the clock jumps to the next one."""
+    """Plays the hosts and the team. Each day is some minutes with data, and then the clock jumps to the next one."""
 
-    def __init__(self, site: Site, seed: int) -> None:
+    def __init__(self, site: Site, seed: int, scales_daily: bool) -> None:
         self.site, self.clock, self.chance = site, site.clock, random.Random(seed)
         self.hosts = {name: Host(name, team) for name, team in FIRST_HOSTS.items()}
+        self.day = -1  # the number of days since the start
+        self.scaled_teams = TEAMS if scales_daily else ()
+        self.hosts_of_the_day: list[Host] = []
         self.problems: list[Problem] = []
         self.reports = self.reports_at_last_event = 0
         self.unanswered = ''  # the ID of an alert that the team does not acknowledge
@@ -54,6 +57,20 @@ class Year:
         # The pages of a change of shift arrive now, before they could be taken for those of a planted problem.
         self.pass_time(1.5 * MINUTE)
         self.site.wait_until_ready()
+
+    def begin_next_day(self) -> None:
+        """Jumps to the next morning, on which each team's autoscaler starts a host and retires that of the day before."""
+        self.day += 1
+        leaving, self.hosts_of_the_day = self.hosts_of_the_day, list(map(self.add_host, self.scaled_teams))
+        self.jump_to(START + self.day * DAY)
+        if leaving:
+            self.retire(*leaving)
+
+    def retire(self, *hosts: Host) -> None:
+        self.site.run_client('alerts', 'retire', *(host.name for host in hosts))
+        self.pass_time(self.chance.choice((0, 1, 2)) * REPORT_INTERVAL)  # They still report while they shut down.
+        for host in hosts:
+            host.is_up = False
 
     def acknowledge_alerts(self) -> None:
         for alert in self.site.list_open_alerts():
@@ -170,25 +187,23 @@ class Year:
 
     def play_autoscaling(self) -> None:
         self.wait_for_ends()  # The jumps must not give the week's other alerts more time.
-        tuesday = self.clock.now() - (self.clock.now() - START) % WEEK
         returning = self.add_host(self.chance.choice(TEAMS))
         returning.is_up = False
         for day in 1, 2, 3:
-            self.jump_to(tuesday + day * DAY)
+            self.begin_next_day()
             scaled = [returning, *map(self.add_host, TEAMS)]
             returning.is_up = True
             self.pass_time(3 * MINUTE)
             if day == 2:
                 self.play_outage(returning)
-            self.jump_to(tuesday + day * DAY + 8 * HOUR)
+            self.jump_to(START + self.day * DAY + 8 * HOUR)
             for host in self.chance.sample(scaled, len(scaled)):
-                self.site.run_client('alerts', 'retire', host.name)
-                self.pass_time(self.chance.choice((0, 1, 2)) * REPORT_INTERVAL)  # It still reports while it shuts down.
-                host.is_up = False
+                self.retire(host)
             self.pass_time(SILENCE)
 
     def play_week(self, week: int, events: list[Event]) -> None:
-        self.jump_to(START + (week - 1) * WEEK)
+        while self.day < (week - 1) * 7:
+            self.begin_next_day()
         self.not_awaited = self.list_open_ids()
         for event in events:
             print(describe_time(self.clock.now()), event.kind, event.host, file=sys.stderr, flush=True)
@@ -215,7 +230,7 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
     # The members start a little early, so that the time which they need for it does not move the events.
     clock = Clock(folder, START - MINUTE, SINGLE_STEP if options.members == 1 else CLUSTER_STEP)
     site = Site(options.build, folder, options.members, clock)
-    year = Year(site, int(case))
+    year = Year(site, int(case), 'daily-scaling' not in without)
     try:
         site.start()
         clock.run_until(START)
