@@ -268,14 +268,26 @@ void kap_command_take_over(const struct kap_alert_lookup *who, struct kap_former
     add_time(out, former.last_ns);
 }
 
+/* Moves the rows that the group has taken over from another task's anonymous topic to its own, which has the handlers now. */
+static void move_inherited_rows(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_effects *effects)
+{
+    const struct rows rows = find_group_rows(ts, kap_alert_source_make_key(who->task, who->group));
+    for (size_t i = 0; i < rows.n; i++)
+        if (kap_row_is_in_renamed_topic(rows.v[i], who) && kap_str_eq(kap_state_id(rows.v[i]->state), who->id))
+            move_row(ts, rows.v[i], who, effects);
+    kap_free((void *)rows.v);
+}
+
 static void execute_take_over(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_lookup who = get_group(r);
     struct kap_former_group former = { .task = kap_get_bytes(r, "task") };
     former.group = kap_get_bytes(r, "group");
     former.last_ns = (int64_t)kap_get_le64(r, "number");
-    if (!r->bad)
-        kap_sources_take_over(ts, &who, former, effects);
+    if (r->bad)
+        return;
+    kap_sources_take_over(ts, &who, former, effects);
+    move_inherited_rows(ts, &who, effects);
 }
 
 /* --- Ending alerts --- */
@@ -376,7 +388,7 @@ static void execute_forget_task(struct kap_topics *ts, struct kap_reader *r, str
         return;
     kap_unlock(&ts->lock);
     /* Rows that are not persisted are deleted with their run, even if a recovery is still due. */
-    if (!ts->opts.persist || !kap_topics_has_due_recoveries(ts, task))
+    if (!ts->opts.persist || !(kap_topics_has_due_recoveries(ts, task) || kap_topics_has_inheritable(ts, task)))
         kap_topics_delete_task_topics(ts, task, last_run_ns);
     kap_lock(&ts->lock);
 }

@@ -176,11 +176,12 @@ static const struct kap_active_alert *find_moved_row(struct kap_topics *ts, cons
 {
     if (!kap_topic_is_anonymous(a->topic))
         return NULL;
-    const char *task = a->topic.p + strlen("main:"), *colon = memchr(task, ':', a->topic.n - strlen("main:"));
-    const struct kap_active_alert *o;
-    for (size_t at = 0; (o = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), a->event, &at));)
-        if (o->former_topic && kap_str_eq(kap_sym_str(o->former_topic), a->topic))
+    struct kap_str topic;
+    for (size_t i = 0; kap_map_next(ts->topics, &i, &topic, NULL);) { /* Its task may have another name now. */
+        const struct kap_active_alert *o = kap_row_find(ts, topic, a->event);
+        if (o && o->former_topic && kap_str_eq(kap_sym_str(o->former_topic), a->topic))
             return o;
+    }
     return NULL;
 }
 

@@ -4,6 +4,15 @@
 #include "alerts/state/table_internal.h"
 #include "base/mem.h"
 
+bool kap_row_is_in_renamed_topic(const struct kap_active_alert *o, const struct kap_alert_lookup *who)
+{
+    const struct kap_str topic = kap_sym_str(o->topic->name);
+    if (who->anonymous.n == 0 || !kap_topic_is_anonymous(topic) || kap_str_eq(topic, who->anonymous))
+        return false;
+    const char *node = (const char *)memrchr(topic.p, ':', topic.n) + 1;
+    return kap_str_eq(kap_strn(node, (size_t)(topic.p + topic.n - node)), kap_rule_read(who->rule).node);
+}
+
 /* --- Taking alerts over --- */
 
 /* Rewrites the stored event of the source as one of `who`, because a recovery that the table raises is a copy of it. */
@@ -68,7 +77,8 @@ void kap_sources_take_over(struct kap_topics *ts, const struct kap_alert_lookup 
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
         const struct kap_row_name row = kap_row_get_name(o);
         if ((who->id.n && !kap_str_eq(row.id, who->id)) ||
-            !(o->is_published || kap_str_eq(row.topic, who->named) || kap_str_eq(row.topic, who->anonymous)))
+            !(o->is_published || kap_str_eq(row.topic, who->named) || kap_str_eq(row.topic, who->anonymous) ||
+              kap_row_is_in_renamed_topic(o, who)))
             continue;
         KAP_GROW(rows, cap, n + 1);
         rows[n++] = o;
@@ -100,6 +110,20 @@ static bool is_inheritable(const struct kap_topics *ts, const struct kap_active_
     return is_same_task ? kap_str_eq(was.node, is.node) : task && task->facts.status == KAP_TASK_IS_DELETED;
 }
 
+bool kap_topics_has_inheritable(struct kap_topics *ts, struct kap_str task)
+{
+    const struct kap_active_alert *o;
+    bool has_inheritable = false;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; !has_inheritable && (o = kap_table_next(&ts->table.by_alert, &i));)
+        for (size_t k = 0; k < o->nsources && kap_topic_is_anonymous(kap_sym_str(o->topic->name)); k++) {
+            const struct kap_alert_rule rule = kap_rule_read(o->sources[k].rule);
+            has_inheritable |= rule.watched && kap_str_eq(rule.task, task);
+        }
+    kap_unlock(&ts->lock);
+    return has_inheritable;
+}
+
 /* Prepends the events of the row's inheritable sources to the list. */
 static void collect_inheritable(struct kap_topics *ts, const struct kap_active_alert *o,
                                 const struct kap_alert_lookup *who, struct kap_event **list)
@@ -125,7 +149,8 @@ void kap_topics_each_inheritable(struct kap_topics *ts, const struct kap_alert_l
     if (who->id.n)
         collect_inheritable(ts, kap_row_find(ts, topic, who->id), who, &list);
     for (size_t i = 0; who->id.n == 0 && ts->table.nopen && (o = kap_table_next(&ts->table.by_alert, &i));)
-        if (kap_str_eq(kap_sym_str(o->topic->name), topic))
+        if (kap_str_eq(kap_sym_str(o->topic->name), topic) ||
+            (who->named.n == 0 && kap_row_is_in_renamed_topic(o, who)))
             collect_inheritable(ts, o, who, &list);
     kap_unlock(&ts->lock);
     while (list) {

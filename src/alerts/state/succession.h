@@ -7,6 +7,7 @@
 
 #include "alerts/state/event.h"
 
+struct kap_active_alert;
 struct kap_effects;
 struct kap_topics;
 
@@ -20,6 +21,8 @@ struct kap_former_group {
     int64_t last_ns;
 };
 
+/* Returns whether the row is in the anonymous topic that the node of `who` has in another task, as before a rename. */
+bool kap_row_is_in_renamed_topic(const struct kap_active_alert *o, const struct kap_alert_lookup *who);
 /* Appends the command by which `who` takes over the alerts of `former`. An empty event ID in `who` stands for all. */
 void kap_command_take_over(const struct kap_alert_lookup *who, struct kap_former_group former, struct kap_buf *out);
 /* Executes that command on the leader, which holds the lock of the topics. */
@@ -30,5 +33,7 @@ void kap_sources_take_over(struct kap_topics *ts, const struct kap_alert_lookup 
  * - Without one, they are the alerts that an equal deadman raised before this run, in this task or a deleted one. */
 void kap_topics_each_inheritable(struct kap_topics *ts, const struct kap_alert_lookup *who,
                                  void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
+/* Returns whether the task's anonymous topics have open alerts that a renamed deadman may take over. The caller must not hold the lock. */
+bool kap_topics_has_inheritable(struct kap_topics *ts, struct kap_str task);
 
 #endif
