@@ -5,6 +5,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "stream/runtime/host_tracker.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
@@ -271,7 +272,9 @@ static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
         if (!series->is_absent || stop_ns < series->absent_since_ns)
             series->absent_since_ns = stop_ns;
         series->is_absent = true;
-        emit_substitute(n, s, series, g, &times);
+        /* A host that has changed a tag is not absent, and a substitute would keep its former group alive. */
+        if (!kap_host_tracker_has_successor(n->instance, g) || !kap_serves_only_alerts(n->gn))
+            emit_substitute(n, s, series, g, &times);
         if (g->tags->n && (uint64_t)stop_ns - (uint64_t)series->absent_since_ns >= FORGET_NS)
             kap_node_forget_group(n, g);
     }

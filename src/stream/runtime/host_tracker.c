@@ -2,6 +2,7 @@
 #include "stream/runtime/host_tracker.h"
 
 #include "alerts/state/retirements.h"
+#include "alerts/state/rule.h"
 #include "base/mem.h"
 #include "base/table.h"
 #include "stream/runtime/group_lifecycle.h"
@@ -15,6 +16,8 @@
 /* Times and durations are limited to these, so that sums cannot overflow. */
 #define TIME_MAX_NS (INT64_MAX / 4 * 3)
 #define GAP_MAX_NS (KAP_HOUR * 24 * 365)
+/* By default, a query of Prometheus returns a series for this long after its last sample. */
+#define STALENESS_NS (5 * KAP_MINUTE)
 
 enum {
     /* The numbers of reports that a group must miss to be replaced, and to vanish. */
@@ -65,6 +68,8 @@ struct tracker {
     struct kap_table by_identity;
     /* No group vanishes after a shorter silence than this. */
     int64_t silence_ns;
+    /* How long a replaced group may go on beside its successor, because queries still find its past points. */
+    int64_t overlap_ns;
     /* The script says that its data are rare, so no group vanishes. */
     bool has_rare_data;
 };
@@ -189,12 +194,13 @@ static struct record *find_predecessor(const struct tracker *t, const struct rec
 /* Cancels the succession of a group that reports again. If it has skipped reports, the change of the tag may have been taken back, so the two groups swap roles. */
 static void cancel_succession(struct kap_node *n, struct record *r, int64_t time_ns)
 {
+    const struct tracker *t = n->state;
     struct record *successor = find_record(n, r->successor);
-    if (successor && time_ns <= successor->first_ns)
+    const bool has_skipped = r->gap_ns && time_ns - r->last_ns > r->gap_ns * 3 / 2;
+    if (successor && time_ns <= successor->first_ns + (has_skipped ? 0 : t->overlap_ns))
         return;
     link_records(n, r, NULL);
     link_records(n, NULL, successor);
-    const bool has_skipped = r->gap_ns && time_ns - r->last_ns > r->gap_ns * 3 / 2;
     if (successor && has_skipped && successor->last_ns < time_ns && !successor->successor && !r->predecessor) {
         r->first_ns = time_ns;
         link_records(n, successor, r);
@@ -206,8 +212,11 @@ static void confirm_succession(struct kap_node *n, const struct record *r)
 {
     struct kap_instance *s = n->instance;
     const struct record *former = find_record(n, r->predecessor);
-    if (!former || former == r || !r->gap_ns ||
-        r->last_ns - r->first_ns < (REPLACED_REPORTS - 1) * (former->gap_ns ? former->gap_ns : r->gap_ns))
+    if (!former || former == r || !r->gap_ns)
+        return;
+    const int64_t gap_ns = former->gap_ns ? former->gap_ns : r->gap_ns;
+    const int64_t first_missed_ns = former->last_ns > r->first_ns ? former->last_ns + gap_ns : r->first_ns;
+    if (r->last_ns - first_missed_ns < (REPLACED_REPORTS - 1) * gap_ns)
         return;
     KAP_AUTO_FREE char *reason = kap_asprintf("its group was replaced by %.*s", KAP_STR_ARG(kap_group_id(r->group)));
     for (size_t i = 0; i < s->n; i++)
@@ -431,6 +440,26 @@ static void close_tracker(struct kap_node *n, void *state)
     kap_table_done(&t->by_identity);
 }
 
+/* Returns the shortest silence after which a group vanishes. A cron schedule has no fixed period, so only the observed intervals count for it. */
+static int64_t compute_silence(const struct kap_graph *g)
+{
+    const int64_t period_ns = kap_lifecycle_find_longest_period(g);
+    const bool has_cron = g->type == KAP_TASK_BATCH && period_ns == INT64_MAX;
+    return has_cron ? KAP_HOUR : KAP_MAX(KAP_HOUR, clamp_time(period_ns, GAP_MAX_NS));
+}
+
+/* Returns an upper bound of the time for which the task's queries return a series that has ended, or 0 for a stream. */
+static int64_t compute_overlap(const struct kap_graph *g)
+{
+    if (g->type != KAP_TASK_BATCH)
+        return 0;
+    int64_t longest_ns = 0;
+    for (size_t i = 0; i < g->n; i++)
+        if (g->nodes[i]->type->has_handlers)
+            longest_ns = KAP_MAX(longest_ns, kap_rule_get_max_gap(g->nodes[i]));
+    return longest_ns + STALENESS_NS;
+}
+
 void kap_host_tracker_open(struct kap_instance *s)
 {
     static const struct kap_node_run run = {
@@ -440,10 +469,10 @@ void kap_host_tracker_open(struct kap_instance *s)
         .save = save_record,
         .load = load_record,
     };
-    const int64_t period_ns = clamp_time(kap_lifecycle_find_longest_period(s->graph), GAP_MAX_NS);
     struct tracker *t = KAP_NEW(struct tracker);
     t->hosts = kap_map_new();
-    t->silence_ns = KAP_MAX(KAP_HOUR, period_ns);
+    t->silence_ns = compute_silence(s->graph);
+    t->overlap_ns = compute_overlap(s->graph);
     for (size_t i = 0; i < s->n; i++) {
         struct kap_node *n = &s->nodes[i];
         n->is_tracked = is_source(n->gn);
