@@ -24,6 +24,10 @@ stream|from().measurement('system').groupBy(%s)
 |deadman(0.0, 1s).id('{{ .TaskName }}:{{ .Tags.host }}').stateChangesOnly().topic('ops')"""
 
 
+def make_disk_query(field, period, every):
+    return DISK.replace("stream|from().measurement('disk')", f"batch|query('SELECT {field} FROM machine.autogen.disk').period({period}).every({every})")
+
+
 def make_disk_lines(start, minutes, team, **volumes):
     return ''.join(f'disk,host=a,team={team},path={path} v={used} {start + 60 * minute}\n' for minute in minutes for path, used in volumes.items())
 
@@ -121,6 +125,38 @@ class Offline(SharedServers):
         result = json.loads(member.client('kapacitor', 'backtest', str(script), '-json', '-from', '2020-01-01', '-to', '2020-01-01 04:00')[1])
         self.assertEqual([alert['begin'] for alert in result['alerts']], ['2020-01-01T00:00:00Z', '2020-01-01T02:59:00Z'], result)
         self.assertEqual(result['alerts'][0]['duration'], '1h11m0s')
+
+
+class Batches(SharedServers, Site):
+    def test_an_alert_of_a_query_follows_its_host_and_ends_with_its_volume(self):
+        influx = self.start_influxdb(databases=['machine'])
+        influx.write(''.join(make_volume_story(1577836800)).splitlines(), 'machine')
+        self.begin(1, influx.make_section('store') + '[backtest]\n  low-priority = false\n')
+        script = self.folder / 'disk.tick'
+
+        def list_alerts(text, until):
+            script.write_text(text)
+            result = json.loads(self.run_client('backtest', str(script), '-json', '-from', '2020-01-01', '-to', f'2020-01-01 {until}'))
+            return [(alert['begin'][11:16], alert['duration']) for alert in result['alerts']]
+        highest = make_disk_query('max(v) AS v', '3m', '1m')
+        for text in highest, make_disk_query('v', '3m', '1m'), highest.replace('.every(1m)', ".cron('* * * * *')"):
+            # The last response with the volume is that of 00:12. An hour and two intervals follow.
+            self.assertEqual(list_alerts(text, '02:00'), [('00:00', '1h14m0s')], text)
+        too_few = make_disk_query('count(v) AS v', '2m', '1m').replace('.groupBy', '.fillAbsent(0).groupBy').replace('> 90', '< 1')
+        self.assertEqual(list_alerts(too_few, '00:30'), [('00:10', '20m0s')], 'only the unmounted volume is absent')
+
+    def test_replicas_of_a_query_follow_a_host_and_retire_it(self):
+        influx = self.start_influxdb('live', databases=['machine'])
+        self.begin(3, influx.make_section('store'))
+        self.member.post('/tasks', {'id': 'disk', 'status': 'enabled', 'script': make_disk_query('max(v) AS v', '5s', '1s')})
+
+        def report(team):
+            influx.write([f'disk,host=a,team={team},path=mnt v=99 {int(time.time())}'], 'machine')
+        wait_for('the alert', lambda: report('db') or self.levels('a:mnt'), 60, 0.5)
+        wait_for('the takeover', lambda: report('web') or 'taken over by' in self.run_client('alerts', 'why', 'ops/a:mnt'), 60, 0.5)
+        self.run_client('alerts', 'retire', 'a')
+        self.wait_why('a:mnt', 'retired by')
+        self.wait_levels('a:mnt', 'CRITICAL', 'OK')
 
 
 class Button(Site):
@@ -222,6 +258,36 @@ class Rules(Site):
         self.assertEqual(self.levels('renamed:down'), [])
         wait_for('the recovery', lambda: self.write('system,host=down') or self.levels('silent:down') == ['CRITICAL', 'OK'])
         wait_for('the next outage has the new name', lambda: self.levels('renamed:down'))
+
+
+class InlineHandlers(Site):
+    def check_rename(self, topic):
+        self.begin(3)
+        script = (SILENT % "'host'").replace(".topic('ops')", f"{topic}.post('{self.sink.url}')")
+        self.define('silent', script)
+        self.let_die('down')
+        before, = self.member.get('/alerts/events')['events']
+        self.run_client('alerts', 'ack', '-by', 'ann', f'{before["topic"]}/silent:down')
+        self.run_client('delete', 'tasks', 'silent')
+        self.define('renamed', script)
+
+        def list_alerts(member):
+            return [(a['task'], a['level'], a['state']) for a in member.get('/alerts/events')['events'] if a['id'] == 'silent:down']
+        for member in self.members:
+            wait_for('the new task has the alert', lambda: list_alerts(member) == [('renamed', 'CRITICAL', 'taken')], 90)
+        self.let_die('marker', 'renamed')
+        for member in self.members:
+            self.assertEqual(list_alerts(member), [('renamed', 'CRITICAL', 'taken')])
+            self.assertIn('silent:down', [a['id'] for a in member.get('/alerts/topics/main:renamed:alert5/events')['events']])
+        self.assertEqual((self.levels('silent:down'), self.levels('renamed:down')), (['CRITICAL'], []))
+        wait_for('the recovery', lambda: self.write('system,host=down') or self.levels('silent:down') == ['CRITICAL', 'OK'])
+        wait_for('no row is left open', lambda: not any(map(list_alerts, self.members)))
+
+    def test_a_renamed_deadman_without_a_topic_keeps_its_alerts(self):
+        self.check_rename('')
+
+    def test_the_handlers_of_a_renamed_deadman_with_a_topic_keep_their_alerts(self):
+        self.check_rename(".topic('other')")
 
 
 if __name__ == '__main__':

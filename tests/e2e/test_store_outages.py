@@ -128,7 +128,8 @@ class Elsewhere(Site):
         cluster.join()
         wait_one_view(cluster.members)
         follower, leader = sorted(cluster.members, key=lambda member: member.stats('kapacitor_alerts')['leads'])
-        leader.post('/alerts/topics/alertmanager/handlers', {'id': 'switch', 'kind': 'post', 'repeat': '1s', 'options': {'url': self.switch.url}})
+        leader.post('/alerts/topics/alertmanager/handlers', {'id': 'switch', 'kind': 'post', 'repeat': '1s',
+                                                             'group': {'by': ['alertname'], 'wait': '0s', 'interval': '1s'}, 'options': {'url': self.switch.url, 'format': 'alertmanager'}})
         for task in map('rule{}'.format, itertools.count()):
             script = f"batch|queryProm('vector(1)')|rule('{task}')|alert().fromLabels().topic('alertmanager')"
             leader.post('/tasks', {'id': task, 'status': 'enabled', 'script': script})
@@ -136,16 +137,13 @@ class Elsewhere(Site):
             if task in follower.running():
                 break
             leader.client('kapacitor', 'delete', 'tasks', task)
-
-        def list_calls():
-            return [d.event['id'] for d in self.switch.all()]
-        wait_for('the switch is called again', lambda: list_calls().count(task) >= 2)
+        wait_for('the switch is called again', lambda: list_alerts(self.switch).count(task) >= 2)
         responses.append(BACK_END_DOWN)
         leader.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'marker'}}])
-        wait_for('only the posted alert is repeated', lambda: list_calls()[-8:] == ['marker'] * 8, 60)
-        calls = list_calls().count(task)
+        wait_for('only the posted alert is repeated', lambda: list_alerts(self.switch)[-8:] == ['marker'] * 8, 60)
+        calls = list_alerts(self.switch).count(task)
         responses.append([])
-        wait_for('the switch is called', lambda: list_calls().count(task) > calls, 60)
+        wait_for('the switch is called', lambda: list_alerts(self.switch).count(task) > calls, 60)
         why = 'kapacitor', 'alerts', 'why', f'alertmanager/{task}'
         wait_for('the delay is explained', lambda: 'Its end is held back: the series is gone' in leader.client(*why)[1], 60, 1)
         self.assertNotIn(task, leader.running())

@@ -1,6 +1,8 @@
 /* What handlers are owed: examples for each rule of alerts/state/due_notifications.c, and for inhibition. */
 #include "driver.h"
 
+#include "alerts/state/evaluations.h"
+
 #define SILENCE "{id: s, topic: t, duration: 5m}"
 #define DAYTIME ", hours: ['mon-sun 08:00-18:00'], zone: UTC" /* the clock begins at 01:00 */
 
@@ -514,6 +516,22 @@ WORLD_TEST(an_open_alert_is_repeated_from_the_latest_notification)
     raise_level(w, KAP_LEVEL_OK);
     jump(w, KAP_HOUR);
     SENT(w, "chat:OK");
+}
+
+WORLD_TEST(a_repetition_stays_due_while_its_rule_is_not_evaluated)
+{
+    add_handler(w, "chat", ", repeat: 1h");
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_CRITICAL);
+    const struct kap_str task = kap_sym_str(kap_sym(ev->task));
+    ev->from_labels = true;
+    submit(w, ev);
+    kap_evaluations_renew(task, -KAP_S);
+    advance(w, 61 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL");
+    kap_evaluations_renew(task, KAP_HOUR);
+    advance(w, 10 * KAP_S);
+    SENT(w, "chat:CRITICAL");
+    kap_evaluations_forget(task);
 }
 
 WORLD_TEST(repetitions_go_on_after_a_hold)
