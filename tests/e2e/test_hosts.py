@@ -244,19 +244,20 @@ class Rules(Site):
 
     def test_a_host_stays_down_when_its_rule_is_renamed(self):
         self.begin(1, '  fill = false\n')
-        self.define('silent', SILENT % "'host'")
+        self.define('silent', SILENT % "'team', 'host'")
         self.let_die('down')
         self.run_client('alerts', 'ack', '-by', 'ann', 'ops/silent:down')
         self.run_client('delete', 'tasks', 'silent')
-        self.define('renamed', SILENT % "'host'")
+        self.define('renamed', SILENT % "'team', 'host'")
         self.wait_why('silent:down', 'taken over by the task renamed')
+        self.let_die('saved', 'renamed')  # The checkpoint then has a record of the host tracker.
         self.member.stop()
         self.member.start()
         self.wait_running('renamed')
         self.let_die('marker', 'renamed')
         self.assert_acknowledged('silent:down')
         self.assertEqual(self.levels('renamed:down'), [])
-        wait_for('the recovery', lambda: self.write('system,host=down') or self.levels('silent:down') == ['CRITICAL', 'OK'])
+        wait_for('the recovery', lambda: self.write('system,host=down,team=db') or self.levels('silent:down') == ['CRITICAL', 'OK'])
         wait_for('the next outage has the new name', lambda: self.levels('renamed:down'))
 
 

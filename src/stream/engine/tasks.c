@@ -202,7 +202,9 @@ static enum kap_status new_instance(struct kap_engine *e, struct kap_task *t, co
                                     struct kap_error *err)
 {
     t->wall_ahead_ns = kap_engine_wall_ahead(e);
-    return kap_instance_new(opts->graph, t->id, e->services, &t->instance, err);
+    KAP_TRY(kap_instance_new(opts->graph, t->id, e->services, &t->instance, err));
+    t->instance->run = t->run; /* An alert node may read it while the snapshot is loaded. */
+    return KAP_OK;
 }
 
 /* Opens the nodes, and notifies them that they lack all earlier data. */
@@ -250,7 +252,6 @@ static enum kap_status open_instance(struct kap_engine *e, struct kap_task *t, c
     const enum kap_status st = open_from_snapshot(e, t, opts, err);
     (void)kap_pin_time(before_ns);
     KAP_TRY(st);
-    t->instance->run = t->run;
     t->instance->backfilled_from_ns = opts->backfilled_from_ns;
     t->instance->has_replicas = kap_engine_is_ordered(e);
     t->instance->continues_replica = opts->replica_ns || opts->repeats_replica;
