@@ -261,6 +261,17 @@ class Rules(Site):
         wait_for('the next outage has the new name', lambda: self.levels('renamed:down'))
 
 
+class Settings(Site):
+    def test_a_member_that_decides_differently_is_a_problem(self):
+        store = '[[prometheus]]\nurls = ["http://127.0.0.1:%d"]\n'
+        self.begin(2, store % 1 + 'external-labels = {site = "ams"}\n')
+        self.member.stop()
+        self.member.write_config(store % 2)
+        self.member.start()
+        for text in 'in [task] follow-hosts:', 'in [[prometheus]] "default" external-labels:':
+            wait_for(text, lambda: text in self.member.client('kapacitor-ctl', 'status', check=False)[1], 60, 1)
+
+
 class InlineHandlers(Site):
     def check_rename(self, topic):
         self.begin(3)

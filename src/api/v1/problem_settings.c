@@ -48,6 +48,33 @@ static void add_setting(void *digests, const struct kap_service_setting *s)
         add_key(digests, s->service, s->key->option, s->value);
 }
 
+/* Adds a key of [[prometheus]] if it changes the results of rules. Each member may have its own way to the store. */
+static void add_store_setting(void *digests, const struct kap_service_setting *s)
+{
+    static const char *const keys[] = { "interval", "query-offset", "settle-time", "external-labels" };
+    for (size_t i = 0; i < KAP_COUNT(keys); i++)
+        if (strcmp(s->key->option, keys[i]) == 0)
+            add_key(digests, s->service, keys[i], s->value);
+}
+
+static void add_task_key(json_t *digests, const char *key, int64_t value)
+{
+    KAP_AUTO_FREE char *text = kap_asprintf("%" PRId64, value);
+    add_key(digests, "[task]", key, kap_str(text));
+}
+
+/* Adds the settings in which the replicas of a task must agree to raise the same events. They are read at the start. */
+static void add_rule_settings(json_t *digests, const struct kap_config *config)
+{
+    const struct kap_config_task *task = kap_config_section(config, "task");
+    add_task_key(digests, "follow-hosts", task->follow_hosts);
+    add_task_key(digests, "forget-groups-after", task->forget_groups_after_ns);
+    add_task_key(digests, "keep-level-on-error", task->keep_level_on_error);
+    add_task_key(digests, "max-point-age", task->max_point_age_ns);
+    add_task_key(digests, "fill-absent-counts", task->fill_absent_counts);
+    kap_config_each_service_setting(config, "prometheus", add_store_setting, digests);
+}
+
 static void add_folder(void *digests, const struct kap_sideload_source *source, uint64_t files_hash)
 {
     const struct kap_str name = kap_sideload_source_get_name(source);
@@ -63,6 +90,7 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     for (const struct kap_handler_type *const *type = api->handler_types; *type; type++)
         kap_config_each_service_setting(config, (*type)->section, add_setting, digests);
     add_key(digests, "[alert]", "default-texts", kap_overrides_get_default_texts(api->overrides));
+    add_rule_settings(digests, api->config);
     kap_sideload_each_folder(add_folder, digests);
     return digests;
 }
