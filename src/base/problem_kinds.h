@@ -58,9 +58,9 @@ KIND(ZONES_DIFFER, "ZonesDiffer", "", CLUSTER, ERROR, 0, 60, POLLED,
      "Give all members the same `TZ`, and restart those that you have changed.")
 KIND(SETTINGS_DIFFER, "SettingsDiffer", "setting", CLUSTER, WARNING, 4, 60, POLLED,
      "The members [differ/differed] in {subject}",
-     "The members have [different settings](../concepts/cluster.md#settings-and-files) for a service, or different "
-     "files for `sideload`.",
-     "Give all members the same settings and files, and send SIGHUP. A change of `default-texts` needs a restart.")
+     "The members have [different settings](../concepts/cluster.md#settings-and-files) for a service or for rules, or "
+     "different files for `sideload`.",
+     "Give all members the same settings and files, and send SIGHUP. Keys outside the services need a restart.")
 KIND(JOIN_FAILS, "JoinFails", "", CLUSTER, ERROR, 10, 120, POLLED,
      "A server [is/was] outside the cluster",
      "A server that `join` or `gossip-join` names is not a member, so it would repeat every alert.",

@@ -134,7 +134,7 @@ static bool report_missing_service(const struct comparison *c, const char *servi
         add_to_list(get_service(c->members[i].theirs, service) ? &having : &lacking, c->members[i].address);
     if (lacking.n)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                          "%s is enabled on %s, but not on %s: give all members the same settings, and send SIGHUP",
+                          "%s is enabled on %s, but not on %s: give all members the same settings",
                           service, kap_buf_str(&having).p, lacking.p);
     return lacking.n > 0;
 }
