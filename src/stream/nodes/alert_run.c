@@ -6,6 +6,8 @@
 #include "base/prefetch.h"
 #include "base/mem.h"
 #include "stream/runtime/rows.h"
+#include "base/json_member.h"
+#include "stream/runtime/group_lifecycle.h"
 
 static const char *const counters[] = { "alerts_triggered",
                                         "alerts_inhibited",
@@ -280,7 +282,13 @@ static bool explain_level(struct kap_node *n, const void *state, const struct ka
                           struct kap_explanation_values *values, struct kap_json *j)
 {
     const struct state *s = state;
-    return s->compiled && kap_eval_samples_explain(&s->samples, q, values, j);
+    if (!s->compiled || !kap_eval_samples_explain(&s->samples, q, values, j))
+        return false;
+    const struct kap_group *group = q->event.n ? kap_eval_samples_find_group(&s->samples, q->event) : NULL;
+    const int64_t arrival_ns = group ? kap_lifecycle_get_arrival(n->instance, group) : 0;
+    if (arrival_ns)
+        kap_json_member_time(j, "last-data", arrival_ns);
+    return true;
 }
 
 /* Feeds a backfilled point to the stateful functions in the conditions, such as sigma(), without raising an event. */

@@ -50,6 +50,9 @@ void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct k
 /* Deletes the samples of a group. */
 void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g);
 
+/* Returns the group of the series with this event ID, or NULL if there is none. */
+const struct kap_group *kap_eval_samples_find_group(const struct kap_eval_samples *samples, struct kap_str event);
+
 /* Appends the members of the object "why" in the response of GET /explain, and adds the outputs of the nodes above to
  * `values`. Returns false if there are no samples of the requested series. */
 bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const struct kap_explanation *q,

@@ -402,6 +402,14 @@ static const struct kap_eval_samples_series *choose_series(const struct kap_eval
     return best;
 }
 
+const struct kap_group *kap_eval_samples_find_group(const struct kap_eval_samples *samples, struct kap_str event)
+{
+    for (const struct kap_eval_samples_series *s = samples->store ? samples->store->first : NULL; s; s = s->next)
+        if (kap_str_is(event, s->id))
+            return s->group;
+    return NULL;
+}
+
 static void add_value(struct kap_explanation_values *values, const struct kap_eval_samples_column *c, double v)
 {
     if (values->n < KAP_EXPLANATION_VALUES && !isnan(v))
