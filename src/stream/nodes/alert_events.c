@@ -28,7 +28,7 @@ static void grow_id_cache(struct kap_node *n, struct state *s, uint32_t groups)
     s->id_cache_size = want;
 }
 
-bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
+bool alert_render_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
 {
     if (s->cfg->from_labels) {
         *ret = alert_make_labels_id(s, sub);
@@ -41,13 +41,21 @@ bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_
     }
     if (s->has_constant_id)
         return kap_alert_render_id(n, &s->compiled->texts, NULL, sub, ret);
-    if (sub->group->index >= s->id_cache_size && s->id_cache_size < ID_CACHE_MAX)
-        grow_id_cache(n, s, sub->group->index + 1);
+    if (s->id_cache_size == 0)
+        grow_id_cache(n, s, 1);
     struct id_cache_slot *slot = &s->id_cache[sub->group->index & (s->id_cache_size - 1)];
     if (slot->group != sub->group)
         kap_alert_id_forget(n, &slot->id);
     slot->group = sub->group;
     return kap_alert_render_id(n, &s->compiled->texts, &slot->id, sub, ret);
+}
+
+bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
+{
+    if (sub->group->index >= s->id_cache_size && s->id_cache_size < ID_CACHE_MAX && !s->has_constant_id &&
+        !s->cfg->from_labels)
+        grow_id_cache(n, s, sub->group->index + 1);
+    return alert_render_id(n, s, sub, ret);
 }
 
 bool alert_select_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
@@ -57,7 +65,7 @@ bool alert_select_id(struct kap_node *n, struct state *s, struct group *g, const
     const uint32_t subject = alert_hash_subject(s, sub->name, sub->tags);
     if (g->subject_hash == subject)
         return true;
-    if (!alert_event_id(n, s, sub, &id))
+    if (!(g->is_restored ? alert_event_id(n, s, sub, &id) : alert_render_id(n, s, sub, &id)))
         return false;
     if (!g->subject_hash && !g->is_restored)
         alert_inherit_regrouped(n, s, g, sub->group, id);

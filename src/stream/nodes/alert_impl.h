@@ -426,6 +426,8 @@ void alert_ids_add(struct kap_node *n, struct state *s, struct group *g, const s
 /* Renders the event ID of a message, or takes it from the cache. Returns false if the template failed. *ret is borrowed
  * until the next call. */
 bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret);
+/* Does the same for an ID that is unlikely to be needed again, and so does not enlarge the cache. */
+bool alert_render_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret);
 /* Returns a nonzero hash of the name and tags of a message. While it stays the same for a group, the event ID need not
  * be looked up. After a collision, a failing template of the ID is noticed only when an event is created. */
 static inline uint32_t alert_hash_subject(const struct state *s, const struct kap_sym *name,

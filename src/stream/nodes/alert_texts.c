@@ -155,7 +155,7 @@ bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct k
 {
     if (kap_template_is_constant(t->id, ret))
         return true;
-    if (cache->tags != sub->tags || cache->name != sub->name) {
+    if (cache->tags != sub->tags || cache->name_id != sub->name->id) {
         struct kap_tpair v[ID_NAMES];
         const struct kap_tstruct data = { "kapacitor.idInfo", put_subject_names(n, sub, v), v, NULL };
         struct kap_str id;
@@ -164,9 +164,10 @@ bool kap_alert_render_id(struct kap_node *n, struct kap_alert_texts *t, struct k
         if (id.n == 0 && !render(n, t, t->default_id, &data, sub->group, &id))
             return false;
         kap_alert_id_forget(n, cache);
-        *cache = (struct kap_alert_id){
-            .name = sub->name, .tags = kap_tags_ref(sub->tags), .text = kap_small_alloc(id.n + 1), .n = id.n
-        };
+        *cache = (struct kap_alert_id){ .name_id = sub->name->id,
+                                        .tags = kap_tags_ref(sub->tags),
+                                        .text = kap_small_alloc(id.n + 1),
+                                        .n = (uint32_t)id.n };
         memcpy(cache->text, id.p, id.n);
         cache->text[id.n] = '\0';
         kap_node_charge(n, (int64_t)id.n);

@@ -37,13 +37,13 @@ struct kap_alert_texts {
 
 /* The cached event ID of a group's latest message. Following messages with the same name and tags have the same ID. */
 struct kap_alert_id {
-    /* The measurement of the message. */
-    const struct kap_sym *name;
     /* The tags of the message, or NULL if no ID is cached. A reference is held, so that pointers can be compared. */
     const struct kap_tags *tags;
     /* The ID, with a length of `n` bytes. Owned. */
     char *text;
-    size_t n;
+    uint32_t n;
+    /* The symbol ID of the message's measurement. */
+    uint32_t name_id;
     /* The result of kap_event_hash_source() for events with this ID. It is zero before the first event. */
     uint64_t source[2];
 };
