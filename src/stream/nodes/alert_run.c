@@ -20,9 +20,9 @@ static const char *const counters[] = { "alerts_triggered",
 /* Stores the point and its level as a sample for GET /explain. */
 static void take_sample(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level level)
 {
-    struct kap_str id = KAP_STR("");
+    struct kap_str id = { 0 };
     const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
-    if (kap_eval_samples_has_series(&s->samples, p->group) || alert_event_id(n, s, &sub, &id))
+    if (!kap_eval_samples_needs_id(&s->samples, p->group) || alert_render_id(n, s, &sub, &id))
         kap_eval_samples_add_point(&s->samples, p, id, level, kap_node_message_cause(n));
     kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
@@ -151,12 +151,12 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         end_superseded_alerts(n, s, g, &sub, p);
 }
 
-/* Returns true if a row qualifies for the fast path: it has the group's current event ID, is not needed as a sample,
+/* Returns true if a row qualifies for the fast path: it has the group's current event ID,
  * and raises no event if its level is unchanged. */
 static bool is_routine(const struct kap_node *n, const struct state *s, const struct group *g,
                        const struct kap_row_points *p, uint8_t at)
 {
-    return g->subject_hash == alert_hash_subject(s, p->name, p->tags[at]) && p->time_ns[at] < s->samples.from_ns &&
+    return g->subject_hash == alert_hash_subject(s, p->name, p->tags[at]) &&
            (g->kind != ALERTED || alert_stays_silent(n, s, g, p->time_ns[at]));
 }
 
@@ -181,7 +181,7 @@ static uint32_t evaluate_rows(struct kap_node *n, const struct compiled *c, stru
  * number. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
-    const struct state *s = state;
+    struct state *s = state;
     struct kap_rows routine = *r;
     uint8_t levels[KAP_ROWS_MAX] = { KAP_LEVEL_OK };
     if (!s->compiled || s->compiled->when || s->period_warmup.since_ns == INT64_MAX || s->count_warmup.seen)
@@ -191,15 +191,21 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         k++;
     routine.n = k;
     const uint32_t evaluated = evaluate_rows(n, s->compiled, routine, levels);
-    for (k = 0; k < evaluated; k++) {
-        const struct group *g = gs[k];
-        const uint8_t at = r->at[k];
-        if (levels[at] != alert_current_level(g))
-            break;
-        if (g->kind == ALERTED)
-            alert_note_level(s, g->alerted, levels[at], r->points->time_ns[at]);
+    int64_t newest_ns = INT64_MIN;
+    bool has_alerted = false;
+    for (k = 0; k < evaluated && levels[r->at[k]] == alert_current_level(gs[k]); k++) {
+        newest_ns = KAP_MAX(newest_ns, r->points->time_ns[r->at[k]]);
+        has_alerted |= ((const struct group *)gs[k])->kind == ALERTED;
     }
-    return k;
+    routine.n = k;
+    if (newest_ns >= s->samples.from_ns && s->samples.store)
+        routine.n = kap_eval_samples_add_rows(&s->samples, &routine, levels);
+    for (k = 0; has_alerted && k < routine.n; k++) {
+        const struct group *g = gs[k];
+        if (g->kind == ALERTED)
+            alert_note_level(s, g->alerted, levels[r->at[k]], r->points->time_ns[r->at[k]]);
+    }
+    return routine.n;
 }
 
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)

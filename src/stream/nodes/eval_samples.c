@@ -5,32 +5,22 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "base/small_alloc.h"
 #include "stream/nodes/measure.h"
 #include "stream/runtime/window_ring.h"
 
 #include <math.h>
-#include <stdatomic.h>
 
-/* The span of data time that the samples of a series should cover. */
-#define SPAN_NS (2 * KAP_HOUR)
 /* The period of data time in which at most POINTS_MAX points are sampled. */
 #define PERIOD_NS KAP_MINUTE
-/* The limits for the samples of a series, the recorded fields of each node above, the sampled points in a period, and
+/* The limits for the recorded fields of each node above, the sampled points in a period, and
  * the series of a node. */
-enum { SAMPLES_MAX = 128, FIELDS_MAX = 4, POINTS_MAX = 2048, SERIES_MAX = 4096 };
+enum { FIELDS_MAX = 4, POINTS_MAX = 2048, SERIES_MAX = 4096 };
 
 /* Causes are recorded for this many of the sampled points in a period. */
 enum { CAUSES_MAX = 256 };
 
-/* Each series gets space for LEAST_SAMPLES whatever the memory use. A series that is not OK may grow until
- * ALERTING_FACTOR times the memory limit is used. */
-enum { LEAST_SAMPLES = 8, ALERTING_FACTOR = 3 };
+enum { CACHE_LINE = 64, USUAL_SERIES_BYTES = 3 * CACHE_LINE };
 enum { RING_POINTS_MAX = 1024 }; /* Larger batches are not searched for their lowest and highest values. */
-/* The least time between two samples with the same level. */
-#define SAMPLE_GAP_NS (SPAN_NS / SAMPLES_MAX)
-
-static _Atomic size_t total_bytes; /* The memory that the samples of all nodes use. */
 
 static struct kap_eval_samples_series *find_series(const struct kap_eval_samples_store *r, const struct kap_group *g)
 {
@@ -86,33 +76,17 @@ void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *
     samples->from_ns = r->nnames ? INT64_MIN : INT64_MAX;
 }
 
-/* Returns the memory for `cap` samples with `width` values each, including the extra row of the latest point. */
-static size_t compute_bytes(size_t cap, size_t width)
-{
-    return cap * sizeof(struct kap_eval_sample) + (cap + 1) * width * sizeof(float);
-}
-
-void kap_eval_samples_series_free(struct kap_eval_samples_series *s)
-{
-    total_bytes -= sizeof *s + compute_bytes(s->cap, s->width);
-    kap_tags_unref(s->tags);
-    kap_small_free(s->ring);
-    kap_small_free(s->rows);
-    kap_small_free(s);
-}
-
 void kap_eval_samples_close(struct kap_eval_samples *samples)
 {
     if (!samples->store)
         return;
-    if (samples->store->first && *samples->store->task)
+    if (samples->store->series.n && *samples->store->task)
         kap_eval_samples_retain(samples->store);
     kap_free(samples->store->task);
     kap_free(samples->store->node);
-    for (struct kap_eval_samples_series *s = samples->store->first, *next; s; s = next) {
-        next = s->next;
+    struct kap_eval_samples_series *s;
+    for (size_t at = 0; (s = kap_table_next(&samples->store->series, &at));)
         kap_eval_samples_series_free(s);
-    }
     kap_table_done(&samples->store->series);
     for (size_t i = 0; i < samples->store->nabove; i++)
         kap_columns_done(&samples->store->above[i].reads);
@@ -120,9 +94,17 @@ void kap_eval_samples_close(struct kap_eval_samples *samples)
     *samples = (struct kap_eval_samples){ .from_ns = INT64_MAX };
 }
 
-bool kap_eval_samples_has_series(const struct kap_eval_samples *samples, const struct kap_group *g)
+/* Returns true if the node may have another series. Retained samples are dropped if they are in the way. */
+static bool make_space(const struct kap_eval_samples_store *r)
 {
-    return find_series(samples->store, g) != NULL;
+    if (kap_eval_samples_is_memory_full())
+        kap_eval_samples_drop_retained();
+    return !kap_eval_samples_is_memory_full() && r->series.n < SERIES_MAX;
+}
+
+bool kap_eval_samples_needs_id(const struct kap_eval_samples *samples, const struct kap_group *g)
+{
+    return !find_series(samples->store, g) && make_space(samples->store);
 }
 
 void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g)
@@ -132,8 +114,6 @@ void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_
     if (!s)
         return;
     kap_table_remove(&r->series, g->index, s);
-    *(s->prev ? &s->prev->next : &r->first) = s->next;
-    *(s->next ? &s->next->prev : &r->last) = s->prev;
     kap_eval_samples_series_free(s);
 }
 
@@ -238,116 +218,110 @@ static void put_causes(struct kap_eval_samples_store *r, float *row, const struc
 
 /* --- Taking samples --- */
 
-void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size_t width)
-{
-    float *rows = kap_small_alloc((cap + 1) * width * sizeof *rows);
-    struct kap_eval_sample *ring = kap_small_alloc(cap * sizeof *ring);
-    for (size_t i = 0; i < (cap + 1) * width; i++)
-        rows[i] = NAN;
-    for (size_t i = 0; s->rows && i <= s->cap; i++)
-        memcpy(rows + i * width, s->rows + i * s->width, s->width * sizeof *rows);
-    total_bytes += compute_bytes(cap, width) - compute_bytes(s->cap, s->width);
-    if (s->n)
-        memcpy(ring, s->ring, s->n * sizeof *ring);
-    kap_small_free(s->rows);
-    kap_small_free(s->ring);
-    s->rows = rows;
-    s->ring = ring;
-    s->cap = cap;
-    s->width = width;
-}
-
-/* Returns true if the series may get space for more samples. A few are always allowed, because the many series of a
- * large site would use up the memory with their first samples. */
-static bool may_grow(const struct kap_eval_samples_series *s)
-{
-    const size_t most_bytes = (size_t)KAP_EVAL_SAMPLES_BYTES * (s->level == KAP_LEVEL_OK ? 1 : ALERTING_FACTOR);
-    return s->cap < LEAST_SAMPLES || (s->cap < SAMPLES_MAX && total_bytes <= most_bytes);
-}
-
-/* Adds a sample with the values of the latest point. If the ring is full and may not grow, the oldest sample is
- * replaced. */
-static void add_sample(struct kap_eval_samples_series *s)
-{
-    if (s->n == s->cap && s->first == 0 && may_grow(s))
-        kap_eval_samples_resize(s, 2 * s->cap, s->width);
-    size_t at = s->n;
-    if (s->n < s->cap) {
-        s->n++;
-    } else {
-        at = s->first;
-        s->first = (s->first + 1) % s->cap;
-    }
-    s->ring[at] = (struct kap_eval_sample){ s->last_ns, (uint8_t)s->level };
-    memcpy(s->rows + (at + 1) * s->width, s->rows, s->width * sizeof *s->rows);
-}
-
 bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples)
 {
     return samples->from_ns == INT64_MIN && samples->store->points < CAUSES_MAX;
+}
+
+static bool begins_period(const struct kap_eval_samples_store *r, int64_t time_ns)
+{
+    return time_ns < r->period_start_ns || (uint64_t)time_ns - (uint64_t)r->period_start_ns >= PERIOD_NS;
 }
 
 /* Counts a sampled point. After POINTS_MAX of them, no more are sampled until the period has passed. */
 static void count_point(struct kap_eval_samples *samples, int64_t time_ns)
 {
     struct kap_eval_samples_store *r = samples->store;
-    if (time_ns - r->period_start_ns >= PERIOD_NS || time_ns < r->period_start_ns) {
+    if (begins_period(r, time_ns)) {
         r->period_start_ns = time_ns;
         r->points = 0;
     }
     samples->from_ns = ++r->points < POINTS_MAX ? INT64_MIN : r->period_start_ns + PERIOD_NS;
 }
 
-/* Returns the series of the point's group, and creates it if it is new. Returns NULL if there are too many series, or
- * no memory is left. */
-static struct kap_eval_samples_series *get_series(struct kap_eval_samples_store *r, const struct kap_point *p,
+static struct kap_eval_samples_series *add_series(struct kap_eval_samples_store *r, const struct kap_point *p,
                                                   struct kap_str id)
 {
-    const struct kap_group *g = p->group;
-    struct kap_eval_samples_series *s = find_series(r, g);
-    if (!s && total_bytes > KAP_EVAL_SAMPLES_BYTES)
-        kap_eval_samples_drop_retained();
-    if (s || total_bytes > KAP_EVAL_SAMPLES_BYTES || r->series.n >= SERIES_MAX)
-        return s;
-    s = kap_small_calloc(sizeof *s + id.n + 1);
-    total_bytes += sizeof *s;
-    memcpy(s->id, id.p, id.n);
-    s->group = g;
-    s->tags = kap_tags_ref(p->tags);
-    kap_eval_samples_resize(s, 2, r->ncolumns);
-    kap_table_add(&r->series, g->index, s);
-    s->prev = r->last;
-    *(r->last ? &r->last->next : &r->first) = s;
-    r->last = s;
-    if (*r->task)
-        kap_eval_samples_continue(r, s);
-    return s;
+    struct kap_eval_samples_series *s = kap_eval_samples_series_new(p, id, r->nnames);
+    s->number = r->created++;
+    kap_table_add(&r->series, p->group->index, s);
+    return *r->task ? kap_eval_samples_continue(r, s) : s;
+}
+
+/* Stores the i-th field of the alert's input as that of the latest point, and returns its value for the row. `v` may be NULL. */
+static float put_input(struct kap_eval_samples_store *r, struct kap_eval_samples_series *s, size_t i,
+                       const struct kap_value *v)
+{
+    s->last[i] = to_number(v);
+    if (v && !isnan(s->last[i]))
+        r->types[i] = v->type;
+    return (float)s->last[i];
 }
 
 void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct kap_point *p, struct kap_str id,
                                 enum kap_level level, const struct kap_message_cause *cause)
 {
     struct kap_eval_samples_store *r = samples->store;
-    float row[KAP_EVAL_SAMPLES_COLUMNS];
     count_point(samples, p->time_ns);
-    struct kap_eval_samples_series *s = get_series(r, p, id);
+    struct kap_eval_samples_series *s = find_series(r, p->group);
+    if (!s && id.p && make_space(r))
+        s = add_series(r, p, id);
     if (!s)
         return;
+    struct kap_eval_sample point = { p->time_ns, level };
     for (size_t i = 0; i < KAP_EVAL_SAMPLES_COLUMNS; i++)
-        row[i] = NAN;
+        point.row[i] = NAN;
+    for (size_t i = 0; i < r->nnames; i++)
+        point.row[i] = put_input(r, s, i, kap_point_field(p, r->columns[i].field));
+    put_causes(r, point.row, p, cause);
+    (void)kap_eval_samples_series_add(&r->series, s, &point, r->ncolumns, false);
+}
+
+/* Records the row at the position `at`. `fields` has the index among the rows' fields of each name, or -1. */
+static void add_row(struct kap_eval_samples_store *r, struct kap_eval_samples_series *s, const struct kap_rows *rows,
+                    const int *fields, uint8_t at, enum kap_level level)
+{
+    struct kap_eval_sample point = { rows->points->time_ns[at], level };
     for (size_t i = 0; i < r->nnames; i++) {
-        const struct kap_value *v = kap_point_field(p, r->columns[i].field);
-        s->last[i] = to_number(v);
-        row[i] = (float)s->last[i];
-        r->types[i] = v && !isnan(s->last[i]) ? v->type : r->types[i];
+        struct kap_value v = { .type = KAP_MISSING };
+        const struct kap_rows_field *f = fields[i] < 0 ? NULL : &rows->fields[fields[i]];
+        if (f)
+            v = kap_cell_value(f->type, f->v ? f->v[at] : rows->points->cells[at][f->source]);
+        point.row[i] = put_input(r, s, i, &v);
     }
-    put_causes(r, row, p, cause);
-    if (s->width < r->ncolumns)
-        kap_eval_samples_resize(s, s->cap, r->ncolumns);
-    memcpy(s->rows, row, s->width * sizeof *row);
-    s->last_ns = p->time_ns;
-    s->level = level;
-    const struct kap_eval_sample *latest = s->n ? kap_eval_sample(s, s->n - 1) : NULL;
-    if (!latest || latest->level != (uint8_t)level || p->time_ns - latest->time_ns >= SAMPLE_GAP_NS)
-        add_sample(s);
+    (void)kap_eval_samples_series_add(&r->series, s, &point, r->nnames, false);
+}
+
+static void prefetch_series(const struct kap_eval_samples_store *r, const struct kap_rows *rows)
+{
+    for (uint32_t k = 0; k < rows->n; k++)
+        kap_table_prefetch(&r->series, rows->points->groups[rows->at[k]]->index);
+    for (uint32_t k = 0; k < rows->n; k++) {
+        const struct kap_eval_samples_series *s = kap_table_match(&r->series, rows->points->groups[rows->at[k]]->index,
+                                                                  &(size_t){ 0 });
+        for (size_t offset = 0; s && offset < USUAL_SERIES_BYTES; offset += CACHE_LINE)
+            __builtin_prefetch((const char *)s + offset);
+    }
+}
+
+uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struct kap_rows *rows, const uint8_t *levels)
+{
+    struct kap_eval_samples_store *r = samples->store;
+    int fields[KAP_EVAL_SAMPLES_NAMES] = { 0 };
+    for (size_t i = 0; i < r->nnames; i++)
+        fields[i] = kap_rows_find(rows, r->columns[i].field);
+    prefetch_series(r, rows);
+    for (uint32_t k = 0; k < rows->n; k++) {
+        const uint8_t at = rows->at[k];
+        const int64_t time_ns = rows->points->time_ns[at];
+        if (time_ns < samples->from_ns)
+            continue;
+        struct kap_eval_samples_series *s = find_series(r, rows->points->groups[at]);
+        if (r->points < CAUSES_MAX || begins_period(r, time_ns) || (!s && make_space(r)))
+            return k;
+        count_point(samples, time_ns);
+        if (s)
+            add_row(r, s, rows, fields, at, (enum kap_level)levels[at]);
+    }
+    return rows->n;
 }

@@ -24,6 +24,8 @@ enum { EVENTS_SHOWN = 200 };
 struct moment {
     const struct kap_eval_samples_store *r;
     const struct kap_eval_samples_series *s;
+    /* The unpacked samples of the series, followed by its latest point. */
+    const struct kap_eval_sample *samples;
     int64_t time_ns;
     /* The stored values of the sample, by column. */
     const float *row;
@@ -59,9 +61,9 @@ static void load_sample(struct moment *m, size_t sample)
     const struct kap_eval_samples_series *s = m->s;
     const bool is_last = sample == s->n;
     m->nfields = 0;
-    m->time_ns = is_last ? s->last_ns : kap_eval_sample(s, sample)->time_ns;
-    m->level = is_last ? s->level : (enum kap_level)kap_eval_sample(s, sample)->level;
-    m->row = is_last ? s->rows : kap_eval_samples_row(s, sample);
+    m->time_ns = m->samples[sample].time_ns;
+    m->level = m->samples[sample].level;
+    m->row = m->samples[sample].row;
     for (size_t i = 0; i < m->r->nnames; i++) {
         const double v = is_last ? s->last[i] : round_float(m->row[i]);
         if (!isnan(v))
@@ -78,7 +80,7 @@ static bool find_moment(struct moment *m, int64_t at_ns)
     const struct kap_eval_samples_series *s = m->s;
     const bool is_last = s->last_ns <= at_ns;
     size_t n = 0;
-    while (!is_last && n < s->n && kap_eval_sample(s, n)->time_ns <= at_ns)
+    while (!is_last && n < s->n && m->samples[n].time_ns <= at_ns)
         n++;
     load_sample(m, n ? n - 1 : s->n);
     return is_last || n > 0;
@@ -217,14 +219,18 @@ static void write_sentence(enum kap_level level, const struct kap_measure *measu
     kap_json_member_str(j, "sentence", kap_buf_str(&b));
 }
 
-/* Writes an array with a column's value in each sample, and in the latest point if that is not a sample. */
-static void write_column(const struct kap_eval_samples_series *s, size_t column, const char *key, struct kap_json *j)
+/* Returns the number of samples, plus 1 if the latest point has another time than the newest of them. */
+static size_t count_shown(const struct kap_eval_samples_series *s)
 {
-    const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
+    return (size_t)s->n + (s->sample_ns != s->last_ns);
+}
+
+/* Writes an array with a column's value in each sample, and in the latest point if that is not a sample. */
+static void write_column(const struct moment *m, size_t column, const char *key, struct kap_json *j)
+{
     kap_json_member_array(j, key);
-    for (size_t i = 0; i < s->n + more; i++) {
-        const float *row = i < s->n ? kap_eval_samples_row(s, i) : s->rows;
-        const double v = column < s->width ? round_float(row[column]) : NAN;
+    for (size_t i = 0; i < count_shown(m->s); i++) {
+        const double v = column < m->r->ncolumns ? round_float(m->samples[i].row[column]) : NAN;
         if (isnan(v))
             kap_json_null(j);
         else
@@ -270,11 +276,11 @@ static void write_input(const struct moment *m, struct kap_json *j)
     kap_json_member_str(j, "node", kap_str(c->node->name));
     kap_json_member_str(j, "field", kap_sym_str(c->field));
     if (c->kind == KAP_EXPLANATION_LOWEST) {
-        write_column(m->s, i, "lowest", j);
+        write_column(m, i, "lowest", j);
         /* The column of the highest values directly follows that of the lowest. */
-        write_column(m->s, i + 1, "highest", j);
+        write_column(m, i + 1, "highest", j);
     } else {
-        write_column(m->s, i, "values", j);
+        write_column(m, i, "values", j);
     }
     kap_json_object_end(j);
 }
@@ -287,7 +293,7 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
     const struct kap_expr field = { .kind = KAP_EXPR_REFERENCE,
                                     .name = kap_sym_str(read ? read : m->r->columns[0].field) };
     const struct kap_comparison curve = { .measured = shown->comparison.e ? shown->comparison.measured : &field };
-    struct moment sample = { .r = m->r, .s = m->s, .arena = m->arena };
+    struct moment sample = { .r = m->r, .s = m->s, .samples = m->samples, .arena = m->arena };
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     kap_comparison_write_name(&curve, &name);
     kap_json_member_str(j, "field", kap_buf_str(&name));
@@ -306,18 +312,16 @@ static void write_curve(const struct moment *m, const struct kap_measure *shown,
 /* Writes the member "series": the curve, with the time and the level of each sample. */
 static void write_series(const struct moment *m, const struct kap_measure *shown, struct kap_json *j)
 {
-    const struct kap_eval_samples_series *s = m->s;
-    const bool more = s->n == 0 || kap_eval_sample(s, s->n - 1)->time_ns != s->last_ns;
     kap_json_member_object(j, "series");
-    write_curve(m, shown, s->n + more, j);
-    kap_json_member_time(j, "from", s->n ? kap_eval_sample(s, 0)->time_ns : s->last_ns);
+    write_curve(m, shown, count_shown(m->s), j);
+    kap_json_member_time(j, "from", m->samples[0].time_ns);
     kap_json_member_array(j, "times");
-    for (size_t i = 0; i < s->n + more; i++)
-        kap_json_i64(j, (i < s->n ? kap_eval_sample(s, i)->time_ns : s->last_ns) / KAP_MS);
+    for (size_t i = 0; i < count_shown(m->s); i++)
+        kap_json_i64(j, m->samples[i].time_ns / KAP_MS);
     kap_json_array_end(j);
     kap_json_member_array(j, "levels");
-    for (size_t i = 0; i < s->n + more; i++)
-        kap_json_i64(j, i < s->n ? kap_eval_sample(s, i)->level : (int64_t)s->level);
+    for (size_t i = 0; i < count_shown(m->s); i++)
+        kap_json_i64(j, m->samples[i].level);
     kap_json_array_end(j);
     write_input(m, j);
     kap_json_object_end(j);
@@ -352,25 +356,45 @@ static void write_limits(const struct kap_measure *measures, const struct kap_me
 }
 
 /* Writes the member "events": the event IDs of the node's series. */
-static void write_events(const struct kap_eval_samples_store *r, struct kap_json *j)
+static void write_events(const struct kap_eval_samples_series *const *list, struct kap_json *j)
 {
-    size_t n = 0;
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
     kap_json_member_array(j, "events");
-    for (const struct kap_eval_samples_series *s = r->first; s && n < EVENTS_SHOWN; s = s->next, n++)
-        kap_json_cstr(j, s->id);
+    for (size_t i = 0; i < EVENTS_SHOWN && list[i]; i++)
+        kap_json_str(j, kap_eval_samples_get_id(list[i], &id));
     kap_json_array_end(j);
 }
 
 /* --- Choosing the series --- */
+
+static int compare_numbers(const void *a, const void *b)
+{
+    const struct kap_eval_samples_series *const *x = a, *const *y = b;
+    return (*x)->number < (*y)->number ? -1 : (*x)->number > (*y)->number;
+}
+
+/* Returns the node's series in order of creation, followed by NULL. */
+static const struct kap_eval_samples_series **list_series(const struct kap_eval_samples_store *r,
+                                                          struct kap_arena *arena)
+{
+    const struct kap_eval_samples_series **list = KAP_ARENA_ARRAY(arena, const struct kap_eval_samples_series *,
+                                                                  r->series.n + 1);
+    for (size_t i = 0, at = 0; i < r->series.n; i++)
+        list[i] = kap_table_next(&r->series, &at);
+    qsort((void *)list, r->series.n, sizeof *list, compare_numbers);
+    return list;
+}
 
 /* Returns how far the series is from the limit of its lowest level. The result is negative for series that are not OK,
  * so they come first, and the highest level before the others. */
 static double compute_distance(const struct kap_eval_samples_store *r, const struct kap_eval_samples_series *s,
                                struct kap_arena *arena)
 {
-    struct moment m = { .r = r, .s = s, .arena = arena };
+    struct kap_eval_sample samples[KAP_EVAL_SAMPLES_MAX + 1];
+    struct moment m = { .r = r, .s = s, .samples = samples, .arena = arena };
     if (s->level != KAP_LEVEL_OK)
         return -(double)s->level;
+    kap_eval_samples_series_unpack(s, samples);
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL && find_moment(&m, INT64_MAX); l++) {
         const struct kap_comparison n = measure_level(&m, l).comparison;
         if (n.e)
@@ -379,35 +403,39 @@ static double compute_distance(const struct kap_eval_samples_store *r, const str
     return INFINITY;
 }
 
-/* Returns the series with the event ID `event`, or NULL. If `event` is empty, it returns the series that is nearest to
- * an alert. */
-static const struct kap_eval_samples_series *choose_series(const struct kap_eval_samples_store *r, struct kap_str event,
-                                                           struct kap_arena *arena)
+/* Returns the series of the list that is nearest to an alert, or NULL if the list is empty. */
+static const struct kap_eval_samples_series *find_nearest(const struct kap_eval_samples_store *r,
+                                                          const struct kap_eval_samples_series *const *list,
+                                                          struct kap_arena *arena)
 {
     enum { SEARCHED_MAX = 500 }; /* The search is limited, because the task is blocked meanwhile. */
     const struct kap_eval_samples_series *best = NULL;
     double least = INFINITY;
-    size_t n = 0;
-    for (const struct kap_eval_samples_series *s = r->first; s; s = s->next) {
-        if (event.n && kap_str_is(event, s->id))
-            return s;
-        if (event.n || n++ >= SEARCHED_MAX)
-            continue;
-        const double d = compute_distance(r, s, arena);
+    for (size_t i = 0; i < SEARCHED_MAX && list[i]; i++) {
+        const double d = compute_distance(r, list[i], arena);
         if (!best || d < least) {
-            best = s;
+            best = list[i];
             least = d;
         }
     }
     return best;
 }
 
+/* Returns the oldest series with this event ID, or NULL. */
+static const struct kap_eval_samples_series *find_event(const struct kap_eval_samples_store *r, struct kap_str event)
+{
+    const struct kap_eval_samples_series *found = NULL, *s;
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    for (size_t at = 0; (s = kap_table_next(&r->series, &at));)
+        if (kap_str_eq(event, kap_eval_samples_get_id(s, &id)) && (!found || s->number < found->number))
+            found = s;
+    return found;
+}
+
 const struct kap_group *kap_eval_samples_find_group(const struct kap_eval_samples *samples, struct kap_str event)
 {
-    for (const struct kap_eval_samples_series *s = samples->store ? samples->store->first : NULL; s; s = s->next)
-        if (kap_str_is(event, s->id))
-            return s->group;
-    return NULL;
+    const struct kap_eval_samples_series *s = samples->store ? find_event(samples->store, event) : NULL;
+    return s ? s->group : NULL;
 }
 
 static void add_value(struct kap_explanation_values *values, const struct kap_eval_samples_column *c, double v)
@@ -426,7 +454,7 @@ static void add_values(const struct moment *m, struct kap_explanation_values *va
             const struct kap_eval_samples_column c = { r->above[a].node, m->fields[i].key, KAP_EXPLANATION_FIELD };
             add_value(values, &c, v->type == KAP_INT ? (double)v->i : v->f);
         }
-    for (size_t c = r->nnames; c < m->s->width; c++)
+    for (size_t c = r->nnames; c < r->ncolumns; c++)
         add_value(values, &r->columns[c], round_float(m->row[c]));
 }
 
@@ -436,11 +464,18 @@ bool kap_eval_samples_explain(const struct kap_eval_samples *samples, const stru
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_measure measures[KAP_EVAL_SAMPLES_LEVELS] = { 0 };
     const struct kap_eval_samples_store *r = samples->store;
-    struct moment m = { .r = r, .arena = arena, .s = r ? choose_series(r, q->event, arena) : NULL };
+    if (!r)
+        return false;
+    const struct kap_eval_samples_series **list = list_series(r, arena);
+    struct kap_eval_sample unpacked[KAP_EVAL_SAMPLES_MAX + 1];
+    struct moment m = { .r = r, .samples = unpacked, .arena = arena };
+    m.s = q->event.n ? find_event(r, q->event) : find_nearest(r, list, arena);
     if (!m.s)
         return false;
-    kap_json_member_str(out, "event", kap_str(m.s->id));
-    write_events(r, out);
+    kap_eval_samples_series_unpack(m.s, unpacked);
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    kap_json_member_str(out, "event", kap_eval_samples_get_id(m.s, &id));
+    write_events(list, out);
     const bool has_sample = find_moment(&m, q->at_ns);
     for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++)
         measures[l] = measure_level(&m, l);

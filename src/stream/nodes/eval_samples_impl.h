@@ -1,5 +1,5 @@
 /* Internal header of the evaluation samples, the recent input of an alert node that GET /explain shows (see
- * eval_samples.h). eval_samples.c records the samples, eval_samples_explain.c reads them, and eval_samples_retained.c
+ * eval_samples.h). eval_samples.c records the samples, eval_samples_series.c stores them, eval_samples_explain.c reads them, and eval_samples_retained.c
  * keeps them over a restart of the task.
  *
  * Each sample has a *row* of floats. All series of a node have the same *columns*: first the fields that the alert's
@@ -14,32 +14,37 @@
 /* The limits for the fields that the conditions read, for all columns, and for the recorded nodes above the alert. */
 enum { KAP_EVAL_SAMPLES_NAMES = 6, KAP_EVAL_SAMPLES_COLUMNS = 16, KAP_EVAL_SAMPLES_ABOVE = 8 };
 
-/* The samples of one group of the alert node. */
+enum { KAP_EVAL_SAMPLES_MAX = 128 }; /* The most samples of a series. */
+
+/* A sample or a point in unpacked form. */
+struct kap_eval_sample {
+    int64_t time_ns;
+    enum kap_level level;
+    /* The values by column, with NAN for unknown ones. */
+    float row[KAP_EVAL_SAMPLES_COLUMNS];
+};
+
+/* One group of the alert node. Its event ID and its packed samples follow in the same allocation. */
 struct kap_eval_samples_series {
     const struct kap_group *group;
-    /* Links in the node's list of series, in order of creation. */
-    struct kap_eval_samples_series *next, *prev;
     /* The tags of the first point. A reference is held. */
     const struct kap_tags *tags;
-    struct kap_eval_sample {
-        int64_t time_ns;
-        uint8_t level;
-        /* The time and level of each sample, in a ring that grows. */
-    } * ring;
-    /* `cap` + 1 rows of `width` values, with NAN for unknown ones. Row 0 is for the latest point, and row i + 1 for
-     * `ring[i]`. */
-    float *rows;
-    /* The number of samples, the capacity of the ring, the index of its oldest sample, and the number of values in a
-     * row. */
-    size_t n, cap, first, width;
-    /* The time of the latest point, which need not have become a sample. */
-    int64_t last_ns;
+    /* The times of the newest sample, and of the latest point, which need not have become a sample. */
+    int64_t sample_ns, last_ns;
+    /* The node numbers its series in order of creation. */
+    uint32_t number;
+    /* The offset of the packed samples from the start of the struct. */
+    uint32_t entries_at;
+    /* The bytes that they use, and that are allocated for them. */
+    uint16_t used, cap;
+    /* The number of samples, the length of `last`, and the level of the latest point. */
+    uint8_t n, nnames, level;
+    /* The latest point is the newest sample. */
+    bool is_last_sample : 1;
+    /* The event ID ends with the ID of the group, as it does by default. That part is not stored. */
+    bool id_ends_with_group : 1;
     /* The fields of the latest point, with full precision. */
-    double last[KAP_EVAL_SAMPLES_NAMES];
-    /* The level of the latest point. */
-    enum kap_level level;
-    /* The event ID. */
-    char id[];
+    double last[];
 };
 
 /* A node above the alert whose output is recorded. */
@@ -77,7 +82,8 @@ struct kap_eval_samples_store {
     size_t nabove;
     /* The series, by the index of their group. */
     struct kap_table series;
-    struct kap_eval_samples_series *first, *last;
+    /* Number of series that were ever created. */
+    uint32_t created;
     /* The data time at which the present sampling period began. */
     int64_t period_start_ns;
     /* Number of points sampled in that period. */
@@ -87,31 +93,29 @@ struct kap_eval_samples_store {
     char *task, *node;
 };
 
+/* Returns true if the series of all nodes use more than KAP_EVAL_SAMPLES_BYTES. */
+bool kap_eval_samples_is_memory_full(void);
+/* Creates an empty series for the point's group, with space for `nnames` fields. */
+struct kap_eval_samples_series *kap_eval_samples_series_new(const struct kap_point *p, struct kap_str id,
+                                                            size_t nnames);
 void kap_eval_samples_series_free(struct kap_eval_samples_series *s);
-/* Reallocates the series for `cap` samples with `width` values each. Neither may shrink. */
-void kap_eval_samples_resize(struct kap_eval_samples_series *s, size_t cap, size_t width);
+/* Replaces the contents of `buf` with the event ID of the series, and returns them. Its group must still exist. */
+struct kap_str kap_eval_samples_get_id(const struct kap_eval_samples_series *s, struct kap_buf *buf);
+/* Stores the first `width` columns of the latest point, and makes it a sample if one is due. That may replace the oldest sample, unless `is_continued` says that it is a retained one. Returns the series, which may have moved, also in `table`. */
+struct kap_eval_samples_series *kap_eval_samples_series_add(struct kap_table *table, struct kap_eval_samples_series *s,
+                                                            const struct kap_eval_sample *point, size_t width,
+                                                            bool is_continued);
+/* Fills `ret` with the `s->n` samples, oldest first, and then with the latest point. */
+void kap_eval_samples_series_unpack(const struct kap_eval_samples_series *s,
+                                    struct kap_eval_sample ret[KAP_EVAL_SAMPLES_MAX + 1]);
 
 /* Takes over the series and names of a node that is being closed, and retains them. This function and the next two are
  * thread-safe. */
 void kap_eval_samples_retain(struct kap_eval_samples_store *r);
 /* Frees all retained samples, when memory is needed for new ones. It is cheap if there are none. */
 void kap_eval_samples_drop_retained(void);
-/* Gives a new series the retained samples that a node of the same task had for its event ID, if there are any. */
-void kap_eval_samples_continue(const struct kap_eval_samples_store *r, struct kap_eval_samples_series *s);
-
-/* Returns the index in the ring of the i-th sample, counted from the oldest. */
-static inline size_t kap_eval_samples_ring_index(const struct kap_eval_samples_series *s, size_t i)
-{
-    return (s->first + i) % s->cap;
-}
-/* These two return the i-th sample, counted from the oldest, and its row. */
-static inline const struct kap_eval_sample *kap_eval_sample(const struct kap_eval_samples_series *s, size_t i)
-{
-    return &s->ring[kap_eval_samples_ring_index(s, i)];
-}
-static inline const float *kap_eval_samples_row(const struct kap_eval_samples_series *s, size_t i)
-{
-    return s->rows + (kap_eval_samples_ring_index(s, i) + 1) * s->width;
-}
+/* Gives a new series the retained samples that a node of the same task had for its event ID, if there are any. Returns the series, which may have moved. */
+struct kap_eval_samples_series *kap_eval_samples_continue(struct kap_eval_samples_store *r,
+                                                          struct kap_eval_samples_series *s);
 
 #endif

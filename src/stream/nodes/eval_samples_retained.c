@@ -9,6 +9,8 @@
 #include "base/map.h"
 #include "base/mem.h"
 
+#include <math.h>
+
 /* Entries that are older than this are removed when the next one is added. */
 #define RETAIN_NS (5 * KAP_MINUTE)
 /* The most nodes whose samples are retained. */
@@ -68,13 +70,17 @@ void kap_eval_samples_retain(struct kap_eval_samples_store *r)
     k.series = kap_map_new();
     for (size_t i = 0; i < r->nnames; i++)
         k.names[i] = r->columns[i].field;
-    for (struct kap_eval_samples_series *s = KAP_STEAL(r->first), *next; s; s = next) {
-        next = s->next;
-        /* Several groups may have the same ID. The last one is kept. */
-        struct kap_eval_samples_series *same = kap_map_put(k.series, kap_str(s->id), s);
-        if (same)
-            kap_eval_samples_series_free(same);
+    struct kap_eval_samples_series *s;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t at = 0; (s = kap_table_next(&r->series, &at));) {
+        /* Several groups may have the same ID. The one that was created last is kept. */
+        const struct kap_str id = kap_eval_samples_get_id(s, &text);
+        const struct kap_eval_samples_series *same = kap_map_get(k.series, id);
+        struct kap_eval_samples_series *dropped = same && same->number > s->number ? s : kap_map_put(k.series, id, s);
+        if (dropped)
+            kap_eval_samples_series_free(dropped);
     }
+    kap_table_done(&r->series);
     retained[nretained++] = k;
     kap_unlock(&lock);
 }
@@ -96,40 +102,41 @@ static bool find_columns(const struct retained_node *k, const struct kap_eval_sa
 /* Removes and returns the retained series with this event ID, or NULL, and fills `columns` as find_columns() does. It
  * prefers the node with the same name, but accepts another one of the task, because inserting a node into the script
  * changes the names below. The caller holds `lock`. */
-static struct kap_eval_samples_series *take_series(const struct kap_eval_samples_store *r, const char *id,
+static struct kap_eval_samples_series *take_series(const struct kap_eval_samples_store *r, struct kap_str id,
                                                    size_t columns[KAP_EVAL_SAMPLES_NAMES])
 {
     size_t found = nretained;
     for (size_t i = 0; i < nretained; i++)
         if (strcmp(retained[i].task, r->task) == 0 && find_columns(&retained[i], r, columns) &&
-            kap_map_get(retained[i].series, kap_str(id)) &&
-            (found == nretained || strcmp(retained[i].node, r->node) == 0))
+            kap_map_get(retained[i].series, id) && (found == nretained || strcmp(retained[i].node, r->node) == 0))
             found = i;
     if (found == nretained)
         return NULL;
     (void)find_columns(&retained[found], r, columns);
-    struct kap_eval_samples_series *s = kap_map_del(retained[found].series, kap_str(id));
+    struct kap_eval_samples_series *s = kap_map_del(retained[found].series, id);
     if (kap_map_len(retained[found].series) == 0)
         remove_entry(found);
     return s;
 }
 
-void kap_eval_samples_continue(const struct kap_eval_samples_store *r, struct kap_eval_samples_series *s)
+struct kap_eval_samples_series *kap_eval_samples_continue(struct kap_eval_samples_store *r,
+                                                          struct kap_eval_samples_series *s)
 {
-    size_t columns[KAP_EVAL_SAMPLES_NAMES], cap = s->cap;
+    size_t columns[KAP_EVAL_SAMPLES_NAMES];
+    struct kap_eval_sample samples[KAP_EVAL_SAMPLES_MAX + 1];
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
     kap_lock(&lock);
-    struct kap_eval_samples_series *old = nretained ? take_series(r, s->id, columns) : NULL;
+    struct kap_eval_samples_series *old = nretained ? take_series(r, kap_eval_samples_get_id(s, &id), columns) : NULL;
     kap_unlock(&lock);
     if (!old)
-        return;
-    while (cap < old->n)
-        cap *= 2;
-    kap_eval_samples_resize(s, cap, s->width);
-    for (; s->n < old->n; s->n++) {
-        s->ring[s->n] = *kap_eval_sample(old, s->n);
+        return s;
+    kap_eval_samples_series_unpack(old, samples);
+    for (size_t k = 0; k < old->n; k++) {
+        struct kap_eval_sample sample = samples[k];
         for (size_t i = 0; i < r->nnames; i++)
-            if (columns[i] != NO_COLUMN && columns[i] < old->width)
-                s->rows[(s->n + 1) * s->width + i] = kap_eval_samples_row(old, s->n)[columns[i]];
+            sample.row[i] = columns[i] == NO_COLUMN ? NAN : samples[k].row[columns[i]];
+        s = kap_eval_samples_series_add(&r->series, s, &sample, r->nnames, true);
     }
     kap_eval_samples_series_free(old);
+    return s;
 }

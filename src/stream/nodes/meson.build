@@ -37,6 +37,7 @@ sources += files(
     'eval_samples.c',
     'eval_samples_explain.c',
     'eval_samples_retained.c',
+    'eval_samples_series.c',
     'extreme.c',
     'first.c',
     'flatten.c',

@@ -361,6 +361,29 @@ TEST(traces_and_explanations_are_those_of_one_worker)
     kap_buf_done(&want);
 }
 
+/* Beyond the first points of a minute, an alert node takes its samples from rows. */
+TEST(the_samples_of_an_alert_are_those_of_single_points)
+{
+    struct kap_buf explained[2] = { 0 };
+    for (size_t i = 0; i < KAP_COUNT(explained); i++) {
+        struct kap_engine *e = make(i ? settings[0] : plain);
+        struct kap_json j;
+        start(e, 0, "s|alert().crit(lambda: \"v\" > 14.0 AND \"i\" >= 0)", KAP_STR(""));
+        feed(e, 0, LINES);
+        kap_json_init(&j, &explained[i], false);
+        assert_int_equal(
+            kap_engine_explain(e, KAP_STR("0"), &(struct kap_explain){ .why.at_ns = INT64_MAX }, NULL, NULL, &j, NULL),
+            KAP_OK);
+        kap_engine_free(e);
+        blank(explained[i].p, "\"bytes\":");
+        blank(explained[i].p, "\"cpu_ns\":");
+    }
+    assert_non_null(strstr(explained[0].p, "\"times\":"));
+    assert_string_equal(explained[1].p, explained[0].p);
+    for (size_t i = 0; i < KAP_COUNT(explained); i++)
+        kap_buf_done(&explained[i]);
+}
+
 TEST(a_failing_task_stops_at_the_same_point)
 {
     char *want[TASKS_MAX], *got[TASKS_MAX];

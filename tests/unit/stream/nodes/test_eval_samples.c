@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/random.h"
 #include "stream/nodes/eval_samples_impl.h"
 #include "lang/tick/tick.h"
 #include "stream/runtime/plan.h"
@@ -15,7 +16,7 @@ struct node {
     struct kap_tick_lambda *parsed[KAP_EVAL_SAMPLES_LEVELS];
     struct kap_lambda *levels[KAP_EVAL_SAMPLES_LEVELS];
     struct kap_eval_samples judged;
-    struct kap_group group; /* only its address is used */
+    struct kap_group group;
 };
 
 static const struct kap_graph_node alerts[] = { { .name = "alert2" }, { .name = "alert3" } };
@@ -51,6 +52,18 @@ static void judge(struct node *n, int64_t at_s, double a, int64_t b, enum kap_le
     };
     if (kap_eval_samples_is_due(&n->judged, &p))
         kap_eval_samples_add_point(&n->judged, &p, KAP_STR("x"), level, NULL);
+}
+
+static const struct kap_eval_samples_series *get_series(const struct node *n)
+{
+    return kap_table_next(&n->judged.store->series, &(size_t){ 0 });
+}
+
+static const struct kap_eval_sample *get_sample(const struct node *n, size_t index)
+{
+    static struct kap_eval_sample samples[KAP_EVAL_SAMPLES_MAX + 1];
+    kap_eval_samples_series_unpack(get_series(n), samples);
+    return &samples[index];
 }
 
 /* A member of the response, as JSON. */
@@ -208,14 +221,14 @@ TEST(a_field_that_an_edit_adds_has_no_past_samples)
     kap_eval_samples_close(&n.judged);
     kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
     kap_eval_samples_add_point(&n.judged, &p, KAP_STR("x"), KAP_LEVEL_OK, &last);
-    assert_true(kap_eval_samples_row(n.judged.store->first, 0)[1] == 12);
+    assert_true(get_sample(&n, 0)->row[1] == 12);
     close_node(&n);
 
     open_node(&n, "\"a\" > 85.0 AND \"b\" > 2", NULL);
     kap_eval_samples_close(&n.judged);
     kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
     judge(&n, 300, 81, 5, KAP_LEVEL_OK);
-    const float *past = kap_eval_samples_row(n.judged.store->first, 0);
+    const float *past = get_sample(&n, 0)->row;
     assert_true(past[0] == 80);
     assert_true(isnan(past[1]));
     close_node(&n);
@@ -223,22 +236,65 @@ TEST(a_field_that_an_edit_adds_has_no_past_samples)
 
 TEST(only_series_with_an_alert_grow_beyond_the_memory_limit)
 {
-    struct node large, quiet, alerting;
-    struct node *const all[] = { &large, &quiet, &alerting };
+    struct node quiet, alerting;
+    struct node *const all[] = { &quiet, &alerting };
     for (size_t i = 0; i < KAP_COUNT(all); i++) {
         open_node(all[i], NULL, "\"a\" > 95.0");
         judge(all[i], 0, 1, 1, KAP_LEVEL_OK);
     }
-    kap_eval_samples_resize(large.judged.store->first, KAP_EVAL_SAMPLES_BYTES / sizeof(struct kap_eval_sample), 1);
+    struct kap_eval_samples_series **fillers = NULL;
+    size_t nfillers = 0, cap = 0;
+    while (!kap_eval_samples_is_memory_full()) {
+        KAP_GROW(fillers, cap, nfillers + 1);
+        fillers[nfillers++] = kap_eval_samples_series_new(
+            &(struct kap_point){ .tags = kap_tags_empty, .group = &quiet.group }, KAP_STR(""), KAP_EVAL_SAMPLES_NAMES);
+    }
     for (int64_t minute = 1; minute < 40; minute++) {
         judge(&quiet, 60 * minute, 1, 1, KAP_LEVEL_OK);
         judge(&alerting, 60 * minute, 99, 1, KAP_LEVEL_CRITICAL);
     }
-    assert_int_equal(quiet.judged.store->first->n, 8);
-    assert_int_equal(kap_eval_sample(quiet.judged.store->first, 7)->time_ns, 39 * KAP_MINUTE);
-    assert_int_equal(alerting.judged.store->first->n, 40);
+    assert_int_equal(get_series(&quiet)->n, 8);
+    assert_int_equal(get_sample(&quiet, 7)->time_ns, 39 * KAP_MINUTE);
+    assert_int_equal(get_series(&alerting)->n, 40);
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         close_node(all[i]);
+    while (nfillers)
+        kap_eval_samples_series_free(fillers[--nfillers]);
+    kap_free((void *)fillers);
+}
+
+/* Each point has another level than the one before, and so becomes a sample whatever its time is. */
+TEST(packed_samples_keep_their_times_and_values)
+{
+    static struct kap_eval_sample want[3 * KAP_EVAL_SAMPLES_MAX], got[KAP_EVAL_SAMPLES_MAX + 1];
+    struct kap_group group = { 0 };
+    struct kap_table table = { 0 };
+    struct kap_random r;
+    struct kap_eval_samples_series *s = kap_eval_samples_series_new(
+        &(struct kap_point){ .tags = kap_tags_empty, .group = &group }, KAP_STR("x"), 1);
+    kap_table_add(&table, group.index, s);
+    kap_random_seed(&r, 1);
+    for (size_t i = 0; i < KAP_COUNT(want); i++) {
+        const int64_t minute_ns = (int64_t)i * KAP_MINUTE,
+                      times[] = { minute_ns, minute_ns, minute_ns + 1, INT64_MIN, INT64_MAX };
+        const size_t width = kap_random_below(&r, KAP_EVAL_SAMPLES_COLUMNS + 1),
+                     n = KAP_MIN(i + 1, (size_t)KAP_EVAL_SAMPLES_MAX);
+        want[i].time_ns = times[kap_random_below(&r, KAP_COUNT(times))];
+        want[i].level = (enum kap_level)(i % KAP_EVAL_SAMPLES_LEVELS);
+        for (size_t k = 0; k < KAP_EVAL_SAMPLES_COLUMNS; k++)
+            want[i].row[k] = k < width && kap_random_below(&r, 5) ? (float)kap_random_below(&r, 1000) / 7 : NAN;
+        s = kap_eval_samples_series_add(&table, s, &want[i], width, false);
+        assert_int_equal(s->n, n);
+        kap_eval_samples_series_unpack(s, got);
+        for (size_t k = 0; k <= n; k++) {
+            const struct kap_eval_sample *expected = &want[KAP_MIN(i + 1 - n + k, i)];
+            assert_int_equal(got[k].time_ns, expected->time_ns);
+            assert_int_equal(got[k].level, expected->level);
+            assert_memory_equal(got[k].row, expected->row, sizeof expected->row);
+        }
+    }
+    kap_eval_samples_series_free(s);
+    kap_table_done(&table);
 }
 
 int main(void)
