@@ -18,6 +18,37 @@ enum { SNAPSHOT_VERSION = 4 };
 #define REASON_NAN "its value is NaN"
 #define REASON_NO_RESULT "the function needs more points with earlier times"
 
+/* The points that a selector stores for one group. */
+struct kap_reduce_selection {
+    /* The fields of a selector's chosen point. The next three members hold its string values, its tags (a reference, or
+     * NULL if no point is chosen) and its time. */
+    struct kap_field_buf chosen;
+    struct kap_buf chosen_text;
+    const struct kap_tags *chosen_tags;
+    int64_t chosen_ns;
+    /* All points so far, if the reducer has `keeps_points`. */
+    struct kap_ring ring;
+};
+
+/* Returns the group's selection, and allocates it if necessary. */
+static struct kap_reduce_selection *get_selection(struct kap_reduce_group *g)
+{
+    if (!g->selection)
+        g->selection = KAP_NEW(struct kap_reduce_selection);
+    return g->selection;
+}
+
+static void free_selection(struct kap_reduce_selection *selection)
+{
+    if (!selection)
+        return;
+    kap_field_buf_done(&selection->chosen);
+    kap_buf_done(&selection->chosen_text);
+    kap_tags_unref(selection->chosen_tags);
+    kap_ring_done(&selection->ring);
+    kap_free(selection);
+}
+
 void kap_results_add(struct kap_results *r, struct kap_reduce_result v)
 {
     KAP_GROW(r->v, r->cap, r->n + 1);
@@ -51,10 +82,7 @@ void kap_reduce_group_close(struct kap_node *n, void *state, void *gs, struct ka
 {
     const struct kap_reduce_state *s = state;
     struct kap_reduce_group *g = gs;
-    kap_field_buf_done(&g->chosen);
-    kap_buf_done(&g->chosen_text);
-    kap_tags_unref(g->chosen_tags);
-    kap_ring_done(&g->ring);
+    free_selection(g->selection);
     if (s->reducer->done)
         s->reducer->done(g->acc);
 }
@@ -77,7 +105,8 @@ static bool init_accumulator(struct kap_node *n, struct kap_reduce_state *s, str
         return false;
     }
     g->type = v->type;
-    kap_ring_done(&g->ring);
+    if (g->selection)
+        kap_ring_done(&g->selection->ring);
     s->reducer->reset(g->acc, s->cfg, v->type);
     return true;
 }
@@ -91,27 +120,27 @@ static bool is_skipped_nan(const struct kap_reduce_state *s, const struct kap_va
 
 /* Stores a copy of `p`, including its strings, as the selector's chosen point. The text buffer is reserved first, so
  * that it does not move while pointers into it are made. */
-static void store_chosen_point(struct kap_reduce_group *g, const struct kap_point *p)
+static void store_chosen_point(struct kap_reduce_selection *selection, const struct kap_point *p)
 {
     size_t text_bytes = 0;
     for (uint32_t i = 0; i < p->nfields; i++)
         if (p->fields[i].v.type == KAP_STRING)
             text_bytes += p->fields[i].v.s.n;
-    kap_field_buf_copy(&g->chosen, p->fields, p->nfields);
-    kap_buf_reset(&g->chosen_text);
-    (void)kap_buf_reserve(&g->chosen_text, text_bytes);
-    for (uint32_t i = 0; i < g->chosen.n; i++) {
-        struct kap_value *v = &g->chosen.v[i].v;
+    kap_field_buf_copy(&selection->chosen, p->fields, p->nfields);
+    kap_buf_reset(&selection->chosen_text);
+    (void)kap_buf_reserve(&selection->chosen_text, text_bytes);
+    for (uint32_t i = 0; i < selection->chosen.n; i++) {
+        struct kap_value *v = &selection->chosen.v[i].v;
         if (v->type != KAP_STRING)
             continue;
-        const size_t at = g->chosen_text.n;
-        kap_buf_add(&g->chosen_text, v->s);
-        v->s.p = g->chosen_text.p ? g->chosen_text.p + at : "";
+        const size_t at = selection->chosen_text.n;
+        kap_buf_add(&selection->chosen_text, v->s);
+        v->s.p = selection->chosen_text.p ? selection->chosen_text.p + at : "";
     }
     kap_tags_ref(p->tags);
-    kap_tags_unref(g->chosen_tags);
-    g->chosen_tags = p->tags;
-    g->chosen_ns = p->time_ns;
+    kap_tags_unref(selection->chosen_tags);
+    selection->chosen_tags = p->tags;
+    selection->chosen_ns = p->time_ns;
 }
 
 /* Converts the accumulator and `v` to floats when a field has both integers and floats. Returns false if either type is
@@ -144,9 +173,9 @@ static void add_value(struct kap_node *n, struct kap_reduce_state *s, struct kap
                        kap_go_type(v->type), kap_go_type(g->type));
     } else {
         if (s->reducer->add(g->acc, s->cfg, *v, p) == KAP_REDUCE_CHOOSE)
-            store_chosen_point(g, p);
+            store_chosen_point(get_selection(g), p);
         if (s->reducer->keeps_points)
-            kap_ring_push(&g->ring, p, &s->keep);
+            kap_ring_push(&get_selection(g)->ring, p, &s->keep);
     }
 }
 
@@ -200,19 +229,20 @@ static bool emit_indexed(struct kap_node *n, struct kap_reduce_state *s, const s
 static void emit_selected(struct kap_node *n, struct kap_reduce_state *s, struct kap_reduce_group *g,
                           struct kap_group *kg)
 {
+    struct kap_reduce_selection *selection = get_selection(g);
     if (s->reducer->keeps_points) {
         size_t index;
-        if (!s->reducer->choose(g->acc, s->cfg, &index) || !emit_indexed(n, s, g, kg, &g->ring, index))
+        if (!s->reducer->choose(g->acc, s->cfg, &index) || !emit_indexed(n, s, g, kg, &selection->ring, index))
             return;
     } else {
-        if (!g->chosen_tags)
+        if (!selection->chosen_tags)
             return;
-        kap_field_buf_copy(&s->fields, g->chosen.v, g->chosen.n);
-        emit_chosen(n, s, g, kg, g->chosen_tags, g->chosen_ns);
-        kap_tags_unref(g->chosen_tags);
-        g->chosen_tags = NULL;
+        kap_field_buf_copy(&s->fields, selection->chosen.v, selection->chosen.n);
+        emit_chosen(n, s, g, kg, selection->chosen_tags, selection->chosen_ns);
+        kap_tags_unref(selection->chosen_tags);
+        selection->chosen_tags = NULL;
     }
-    kap_ring_done(&g->ring);
+    kap_ring_done(&selection->ring);
 }
 
 /* Returns a new reference to `tags`, completed by those tags of the group that they lack. `tags` may be NULL. */
@@ -310,9 +340,9 @@ static void reset_group(struct kap_reduce_group *g, int64_t time_ns)
 {
     g->time_ns = time_ns;
     g->type = KAP_MISSING;
-    g->batch_points = 0;
-    kap_tags_unref(g->chosen_tags);
-    g->chosen_tags = NULL;
+    g->has_batch_points = false;
+    if (g->selection)
+        kap_tags_unref(KAP_STEAL(g->selection->chosen_tags));
 }
 
 /* Sets the group's measurement and time, if this is its first message. */
@@ -376,7 +406,7 @@ void kap_reduce_batch_point(struct kap_node *n, void *state, void *gs, const str
         return;
     add_value(n, s, g, v, p,
               s->reducer->is_transform ? "failed to aggregate batch point" : "failed to aggregate point in batch");
-    g->batch_points++;
+    g->has_batch_points = true;
     if (!s->reducer->is_transform)
         return;
     s->results.n = 0;
@@ -412,7 +442,7 @@ void kap_reduce_end(struct kap_node *n, void *state, void *gs, const struct kap_
         kap_emit_end(n, b);
         return;
     }
-    if (g->batch_points == 0 && !s->reducer->has_empty_result)
+    if (!g->has_batch_points && !s->reducer->has_empty_result)
         return;
     if (g->type == KAP_MISSING) {
         emit_empty(n, s, g, b->group);
@@ -431,7 +461,8 @@ static bool begin_column(const struct kap_reduce_state *s, struct kap_reduce_gro
         return false;
     start_group(g, b->name, b->time_ns);
     reset_group(g, b->time_ns);
-    kap_ring_done(&g->ring);
+    if (g->selection)
+        kap_ring_done(&g->selection->ring);
     if (s->reducer->has_typed_zero) { /* The type is kept for an empty batch that may follow, also across a snapshot. */
         g->type = col->type;
         s->reducer->reset(g->acc, s->cfg, col->type);
@@ -522,17 +553,19 @@ void kap_reduce_save(struct kap_node *n, void *state, void *gs, struct kap_group
     if (g->type == KAP_MISSING)
         return;
     s->reducer->save(g->acc, &w);
-    kap_ring_save(&g->ring, &w);
-    kap_snap_u64(&w, g->chosen_tags != NULL);
-    if (!g->chosen_tags)
+    static const struct kap_reduce_selection none;
+    const struct kap_reduce_selection *selection = g->selection ? g->selection : &none;
+    kap_ring_save(&selection->ring, &w);
+    kap_snap_u64(&w, selection->chosen_tags != NULL);
+    if (!selection->chosen_tags)
         return;
     const struct kap_point p = {
-        .time_ns = g->chosen_ns,
+        .time_ns = selection->chosen_ns,
         .name = g->name,
-        .tags = g->chosen_tags,
+        .tags = selection->chosen_tags,
         .group = kg,
-        .fields = g->chosen.v,
-        .nfields = g->chosen.n,
+        .fields = selection->chosen.v,
+        .nfields = selection->chosen.n,
     };
     kap_snap_point(&w, &p);
 }
@@ -557,13 +590,15 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
         return kap_snap_end(&r, err);
     s->reducer->reset(g->acc, s->cfg, g->type);
     s->reducer->load(g->acc, &r);
-    kap_ring_load(&g->ring, &r, &s->keep);
+    kap_ring_load(&get_selection(g)->ring, &r, &s->keep);
     if (kap_snap_get_u64(&r)) {
         struct kap_point *p = kap_snap_get_point(&r, kap_node_groups(n));
         if (p)
-            store_chosen_point(g, p);
+            store_chosen_point(get_selection(g), p);
         kap_point_free(kap_node_groups(n), p);
     }
+    if (!s->reducer->is_selector)
+        free_selection(KAP_STEAL(g->selection));
     return kap_snap_end(&r, err);
 }
 

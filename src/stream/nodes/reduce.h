@@ -152,8 +152,6 @@ struct kap_reduce_state {
 
 /* The state of one group, followed by the reducer's accumulator. */
 struct kap_reduce_group {
-    /* The group has received a point or a batch. */
-    bool is_started;
     /* The measurement of the results. */
     const struct kap_sym *name;
     /* The time of the current batch, or of the stream's points that are being reduced. */
@@ -162,16 +160,12 @@ struct kap_reduce_group {
     enum kap_type type;
     /* During a batch: the `type` of the previous batch. */
     enum kap_type previous_type;
-    /* Number of points of the current batch that were passed on for adding. */
-    size_t batch_points;
-    /* The fields of a selector's chosen point. The next three members hold its string values, its tags (a reference, or
-     * NULL if no point is chosen) and its time. */
-    struct kap_field_buf chosen;
-    struct kap_buf chosen_text;
-    const struct kap_tags *chosen_tags;
-    int64_t chosen_ns;
-    /* All points so far, if the reducer has `keeps_points`. */
-    struct kap_ring ring;
+    /* The group has received a point or a batch. */
+    bool is_started;
+    /* A point of the current batch was passed on for adding. */
+    bool has_batch_points;
+    /* Is NULL until a selector gets single points instead of a column. */
+    struct kap_reduce_selection *selection;
     _Alignas(8) char acc[];
 };
 

@@ -7,6 +7,20 @@
 /* For a window of up to this many chunks, scanning all points is cheaper than caching. */
 enum { DIRECT_CHUNKS = 8 };
 
+struct kap_sliding_cache {
+    /* Element i is the aggregate of the chunks `first` + i to `end` - 1. */
+    struct kap_sliding_part *front;
+    size_t cap;
+    /* Chunk numbers: the front covers [first, end), and the back covers [end, back_end). */
+    uint64_t first, end, back_end;
+    /* The value type of the cached results. */
+    enum kap_type type;
+    /* The aggregate of all chunks of the back. */
+    struct kap_sliding_part back;
+    /* The span of chunk `back_end` - 1, from which reading continues. */
+    struct kap_ring_span last_span;
+};
+
 /* Returns the number of the ring's oldest chunk, counted from the first chunk that the ring ever had. */
 static uint64_t get_first_chunk(const struct kap_ring *r)
 {
@@ -20,8 +34,9 @@ size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at)
 
 void kap_sliding_done(struct kap_sliding *s)
 {
-    kap_free(s->front);
-    *s = (struct kap_sliding){ 0 };
+    if (s->cache)
+        kap_free(s->cache->front);
+    kap_free(KAP_STEAL(s->cache));
 }
 
 /* Returns the aggregate of the whole column without using a cache. */
@@ -54,7 +69,7 @@ static void join_parts(const struct kap_part_ops *ops, const struct kap_reduce_c
 }
 
 /* Rebuilds the front from the complete chunks `first` to `end` - 1, and empties the back. */
-static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+static void make_front(struct kap_sliding_cache *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                        uint64_t first, uint64_t end)
 {
     const size_t n = (size_t)(end - first);
@@ -76,7 +91,7 @@ static void make_front(struct kap_sliding *s, const struct kap_part_ops *ops, co
 }
 
 /* Adds the chunks that were completed since the last call to the back, up to chunk `end` - 1. */
-static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
+static void grow_back(struct kap_sliding_cache *s, const struct kap_part_ops *ops, const struct kap_reduce_column *col,
                       uint64_t end)
 {
     while (s->back_end < end && kap_ring_next_span(col->ring, col->key, &s->last_span)) {
@@ -85,12 +100,15 @@ static void grow_back(struct kap_sliding *s, const struct kap_part_ops *ops, con
     }
 }
 
-struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
+struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *sliding, const struct kap_part_ops *ops,
                                               const struct kap_reduce_column *col)
 {
     const uint64_t first = get_first_chunk(col->ring), last = col->ring->chunks - 1;
     if (last - first < DIRECT_CHUNKS)
         return scan_column(ops, col);
+    if (!sliding->cache)
+        sliding->cache = KAP_NEW(struct kap_sliding_cache);
+    struct kap_sliding_cache *s = sliding->cache;
     if (s->end <= first + 1 || s->type != col->type)
         make_front(s, ops, col, first + 1, last);
     else

@@ -38,22 +38,12 @@ struct kap_part_ops {
 
 /* The cached partial results for one window. A zeroed struct is empty. */
 struct kap_sliding {
-    /* Element i is the aggregate of the chunks `first` + i to `end` - 1. */
-    struct kap_sliding_part *front;
-    size_t cap;
-    /* Chunk numbers: the front covers [first, end), and the back covers [end, back_end). */
-    uint64_t first, end, back_end;
-    /* The value type of the cached results. */
-    enum kap_type type;
-    /* The aggregate of all chunks of the back. */
-    struct kap_sliding_part back;
-    /* The span of chunk `back_end` - 1, from which reading continues. */
-    struct kap_ring_span last_span;
+    struct kap_sliding_cache *cache; /* Is NULL until the window is long enough to need it. */
 };
 
-/* Returns the aggregate of a column, which must not be empty, and updates the cache. All calls for `s` must pass the
+/* Returns the aggregate of a column, which must not be empty, and updates the cache. All calls for `sliding` must pass the
  * same `ops` and the same window. */
-struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *s, const struct kap_part_ops *ops,
+struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *sliding, const struct kap_part_ops *ops,
                                               const struct kap_reduce_column *col);
 /* Converts the position `at` of a point to its index in the column. */
 size_t kap_sliding_index(const struct kap_reduce_column *col, uint64_t at);
