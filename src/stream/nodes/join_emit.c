@@ -8,6 +8,15 @@
 
 /* --- Joining points --- */
 
+static bool has_joined_name(const struct state *s, const struct kap_sym *joined)
+{
+    for (size_t parent = 0; parent < s->nparents; parent++)
+        for (size_t i = 0; i < s->names[parent].n; i++)
+            if (s->names[parent].v[i].joined == joined)
+                return true;
+    return false;
+}
+
 /* Returns the name of a parent's field in the output, with prefix and delimiter. The names are cached. */
 static const struct kap_sym *get_joined_name(struct state *s, size_t parent, const struct kap_sym *field)
 {
@@ -21,13 +30,36 @@ static const struct kap_sym *get_joined_name(struct state *s, size_t parent, con
     kap_buf_add(&b, kap_sym_str(field));
     KAP_GROW(names->v, names->cap, names->n + 1);
     names->v[names->n] = (struct name){ field, kap_sym(kap_buf_str(&b)) };
+    s->has_name_clash |= has_joined_name(s, names->v[names->n].joined);
     return names->v[names->n++].joined;
+}
+
+/* Moves the name of a field to this index of the parent's cache, as the next point probably has the field there too. */
+static void move_name(struct names *names, const struct kap_sym *field, size_t index)
+{
+    for (size_t i = index; i < names->n; i++)
+        if (names->v[i].field == field) {
+            const struct name moved = names->v[i];
+            names->v[i] = names->v[index];
+            names->v[index] = moved;
+            return;
+        }
 }
 
 static void add_fields(struct state *s, size_t parent, const struct kap_point *p)
 {
-    for (uint32_t i = 0; i < p->nfields; i++)
-        kap_field_buf_set(&s->fields, get_joined_name(s, parent, p->fields[i].key), p->fields[i].v);
+    const struct names *names = &s->names[parent];
+    KAP_GROW(s->fields.v, s->fields.cap, s->fields.n + p->nfields);
+    for (uint32_t i = 0; i < p->nfields; i++) {
+        const struct kap_field *f = &p->fields[i];
+        if (i < names->n && names->v[i].field == f->key && !s->has_name_clash) {
+            s->fields.v[s->fields.n].key = names->v[i].joined;
+            kap_value_set(&s->fields.v[s->fields.n++].v, &f->v);
+        } else {
+            kap_field_buf_set(&s->fields, get_joined_name(s, parent, f->key), f->v);
+            move_name(&s->names[parent], f->key, i);
+        }
+    }
 }
 
 /* Returns the fill value for a column of this type. A number is converted to the type of a numeric column. String and

@@ -101,6 +101,8 @@ struct state {
     struct kap_batch *arriving;
     /* By parent: the output names of its fields. */
     struct names *names;
+    /* Fields of two parents have had the same name in the output. */
+    bool has_name_clash;
     /* The fields that each parent has sent, or NULL for an inner join. */
     struct join_columns *columns;
     /* Scratch space of join_complete_near(). By parent: the later set from which a message may be taken. */

@@ -13,6 +13,14 @@ TEST(points_of_one_time_and_group_are_joined)
                   "point a g=1 {g=1} {x.v=5,y.v=6} 30\n");
 }
 
+TEST(the_later_parent_wins_if_two_fields_get_the_same_name)
+{
+    assert_script(TWO "a|join(b).as('x', 'xy').delimiter('yy')|log()",
+                  "a,g=1 yv=1 10\nb,g=1 v=2 10\na,g=1 yv=3 20\nb,g=1 v=4 20\n", "join4",
+                  "point a g=1 {g=1} {xyyyv=2} 10\n"
+                  "point a g=1 {g=1} {xyyyv=4} 20\n");
+}
+
 TEST(what_is_missing_is_filled_with_its_own_names_and_types)
 {
     assert_script(TWO "a|join(b).as('x', 'y').fill(1.0).delimiter('#')|log()",
