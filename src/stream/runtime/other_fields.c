@@ -1,11 +1,13 @@
 /* Implements other_fields.h, which stores the remaining fields of those points of a window that a selector such as
  * max() can still pick.
  *
- * The rows form a queue of bytes. Each row has its size at both ends, so that the queue can be shortened from either
- * side. The format exists only in memory:
+ * The points of a series have the same fields, with similar values. So the fields of one point are stored as the *base*, and a row with the same names and types has only its changes from that. The rows form a queue of bytes. If the selector ranks its points, each row has a tail, so that the queue can be shortened from either side. The format exists only in memory:
  *
- *    row     size (4 bytes), number of the point, field..., rank (8), size (4)
- *    field   ID of the name << 4 | IS_ZERO | type, and the value unless it is zero
+ *    row      size of the body, body, tail
+ *    body     number of the point << 1 | HAS_CHANGES, and then either changes or field...
+ *    changes  a bit for each field of the base, and the value of each changed one (for an integer, the difference)
+ *    field    ID of the name << 4 | IS_ZERO | type, and the value unless it is zero
+ *    tail     rank (8 bytes), size of the row (4)
  *
  * Points are numbered by kap_other_fields.popped plus their index in the window. */
 #include "stream/runtime/other_fields.h"
@@ -17,6 +19,17 @@
 
 enum { TYPE_MASK = 7, IS_ZERO = 8, NAME_SHIFT = 4, SIZE_BYTES = 4, TAIL_BYTES = 8 + SIZE_BYTES };
 _Static_assert((int)KAP_REGEX <= TYPE_MASK, "a type has three bits");
+
+enum { HAS_CHANGES = 1, STACK_BYTES = 2048 };
+/* Sizes of memory and disks change by whole pages, so such a difference is stored as a number of pages. */
+enum { PAGE_BYTES = 4096, IS_IN_PAGES = 1 };
+
+/* A field of the base. A string is not stored, and always counts as changed. */
+struct __attribute__((packed, may_alias)) base_field {
+    uint32_t name;
+    uint8_t type;
+    uint64_t bits;
+};
 
 /* Returns the rank of a point, which is higher the more the selector prefers it. Returns NaN if the point has no usable
  * rank. Such a point displaces no earlier row, and keeps later points from displacing any row before it. */
@@ -45,18 +58,109 @@ static void drop_lower_rows(struct kap_other_fields *o, double rank)
     }
 }
 
-/* Returns `o`, or a reallocated copy of it, with space for `extra_bytes` after the last row. `o` may be NULL. */
+/* Returns `o`, or a reallocated copy of it, with space for `extra_bytes` after the last row, and not much more. */
 static struct kap_other_fields *reserve_space(struct kap_other_fields *o, size_t extra_bytes)
 {
-    if (o && sizeof *o + o->to + extra_bytes <= o->bytes)
+    const size_t base_bytes = o->nbase * sizeof(struct base_field), used = o->to - o->from;
+    const size_t bytes = sizeof *o + base_bytes + used + used / 8 + extra_bytes;
+    if (sizeof *o + o->to + extra_bytes <= o->bytes && o->bytes <= 2 * bytes)
         return o;
-    const size_t used = o ? o->to - o->from : 0, bytes = sizeof *o + used + used / 4 + extra_bytes;
     struct kap_other_fields *moved = kap_alloc(bytes);
-    *moved = (struct kap_other_fields){ .popped = o ? o->popped : 0, .to = used, .bytes = bytes };
-    if (o)
-        memcpy(moved->rows, o->rows + o->from, used);
+    memcpy(mempcpy(moved, o, sizeof *o + base_bytes), o->rows + o->from, used);
+    moved->from = base_bytes;
+    moved->to = base_bytes + used;
+    moved->bytes = bytes;
     kap_free(o);
     return moved;
+}
+
+static inline uint64_t get_bits(const struct kap_value *v)
+{
+    return v->type == KAP_BOOL ? v->b : v->type == KAP_MISSING || v->type == KAP_STRING ? 0 : (uint64_t)v->i;
+}
+
+/* Returns an empty queue whose base is the other fields of `p`. */
+static struct kap_other_fields *new_queue(const struct kap_point *p, const struct kap_columns *keep)
+{
+    const size_t bytes = sizeof(struct kap_other_fields) + p->nfields * sizeof(struct base_field);
+    struct kap_other_fields *o = kap_calloc(1, bytes);
+    struct base_field *base = (struct base_field *)o->rows;
+    for (const struct kap_field *f = p->fields; f < p->fields + p->nfields; f++)
+        if (f->key != keep->selected)
+            base[o->nbase++] = (struct base_field){ f->key->id, (uint8_t)f->v.type, get_bits(&f->v) };
+    o->from = o->to = o->nbase * sizeof *base;
+    o->bytes = bytes;
+    o->tail_bytes = keep->rank == KAP_RANK_NONE ? 0 : TAIL_BYTES;
+    return o;
+}
+
+/* Encodes a changed value at `to`, and returns the end of the encoding, or NULL if the difference is too large. */
+static inline char *put_change(char *to, const struct kap_value *v, int64_t difference)
+{
+    if (v->type == KAP_STRING)
+        return kap_put_str(to, v->s);
+    if (v->type == KAP_FLOAT)
+        return mempcpy(to, &v->f, sizeof v->f);
+    const bool is_in_pages = difference % PAGE_BYTES == 0;
+    const uint64_t code = kap_zigzag((uint64_t)(is_in_pages ? difference / PAGE_BYTES : difference));
+    return code > INT64_MAX ? NULL : kap_put_u64(to, code << 1 | (is_in_pages ? IS_IN_PAGES : 0));
+}
+
+/* Applies the next change of a row to `v`, which has the bits of the base. */
+static void read_change(struct kap_reader *in, struct kap_value *v)
+{
+    if (v->type == KAP_STRING) {
+        v->s = kap_get_bytes(in, "value");
+    } else if (v->type == KAP_FLOAT) {
+        v->f = kap_get_f64(in, "value");
+    } else {
+        const uint64_t code = kap_get_u64(in, "difference");
+        v->i = (int64_t)((uint64_t)v->i + kap_unzigzag(code >> 1) * (code & IS_IN_PAGES ? PAGE_BYTES : 1));
+    }
+}
+
+/* Encodes the other fields of `p` as changes at `to`. Returns the end of the encoding, or NULL if they do not fit the base. */
+static char *put_changes(char *to, const struct kap_other_fields *o, const struct kap_point *p,
+                         const struct kap_sym *selected)
+{
+    const struct base_field *base = (const struct base_field *)o->rows;
+    const uint32_t n = o->nbase;
+    if (p->nfields < n)
+        return NULL;
+    uint8_t *changed = memset(to, 0, (n + 7) / 8);
+    uint32_t i = 0;
+    to += (n + 7) / 8;
+    for (const struct kap_field *f = p->fields, *end = f + p->nfields; to && f < end; f++) {
+        if (f->key == selected)
+            continue;
+        if (i == n || f->key->id != base[i].name || f->v.type != base[i].type)
+            return NULL;
+        const uint64_t difference = get_bits(&f->v) - base[i].bits;
+        if (difference || f->v.type == KAP_STRING) {
+            changed[i / 8] |= (uint8_t)(1 << i % 8);
+            to = put_change(to, &f->v, (int64_t)difference);
+        }
+        i++;
+    }
+    return i == n ? to : NULL;
+}
+
+/* Appends the fields of a row with changes to `ret`. */
+static void read_changes(struct kap_reader *in, const struct kap_other_fields *o, struct kap_field_buf *ret)
+{
+    const struct base_field *base = (const struct base_field *)o->rows;
+    const struct kap_str changed = kap_get_raw(in, (o->nbase + 7) / 8, "changes");
+    KAP_GROW(ret->v, ret->cap, ret->n + o->nbase);
+    for (uint32_t i = 0; i < o->nbase; i++) {
+        struct kap_field *f = &ret->v[ret->n++];
+        f->key = kap_sym_at(base[i].name);
+        f->v.type = (enum kap_type)base[i].type;
+        f->v.i = (int64_t)base[i].bits;
+        if ((uint8_t)changed.p[i / 8] >> i % 8 & 1)
+            read_change(in, &f->v);
+        if (f->v.type == KAP_BOOL)
+            f->v = kap_value_b(f->v.i != 0);
+    }
 }
 
 /* Encodes a field at `to`, and returns the end of the encoding. */
@@ -90,40 +194,63 @@ static void read_field(struct kap_reader *in, struct kap_field_buf *ret)
     kap_field_buf_add(ret, kap_sym_at((uint32_t)(head >> NAME_SHIFT)), v);
 }
 
+/* Encodes the body of the row for the point with this number, and returns its size. */
+static size_t put_body(char *body, const struct kap_other_fields *o, uint64_t number, const struct kap_point *p,
+                       const struct kap_sym *selected)
+{
+    char *to = put_changes(kap_put_u64(body, number << 1 | HAS_CHANGES), o, p, selected);
+    if (to)
+        return (size_t)(to - body);
+    to = kap_put_u64(body, number << 1);
+    for (uint32_t i = 0; i < p->nfields; i++)
+        if (p->fields[i].key != selected)
+            to = put_field(to, &p->fields[i]);
+    return (size_t)(to - body);
+}
+
+/* Appends a row, and returns the queue, which may have moved. */
+static struct kap_other_fields *append_row(struct kap_other_fields *o, struct kap_str body, double rank)
+{
+    o = reserve_space(o, KAP_U64_BYTES + body.n + o->tail_bytes);
+    char *const row = o->rows + o->to, *tail = kap_put_str(row, body);
+    const uint32_t size = (uint32_t)(tail - row) + o->tail_bytes;
+    if (o->tail_bytes)
+        memcpy(mempcpy(tail, &rank, sizeof rank), &size, sizeof size);
+    o->to += size;
+    return o;
+}
+
 struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_t index, const struct kap_point *p,
                                                const struct kap_columns *keep)
 {
     const double rank = rank_point(o, p, keep);
-    size_t max_row_bytes = SIZE_BYTES + KAP_U64_BYTES + TAIL_BYTES;
+    size_t max_body_bytes = KAP_U64_BYTES;
     for (uint32_t i = 0; i < p->nfields; i++)
-        max_row_bytes += KAP_U64_BYTES + kap_value_max_bytes(&p->fields[i].v);
-    if (o)
+        max_body_bytes += KAP_U64_BYTES + kap_value_max_bytes(&p->fields[i].v);
+    if (!o)
+        o = new_queue(p, keep);
+    if (o->tail_bytes)
         drop_lower_rows(o, rank);
-    o = reserve_space(o, max_row_bytes);
-    char *const row = o->rows + o->to, *to = kap_put_u64(row + SIZE_BYTES, o->popped + index);
-    for (uint32_t i = 0; i < p->nfields; i++)
-        if (p->fields[i].key != keep->selected)
-            to = put_field(to, &p->fields[i]);
-    const uint32_t size = (uint32_t)(to - row) + TAIL_BYTES;
-    memcpy(row, &size, sizeof size);
-    memcpy(mempcpy(to, &rank, sizeof rank), &size, sizeof size);
-    o->to += size;
+    char small[STACK_BYTES], *body = max_body_bytes <= sizeof small ? small : kap_alloc(max_body_bytes);
+    o = append_row(o, kap_strn(body, put_body(body, o, o->popped + index, p, keep->selected)), rank);
+    if (body != small)
+        kap_free(body);
     o->latest_ns = p->time_ns;
     return o;
 }
 
-/* Advances the offset `*at` to the first row whose number is not below `number`. Returns a reader for the fields of the
- * row with exactly that number, which is empty if there is no such row. */
-static struct kap_reader find_row(const struct kap_other_fields *o, uint64_t number, size_t *at)
+/* Advances the offset `*at` to the first row whose number is not below `number`. Returns the body of the row with exactly that number, or an empty string if there is no such row. */
+static struct kap_str find_row(const struct kap_other_fields *o, uint64_t number, size_t *at)
 {
-    for (uint32_t size; *at < o->to; *at += size) {
-        size = kap_le32_at(o->rows + *at);
-        struct kap_reader in = { .in = kap_strn(o->rows + *at + SIZE_BYTES, size - SIZE_BYTES - TAIL_BYTES) };
-        const uint64_t found = kap_get_u64(&in, "number");
+    while (*at < o->to) {
+        struct kap_reader in = { .in = kap_strn(o->rows + *at, o->to - *at) };
+        const struct kap_str body = kap_get_bytes(&in, "body");
+        const uint64_t found = kap_get_u64(&(struct kap_reader){ .in = body }, "number") >> 1;
         if (found >= number)
-            return found == number ? in : (struct kap_reader){ 0 };
+            return found == number ? body : KAP_STR("");
+        *at = o->to - in.in.n + o->tail_bytes;
     }
-    return (struct kap_reader){ 0 };
+    return KAP_STR("");
 }
 
 void kap_other_fields_pop(struct kap_other_fields *o, size_t points)
@@ -135,6 +262,9 @@ void kap_other_fields_pop(struct kap_other_fields *o, size_t points)
 void kap_other_fields_read(const struct kap_other_fields *o, size_t index, size_t *cursor, struct kap_field_buf *ret)
 {
     *cursor = KAP_MAX(*cursor, o->from);
-    for (struct kap_reader in = find_row(o, o->popped + index, cursor); in.in.n > 0;)
+    struct kap_reader in = { .in = find_row(o, o->popped + index, cursor) };
+    if (in.in.n > 0 && (kap_get_u64(&in, "number") & HAS_CHANGES))
+        read_changes(&in, o, ret);
+    while (in.in.n > 0)
         read_field(&in, ret);
 }

@@ -16,11 +16,13 @@
 #include "stream/runtime/util.h"
 
 struct kap_other_fields {
-    uint64_t popped;   /* Number of points that have left the window. */
-    int64_t latest_ns; /* The time of the point that was added last. */
-    size_t from, to;   /* The range of `rows` that is in use, as byte offsets. */
-    size_t bytes;      /* The size of this whole allocation. */
-    char rows[];
+    uint64_t popped;     /* Number of points that have left the window. */
+    int64_t latest_ns;   /* The time of the point that was added last. */
+    size_t from, to;     /* The range of `rows` that is in use, as byte offsets. */
+    size_t bytes;        /* The size of this whole allocation. */
+    uint32_t nbase;      /* Number of fields in the base, to which the rows refer. */
+    uint32_t tail_bytes; /* The size of the tail of each row. */
+    char rows[];         /* The base, and then the rows. */
 };
 
 /* Adds the other fields of `p`, the window's new last point, whose index in the window is `index`. `keep` describes the

@@ -1,5 +1,6 @@
 /* The ring against a plain list of copies: pushes and pops at random, read whole, by index, by column, and through
  * snapshots. */
+#include "base/mem.h"
 #include "base/random.h"
 #include "stream/runtime/window_ring.h"
 #include "test.h"
@@ -215,6 +216,50 @@ TEST(one_number_at_equal_distances_takes_ten_bytes)
     assert_true(r.bytes <= 10 * r.n);
     kap_ring_done(&r);
     model_done(&m);
+}
+
+/* The fields change by amounts of all sizes, and some points lack a field or have another type. */
+TEST(a_selectors_ring_keeps_the_other_fields)
+{
+    static const int64_t numbers[] = { 0, 1, -1, 4096, -8192, INT64_MAX, INT64_MIN, INT64_MAX / 2 + 2 };
+    static const char text[3000] = "text";
+    const struct kap_columns keep = { .all = true, .tags = true, .selected = kap_sym_c("v") };
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct model m;
+        struct kap_ring ring = { 0 };
+        struct kap_field_buf fields = { 0 };
+        struct kap_random r;
+        model_init(&m);
+        kap_random_seed(&r, seed);
+        for (int i = 0; i < POINTS_MAX; i++) {
+            const int64_t number = numbers[kap_random_below(&r, KAP_COUNT(numbers))];
+            const struct kap_field f[] = {
+                { kap_sym_c("i"), kap_value_i(number) },
+                { keep.selected, kap_value_f(i) },
+                { kap_sym_c("f"), i % 17 == 16 ? kap_value_i(1) : kap_value_f((double)number) },
+                { kap_sym_c("b"), kap_value_b(kap_random_below(&r, 2) != 0) },
+                { kap_sym_c("s"), kap_value_s(kap_strn(text, i % 50 ? kap_random_below(&r, 4) : sizeof text)) },
+            };
+            const struct kap_point p = {
+                .time_ns = i, .tags = m.tags[0], .fields = f, .nfields = kap_random_below(&r, 9) ? 5 : 4
+            };
+            kap_ring_push(&ring, &p, &keep);
+            m.v[m.n++] = kap_point_copy(&p);
+            const size_t popped = i % 40 ? 0 : kap_random_below(&r, m.n);
+            kap_ring_pop(&ring, popped);
+            model_pop(&m, popped);
+        }
+        struct kap_point got = { .group = m.group };
+        struct kap_ring_iter it = kap_ring_begin(&ring);
+        for (size_t i = 0; i < m.n; i++) {
+            assert_true(kap_ring_next(&ring, &it, &fields, &got));
+            assert_same_point(&got, m.v[i]);
+        }
+        kap_field_buf_done(&fields);
+        kap_ring_done(&ring);
+        assert_int_equal(ring.bytes, 0);
+        model_done(&m);
+    }
 }
 
 int main(void)
