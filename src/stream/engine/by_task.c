@@ -36,10 +36,51 @@ static void move_latest_to_list(struct kap_by_task *q)
     q->current_task = NULL;
 }
 
+/* Returns true if the batch consists of several entries of a cluster, each of which has its own time. */
+static bool has_several_entries(const struct kap_worker *w)
+{
+    return w->gathered.n > 1 && w->gathered.inputs[0]->at.position_ns;
+}
+
+static void pin_entry(const struct kap_worker *w, uint32_t index)
+{
+    const struct kap_entry_time *at = &w->gathered.inputs[index]->at;
+    kap_pin_entry(at->clock_ns, at->is_resubmitted);
+}
+
+/* Advances the task to the time of the entry with this index. Timers that its points of this batch have set fire between the same entries as if these were processed one by one. */
+static void advance_task(struct kap_worker *w, struct kap_task *t, uint32_t index)
+{
+    while (t->timer_index != SIZE_MAX && t->reached_write < index)
+        kap_worker_fire_in_batch(w, t, w->gathered.inputs[++t->reached_write]->at.clock_ns);
+    t->reached_write = index;
+    pin_entry(w, index);
+}
+
+/* Runs the task on the points of one entry after the other. */
+static void process_by_entry(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
+{
+    for (uint32_t index = t->reached_write, from = 0, to = 0; from < n; index++, from = to) {
+        while (to < n && v[to].point < w->gathered.ends[index])
+            to++;
+        if (to == from)
+            continue;
+        advance_task(w, t, index);
+        kap_instance_rows(t->instance, w->batch, v + from, to - from);
+    }
+    pin_entry(w, w->gathered.current);
+}
+
 static void process_points(struct kap_worker *w, struct kap_task *t, const struct kap_rows_entry *v, uint32_t n)
 {
     /* A failed task stays on the worker until all queued points are processed. */
-    if (t->instance && !kap_instance_has_failed(t->instance))
+    if (!t->instance || kap_instance_has_failed(t->instance))
+        return;
+    if (w->gathered.n > 1)
+        kap_prefetch_task_points(t->instance, w->batch, v, n);
+    if (has_several_entries(w))
+        process_by_entry(w, t, v, n);
+    else
         kap_instance_rows(t->instance, w->batch, v, n);
 }
 
@@ -82,6 +123,8 @@ void kap_by_task_run_all(struct kap_worker *w)
         t->has_points = false;
         if (t->npoints)
             process_listed_points(w, t);
+        if (has_several_entries(w))
+            advance_task(w, t, w->gathered.current);
         if (t->instance && kap_instance_has_failed(t->instance)) {
             t->next_by_task = failed;
             failed = t;
@@ -101,14 +144,16 @@ void kap_by_task_run_all(struct kap_worker *w)
 }
 
 /* Makes `t` the task whose points are collected in `latest`, and lists it if this is its first point in the batch. */
-static void switch_task(struct kap_by_task *q, struct kap_task *t)
+static void switch_task(struct kap_worker *w, struct kap_task *t)
 {
+    struct kap_by_task *q = &w->by_task;
     move_latest_to_list(q);
     q->current_task = t;
     q->latest_limit = KAP_ROWS_MAX - t->npoints;
     if (t->has_points)
         return;
     t->has_points = true;
+    t->reached_write = w->gathered.current;
     t->next_by_task = NULL;
     *q->last = t;
     q->last = &t->next_by_task;
@@ -142,7 +187,7 @@ void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t
 {
     struct kap_by_task *q = &w->by_task;
     if (to->branch->task != q->current_task)
-        switch_task(q, to->branch->task);
+        switch_task(w, to->branch->task);
     prefetch_point(w->batch, &w->batch->points[point]);
     __builtin_prefetch(to->group);
     kap_by_task_set_entry(&q->latest[q->nlatest++], to, to->branch->node->gn, point);

@@ -242,6 +242,8 @@ struct kap_task {
     struct kap_task *next_by_task;
     /* The task's list in `kap_by_task.v`: first index, last index and length. */
     uint32_t first_point, last_point, npoints;
+    /* The index of the gathered write whose time the task has reached. */
+    uint32_t reached_write;
     /* The task is in the list `kap_by_task.tasks`. */
     bool has_points;
     struct kap_task_budget budget;
@@ -300,6 +302,19 @@ struct kap_by_task {
     struct kap_task *tasks, **last;
 };
 
+enum { KAP_GATHERED_MAX = 64 };
+
+/* The writes that make up a worker's current batch (gathered_writes.c). */
+struct kap_gathered_writes {
+    /* The number of writes, and the index of the one whose points are being routed. */
+    uint32_t n, current;
+    struct kap_input *inputs[KAP_GATHERED_MAX];
+    /* For each write, the index in the batch after its last point. */
+    size_t ends[KAP_GATHERED_MAX];
+    /* With several writes, copies of their points and cells. */
+    struct kap_line_batch joined;
+};
+
 /* A thread that runs tasks, with its message queue and its routing tables. */
 struct kap_worker {
     struct kap_engine *engine;
@@ -341,6 +356,9 @@ struct kap_worker {
     struct kap_heap timers;
     /* Wall clock minus monotonic clock at the last check. */
     int64_t wall_ahead_ns;
+    /* The messages that were taken from the queue, and have not run yet. */
+    struct kap_msg *taken;
+    struct kap_gathered_writes gathered;
     /* The batch that is being processed, or NULL. */
     const struct kap_line_batch *batch;
     /* Position and time of the latest entry of the cluster. */
@@ -522,10 +540,21 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
 /* Fires the task's earliest timer, which must be due at `clock_ns`. If the task fails, its `instance` may become
  * NULL. */
 void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns);
+/* Fires all timers of a task that are due at `clock_ns`, in the middle of a batch. The caller ends the task if it fails. */
+void kap_worker_fire_in_batch(struct kap_worker *w, struct kap_task *t, int64_t clock_ns);
 /* Drops the route of a series that has left the series cache, so that its ID can be reused. */
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
 /* Passes points to one task only, without using routes. This is how a lagging task gets earlier input. */
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b);
+
+/* --- Joining small writes (gathered_writes.c), on the worker --- */
+/* Fills `w->gathered` with `first` and the writes that may follow it, which it removes from `w->taken`. Returns a batch with all their points, which is valid until one of them is released. */
+const struct kap_line_batch *kap_gathered_writes_take(struct kap_worker *w, struct kap_input *first);
+void kap_gathered_writes_done(struct kap_gathered_writes *g);
+
+/* Prefetches what a task needs for up to KAP_ROWS_MAX points of the batch (prefetch.c). */
+void kap_prefetch_task_points(const struct kap_instance *s, const struct kap_line_batch *b,
+                              const struct kap_rows_entry *v, uint32_t n);
 
 /* --- Sorting a batch by task (by_task.c), on the worker --- */
 void kap_by_task_init(struct kap_by_task *q);

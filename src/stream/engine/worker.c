@@ -10,7 +10,7 @@
  * advances the time, so that all replicas of a task agree. When a timer is due, the worker requests a *tick*, which is
  * an entry without points.
  *
- * A worker with many tasks gathers small writes before it processes them, which delays a point by up to 0.1 s
+ * A worker with many tasks gathers small writes and processes them as one batch (gathered_writes.c), which delays a point by up to 0.1 s
  * (GATHER_NS). */
 #include "stream/engine/catch_up.h"
 
@@ -224,15 +224,19 @@ static void fire_task_timers(struct kap_worker *w, struct kap_task *t, int64_t n
     t->instance->on_timers_changed = NULL;
     (void)kap_instance_fire_timers(t->instance, now_ns);
     t->instance->on_timers_changed = on_timers_changed;
+    if (!kap_instance_has_failed(t->instance))
+        add_to_timer_heap(w, t);
+}
+
+static void end_if_failed(struct kap_worker *w, struct kap_task *t)
+{
     if (kap_instance_has_failed(t->instance))
         kap_worker_end_failed_task(w, t);
-    else
-        add_to_timer_heap(w, t);
 }
 
 /* The timer fires with the time for which it was set, unless it is long overdue. So its result depends only on the
  * points before it, and not on when ticks happen to arrive. */
-void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
+static void fire_earliest_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
 {
     assert(kap_worker_self() == w);
     const int64_t at_ns = kap_instance_next_timer(t->instance);
@@ -240,6 +244,21 @@ void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clo
     const int64_t before_ns = kap_pin_time(now_ns);
     fire_task_timers(w, t, now_ns);
     (void)kap_pin_time(before_ns);
+}
+
+void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
+{
+    fire_earliest_timer(w, t, clock_ns);
+    end_if_failed(w, t);
+}
+
+void kap_worker_fire_in_batch(struct kap_worker *w, struct kap_task *t, int64_t clock_ns)
+{
+    while (t->timer_index != SIZE_MAX && !kap_instance_has_failed(t->instance) &&
+           kap_instance_next_timer(t->instance) <= clock_ns) {
+        kap_pin_entry(0, false);
+        fire_earliest_timer(w, t, clock_ns);
+    }
 }
 
 void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at)
@@ -279,6 +298,7 @@ static int64_t fire_timers(struct kap_worker *w)
         if (kap_engine_is_ordered(w->engine))
             return request_tick_once(w, now_ns);
         fire_task_timers(w, t, now_ns);
+        end_if_failed(w, t);
     }
     return 0;
 }
@@ -526,7 +546,7 @@ static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line
     const struct kap_branch *branch = routes[points[i].series_id].one.branch;
     const struct kap_graph_node *node = branch->node->gn;
     const uint32_t nroutes = w->nroutes, version = w->version;
-    const size_t end = KAP_MIN(b->n, i + q->latest_limit - q->nlatest);
+    const size_t end = KAP_MIN(w->gathered.ends[w->gathered.current], i + q->latest_limit - q->nlatest);
     struct kap_rows_entry *next = q->latest + q->nlatest;
     for (; i < end && points[i].series_id < nroutes; i++) {
         const struct kap_target *to = &routes[points[i].series_id].one;
@@ -550,21 +570,19 @@ static size_t queue_for_current_task(struct kap_worker *w, const struct kap_line
     return i;
 }
 
-void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
+/* Queues the points of the gathered write with this index for their tasks. */
+static void route_write(struct kap_worker *w, uint32_t index)
 {
-    struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
-    const struct kap_line_batch *b = &in->batch;
+    const struct kap_input *in = w->gathered.inputs[index];
+    const struct kap_line_batch *b = w->batch;
+    const size_t end = w->gathered.ends[index];
+    w->gathered.current = index;
     if (in->at.position_ns)
-        kap_worker_begin_entry(w, &in->at);
-    else
-        w->at.clock_ns = 0;
+        w->at = in->at;
     for (struct kap_task *t = w->root_stats_tasks; t; t = t->next_root_stats)
-        count_at_root(t, b);
+        count_at_root(t, &in->batch);
     kap_pin_entry(in->at.clock_ns, in->at.is_resubmitted);
-    w->batch = b;
-    kap_set_write_time(in->began_ns);
-    kap_backfill_overlap_expire(w, in->began_ns);
-    for (size_t i = 0; i < b->n;) {
+    for (size_t i = end - in->batch.n; i < end;) {
         const struct kap_series_route *r = get_route(w, &b->points[i]);
         if (r->one.n == 1 && is_of_current_task(&w->by_task, r->one.branch) && !w->backfilled_tasks && r->one.version) {
             i = queue_for_current_task(w, b, i);
@@ -576,10 +594,20 @@ void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
                 queue_point(w, &targets[k], i);
         i++;
     }
-    kap_by_task_run_all(w);
-    w->batch = NULL;
-    kap_set_write_time(0);
-    kap_pin_entry(0, false);
+}
+
+/* Prefetches the routes of a batch of gathered writes, whose series were last seen seconds ago. */
+static void prefetch_routes(const struct kap_worker *w, const struct kap_line_batch *b)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        const uint32_t id = b->points[i].series_id;
+        if (id < w->nroutes)
+            __builtin_prefetch(w->routes[id].many);
+    }
+}
+
+static void release_input(struct kap_worker *w, struct kap_input *in)
+{
     atomic_store_explicit(&w->logged_ns, in->logged_ns, memory_order_release);
     if (w->following)
         kap_catch_up_retain_input(w, in);
@@ -587,6 +615,28 @@ void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
     struct kap_engine *e = w->engine;
     kap_input_unref(in);
     kap_input_wake_writers(e, w);
+}
+
+void kap_worker_process_input(struct kap_worker *w, struct kap_msg *m)
+{
+    struct kap_input *first = ((struct kap_input_msg *)(void *)m)->in;
+    if (first->at.position_ns)
+        kap_worker_begin_entry(w, &first->at);
+    else
+        w->at.clock_ns = 0;
+    kap_set_write_time(first->began_ns);
+    kap_backfill_overlap_expire(w, first->began_ns);
+    w->batch = kap_gathered_writes_take(w, first);
+    if (w->gathered.n > 1)
+        prefetch_routes(w, w->batch);
+    for (uint32_t i = 0; i < w->gathered.n; i++)
+        route_write(w, i);
+    kap_by_task_run_all(w);
+    w->batch = NULL;
+    kap_set_write_time(0);
+    kap_pin_entry(0, false);
+    for (uint32_t i = 0; i < w->gathered.n; i++)
+        release_input(w, w->gathered.inputs[i]);
 }
 
 /* --- Tasks --- */
@@ -737,13 +787,13 @@ static void *run_worker(void *arg)
         update_idle(w, m != NULL);
         follow_clock(w); /* This must happen before a message sets the first timer. */
         while (m) {
-            struct kap_msg *next = m->next;
+            w->taken = m->next;
             had_input |= m->run == kap_worker_process_input;
             bundle_alerts(w, true);
             m->run(w, m);
             bundle_alerts(w, false);
             kap_progress_made();
-            m = next;
+            m = w->taken;
             if (m)
                 (void)fire_timers(w);
         }
@@ -800,6 +850,7 @@ void kap_worker_stop(struct kap_worker *w)
         drop_targets(&w->routes[i]);
     kap_free(w->routes);
     kap_by_task_done(&w->by_task);
+    kap_gathered_writes_done(&w->gathered);
     kap_index_free(w->index);
     kap_heap_done(&w->timers);
     destroy_locks(w);

@@ -323,6 +323,13 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         process_point(n, s, p);
 }
 
+static void prefetch_newest_time(const void *state, const void *gs, uint32_t group_index)
+{
+    const struct state *s = state;
+    if (s->times)
+        kap_series_times_prefetch(s->times, group_index);
+}
+
 /* Emits the rows in `passed`, up to the first one that may be too old. They are those of the first `done` rows of `r`
  * that fulfil the condition. Returns how many rows of `r` are processed by that. */
 static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct kap_rows *r, struct kap_rows passed,
@@ -552,6 +559,7 @@ static const struct kap_node_run run = {
     .close = close_from,
     .point = on_point,
     .rows = on_rows,
+    .prefetch = prefetch_newest_time,
     .timer = on_timer,
     .emits_async = emits_async,
     .finish = on_finish,

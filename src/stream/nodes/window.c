@@ -452,6 +452,11 @@ static int find_only_kept_number(const struct state *s, const struct kap_rows *r
     return kept;
 }
 
+static void prefetch_ring(const void *state, const void *gs, uint32_t group_index)
+{
+    kap_ring_prefetch(&((const struct group *)gs)->ring);
+}
+
 /* Prefetches the group states and rings of the rows that follow row `k`. Thousands of groups do not fit into the
  * processor's caches, and loads that start some rows ahead overlap with the work. */
 static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
@@ -756,6 +761,7 @@ static const struct kap_node_run run = {
     .group_close = close_group,
     .point = on_point,
     .rows = on_rows,
+    .prefetch = prefetch_ring,
     .barrier = on_barrier,
     .progress = on_progress,
     .delete_group = on_delete_group,

@@ -285,6 +285,9 @@ struct kap_node_run {
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 
+    /* Prefetches further memory that a point of the group with this index will need. `gs` is the group's state, or NULL if the node keeps none. */
+    void (*prefetch)(const void *state, const void *gs, uint32_t group_index);
+
     /* Returns the callbacks that run this particular node. It lets a rarely used option have its own, so that other
      * nodes do not pay for it. The callbacks that describe a kap_graph_node are still taken from the original
      * struct. */

@@ -162,6 +162,13 @@ static inline bool exceeds_max_age(const struct kap_series_times *t, const struc
     return time_ns < e->newest_ns && (uint64_t)e->newest_ns - (uint64_t)time_ns > (uint64_t)t->age_ns;
 }
 
+void kap_series_times_prefetch(const struct kap_series_times *t, uint32_t group_index)
+{
+    const struct table *table = &t->table;
+    if (table->n)
+        __builtin_prefetch(&table->v[table->predictions[group_index & (table->slots - 1)]]);
+}
+
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)
 {
     struct table *table = &t->table;

@@ -311,6 +311,11 @@ void kap_ring_prefetch(const struct kap_ring *r)
     __builtin_prefetch(&c->extra);
     __builtin_prefetch(&c->column.present, 1);
     __builtin_prefetch(c->column.v + r->last_n, 1);
+    if (!r->others)
+        return;
+    __builtin_prefetch(c->extra);
+    __builtin_prefetch(r->others->rows + CACHE_LINE);
+    __builtin_prefetch(r->others->rows + r->others->to, 1);
 }
 
 /* The fast path handles the usual point: it has the same field as the previous one, follows at the same interval, and

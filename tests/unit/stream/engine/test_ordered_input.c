@@ -2,6 +2,7 @@
 #include "stream/nodes/script.h"
 
 #include "base/duration.h"
+#include "base/thread.h"
 #include "inputs/log/feed.h"
 #include "seeded.h"
 #include "storage/dir.h"
@@ -11,6 +12,7 @@
 #include "stream/engine/recovery.h"
 #include "stream/runtime/point_set.h"
 
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
 
@@ -223,6 +225,49 @@ TEST(explain_adds_the_dropped_and_late_points_of_all_groups)
     assert_non_null(strstr(out.p, "\"late\":[{\"count\":80,\"why\":\"it is older than the open window"));
     assert_non_null(strstr(out.p, "\"dropped\":[{\"count\":40,\"why\":\"the condition was false\"}]"));
     member_free(m);
+}
+
+static void hold_worker(void *released, const struct kap_point *p)
+{
+    if (p->name == kap_sym_c("hold"))
+        kap_sem_wait(released);
+}
+
+/* The second member finds all entries in its queue at once, and joins them into batches. Points set timers there that are due within the same batch. */
+TEST(gathered_entries_have_the_results_of_single_ones)
+{
+    static const char *const scripts[] = {
+        STATS,
+        "stream|stats(1s)|gather()\n" FROM "|gather()",
+        FROM ".groupBy('host')|derivative('v')|gather()",
+        FROM ".lateness(150ms)|gather()",
+        FROM ".groupBy('host')|barrier().idle(150ms).delete(TRUE)|cumulativeSum('v')|gather()",
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        struct member *first = member_with(scripts[i], 1, 0), *m = member_with(scripts[i], 1, 0);
+        struct kap_random r;
+        sem_t released;
+        sem_init(&released, 0, 0);
+        kap_random_seed(&r, i);
+        const uint64_t tap = kap_engine_tap(m->engine, &db_rp, 1, hold_worker, &released);
+        apply(first, 1, "hold v=1\n");
+        apply(m, 1, "hold v=1\n");
+        for (int64_t ms = 10; ms < 15000; ms += 1 + (int64_t)kap_random_below(&r, 200)) {
+            KAP_AUTO_BUF struct kap_buf lines = { 0 };
+            const char *name = kap_random_below(&r, 3) ? "m" : "other";
+            for (int host = (int)kap_random_below(&r, 8); host >= 0; host--)
+                kap_buf_addf(&lines, "%s,host=%d v=%d\n", name, host, (int)kap_random_below(&r, 100));
+            apply(first, ms, lines.p);
+            settle(first);
+            apply(m, ms, lines.p);
+        }
+        sem_post(&released);
+        expect_as(m, first);
+        kap_engine_untap(m->engine, tap);
+        member_free(first);
+        member_free(m);
+        sem_destroy(&released);
+    }
 }
 
 TEST(timers_fire_only_with_entries)
