@@ -344,6 +344,17 @@ static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct ka
     return done;
 }
 
+/* Returns true if the router has decided for the series of the rows, and no field of theirs affects the condition. */
+static bool are_rows_selected(const struct state *s, const struct kap_rows *r)
+{
+    const struct kap_sym *const *refs;
+    const size_t n = kap_lambda_refs(s->where, &refs);
+    for (size_t i = 0; i < n; i++)
+        if (kap_rows_find(r, refs[i]) >= 0)
+            return false;
+    return r->points->is_selected;
+}
+
 /* The fast path for several points at once. Returns how many it has processed, which is 0 if an option needs single
  * points. */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
@@ -354,7 +365,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     if (!s->is_routed || s->where_state || s->cfg->lateness_ns || s->cfg->truncate_ns || s->cfg->round_ns ||
         !matches_names(s, &series))
         return 0;
-    if (!get_condition(s)) {
+    if (!get_condition(s) || are_rows_selected(s, r)) {
         if (s->times)
             return emit_recent(n, s, r, *r, r->n);
         kap_emit_rows(n, r);

@@ -87,8 +87,14 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
 {
     struct kap_field fields[KAP_ROWS_FIELDS];
     struct kap_point p;
-    kap_rows_point(r, r->at[k], fields, &p);
+    const struct row_set *w = get_row_set(r);
     kap_rows_set_current(r, k);
+    if (r->points == &w->points && r->fields == w->own && r->nfields == w->points.nfields) {
+        p = w->current_point; /* No node has changed the input point. */
+        p.is_selected = w->points.is_selected;
+    } else {
+        kap_rows_point(r, r->at[k], fields, &p);
+    }
     kap_node_deliver(to, &p, in);
 }
 
