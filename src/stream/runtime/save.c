@@ -95,9 +95,9 @@ static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
 /* --- Saving --- */
 
 /* The groups that are saved because they change can add up to much data, so the output is kept in pieces of about
- * PIECE_BYTES, which are never copied into one growing buffer. While groups are skipped, the clock is read only once
- * for each SKIPS_PER_CLOCK_CHECK of them. */
-enum { PIECE_BYTES = 256 << 10, SKIPS_PER_CLOCK_CHECK = 32 };
+ * PIECE_BYTES, which are never copied into one growing buffer. While groups are small or skipped, the clock is read only once
+ * for each GROUPS_PER_CLOCK_CHECK of them. */
+enum { PIECE_BYTES = 256 << 10, GROUPS_PER_CLOCK_CHECK = 32, SMALL_BLOB_BYTES = 1024 };
 
 /* A snapshot in progress. */
 struct kap_saving {
@@ -221,6 +221,25 @@ void kap_instance_save_begin(struct kap_instance *s)
 /* The result of save_next_group(): no group is left, one was skipped, or one was saved. */
 enum step { STEP_END, STEP_SKIPPED, STEP_SAVED };
 
+/* Prefetches the state, the group and the tags for indexes after `at`, each some steps after what points to it. */
+static void prefetch_groups(const struct kap_node *n, uint32_t at)
+{
+    enum { TAGS_AHEAD = 3, GROUP_AHEAD = 6, STATE_AHEAD = 9 };
+    if (at + STATE_AHEAD >= n->norder)
+        return;
+    __builtin_prefetch(kap_node_group_at(n, at + STATE_AHEAD));
+    const struct kap_group_state *gs = kap_node_group_at(n, at + GROUP_AHEAD);
+    if (gs) {
+        __builtin_prefetch(&gs->group->tags);
+        __builtin_prefetch(gs->data + n->run->group_size);
+    }
+    gs = kap_node_group_at(n, at + TAGS_AHEAD);
+    if (gs) {
+        __builtin_prefetch(gs->group->tags);
+        __builtin_prefetch(gs->group->tags->v + gs->group->dims->n);
+    }
+}
+
 /* Saves the next group. Skips it if it was deleted, was saved before a change, or was created after the snapshot
  * began. */
 static enum step save_next_group(struct kap_instance *s)
@@ -234,6 +253,7 @@ static enum step save_next_group(struct kap_instance *s)
     if (sv->node == count)
         return STEP_END;
     struct kap_node *n = &s->nodes[sv->node];
+    prefetch_groups(n, sv->at);
     struct kap_group_state *gs = kap_node_group_at(n, sv->at++);
     if (!gs || gs->last_save == s->save_count)
         return STEP_SKIPPED;
@@ -263,9 +283,10 @@ bool kap_instance_save_part(struct kap_instance *s, int64_t budget_ns, struct ka
     struct kap_saving *sv = s->saving;
     const int64_t start_ns = read_clock_ns();
     enum step step = STEP_SKIPPED;
-    for (unsigned i = 1; sv->n == 0 && step != STEP_END; i++) {
+    for (unsigned i = 1, saved = 0; sv->n == 0 && step != STEP_END; i++) {
         step = save_next_group(s);
-        if ((step == STEP_SAVED || i % SKIPS_PER_CLOCK_CHECK == 0) && read_clock_ns() - start_ns >= budget_ns)
+        const bool may_be_late = step == STEP_SAVED && (saved++ == 0 || sv->blob.n > SMALL_BLOB_BYTES);
+        if ((may_be_late || i % GROUPS_PER_CLOCK_CHECK == 0) && read_clock_ns() - start_ns >= budget_ns)
             break;
     }
     if (sv->n == 0) {
