@@ -346,8 +346,9 @@ static bool reads_source(const struct kap_task *t, const struct kap_source *sour
 }
 
 /* Determines whether the branch takes all, some or none of the points of a series. If the series alone determines the
- * group, sets `*group` to a new reference. */
-static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
+ * group, sets `*group` to a new reference. `similar` is the group of the series in another branch, or NULL. */
+static enum kap_wanted match_series(struct kap_branch *b, const struct kap_series *s, struct kap_group *similar,
+                                    struct kap_group **group)
 {
     const struct kap_source *source = s->family->source;
     if (!reads_source(b->task, source) || (b->key.db && b->key.db != source->db) ||
@@ -358,6 +359,7 @@ static enum kap_wanted match_series(struct kap_branch *b, const struct kap_serie
     const struct kap_point p = {
         .db = source->db, .rp = source->rp, .name = s->family->name, .tags = kap_series_tags(s)
     };
+    *group = similar;
     const enum kap_wanted wanted = b->node->run->route(b->node, b->node->state, &p, group);
     kap_arena_reset(b->instance->scratch);
     return wanted;
@@ -388,7 +390,7 @@ static void make_route(struct kap_worker *w, struct kap_series_route *r, const s
     uint32_t ntargets = 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_group *group = NULL;
-        const enum kap_wanted wanted = match_series(found[i], s, &group);
+        const enum kap_wanted wanted = match_series(found[i], s, ntargets ? targets[ntargets - 1].group : NULL, &group);
         if (wanted == KAP_UNWANTED)
             continue;
         if (!admit_group(found[i], group)) {
@@ -479,7 +481,7 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
 {
     struct kap_target to = { .branch = b };
     const struct kap_series *s = batch->points[i].series;
-    const enum kap_wanted wanted = is_candidate(b, s) ? match_series(b, s, &to.group) : KAP_UNWANTED;
+    const enum kap_wanted wanted = is_candidate(b, s) ? match_series(b, s, NULL, &to.group) : KAP_UNWANTED;
     if (wanted == KAP_UNWANTED || !admit_group(b, to.group))
         return;
     to.decided = wanted == KAP_WANTED;
