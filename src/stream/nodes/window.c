@@ -74,12 +74,12 @@ struct group {
     bool is_started;
     /* The window has already been emitted because of progress, although no point after its end has arrived yet. */
     bool was_emitted_early;
-    /* The measurement of the emitted batches. */
-    const struct kap_sym *name;
     /* The previous window was emitted by progress or a barrier, and had `emitted_points` points. Those after them in
      * the ring have arrived since, and stay for the next window even if they are too old for it. */
     bool keeps_late_points;
     size_t emitted_points;
+    /* The measurement of the emitted batches. */
+    const struct kap_sym *name;
     /* For a window by time: its end. */
     int64_t next_emit_ns;
     /* Snapshots store these two numbers for both kinds of windows. */

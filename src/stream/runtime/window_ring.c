@@ -5,7 +5,9 @@
  * and means of floats, stddev and mode read the whole column each time, so that the replicas of a task agree in the
  * last bits, whenever they started. A test compares all of them with a window that is computed point by point. */
 #include "stream/runtime/window_ring.h"
+#include "base/duration.h"
 #include "base/mem.h"
+#include "base/small_alloc.h"
 #include "stream/runtime/other_fields.h"
 
 #include <math.h>
@@ -15,6 +17,10 @@ enum {
     CHUNK = KAP_RING_CHUNK,
     /* compact_only_chunk() moves the points only if that frees at least this many slots. */
     COMPACT_MIN_SLOTS = CHUNK / 4,
+    /* In a ring with fewer than SHORT_POINTS points that are SLOW_STEP_S or more apart, much of the last chunk would be empty for minutes. So its first column grows by GROWTH_SLOTS at a time. */
+    SLOW_STEP_S = 5,
+    SHORT_POINTS = 8 * CHUNK,
+    GROWTH_SLOTS = CHUNK / 4,
     CACHE_LINE = 64,
     /* Points with at least this many fields use other_fields.h. Fewer fields take less time and memory in columns. */
     WIDE_FIELDS = 4,
@@ -27,9 +33,13 @@ struct column {
     const struct kap_sym *key;
     /* Bit i is set if point i of the chunk has a value here. */
     uint32_t present;
-    enum kap_type type;
-    union kap_ring_cell v[CHUNK];
+    enum kap_type type : 8;
+    /* The length of `v` in the first column of a chunk. In other columns that is CHUNK. */
+    uint8_t slots;
+    union kap_ring_cell v[];
 };
+
+enum { COLUMN_BYTES = sizeof(struct column) + CHUNK * sizeof(union kap_ring_cell) };
 
 /* The parts of a chunk that most chunks do not need, and that are therefore allocated separately. */
 struct extra {
@@ -53,6 +63,11 @@ struct kap_ring_chunk {
 
 _Static_assert(sizeof(struct kap_ring_chunk) % 16 == 8, "malloc rounds up to 16 bytes less the 8 it needs itself");
 
+static size_t count_chunk_bytes(uint32_t slots)
+{
+    return sizeof(struct kap_ring_chunk) + slots * sizeof(union kap_ring_cell);
+}
+
 /* Returns the number of used slots of a chunk, including those of removed points. */
 static uint32_t count_used_slots(const struct kap_ring *r, const struct kap_ring_chunk *c)
 {
@@ -70,8 +85,11 @@ static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
 /* Appends an empty chunk to the ring, and returns it. */
 static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
 {
-    struct kap_ring_chunk *c = KAP_NEW(struct kap_ring_chunk);
-    r->bytes += sizeof *c;
+    const bool fills_slowly = r->last && r->last->step_ns >= SLOW_STEP_S * KAP_S;
+    const uint8_t slots = fills_slowly && r->n < SHORT_POINTS ? GROWTH_SLOTS : CHUNK;
+    struct kap_ring_chunk *c = kap_calloc(1, count_chunk_bytes(slots));
+    c->column.slots = slots;
+    r->bytes += count_chunk_bytes(CHUNK); /* The whole chunk is counted from the start. */
     if (r->last)
         r->last->next = c;
     else
@@ -100,9 +118,20 @@ static bool compact_only_chunk(struct kap_ring *r)
     return true;
 }
 
+static void grow_last_chunk(struct kap_ring *r)
+{
+    struct kap_ring_chunk **link = &r->first;
+    while (*link != r->last)
+        link = &(*link)->next;
+    r->last = *link = kap_realloc(r->last, count_chunk_bytes(r->last_n + GROWTH_SLOTS));
+    r->last->column.slots += GROWTH_SLOTS;
+}
+
 /* Returns the chunk for the next point. If the last chunk is full, it is compacted, or a new one is appended. */
 static struct kap_ring_chunk *get_chunk_for_push(struct kap_ring *r)
 {
+    if (r->last && r->last_n < CHUNK && r->last_n == r->last->column.slots)
+        grow_last_chunk(r);
     return r->last && (r->last_n < CHUNK || compact_only_chunk(r)) ? r->last : chunk_new(r);
 }
 
@@ -123,7 +152,7 @@ static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
     kap_tags_unref(x->tags);
     kap_free(x->time_ns);
     kap_free(x->text);
-    kap_free(x);
+    kap_small_free(x);
 }
 
 static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
@@ -131,10 +160,10 @@ static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
     extra_free(r, c->extra, n);
     for (struct column *col = c->column.next, *next; col; col = next) {
         next = col->next;
-        r->bytes -= sizeof *col;
+        r->bytes -= COLUMN_BYTES;
         kap_free(col);
     }
-    r->bytes -= sizeof *c;
+    r->bytes -= count_chunk_bytes(CHUNK);
     kap_free(c);
 }
 
@@ -142,7 +171,7 @@ static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
 static struct extra *get_or_add_extra(struct kap_ring *r, struct kap_ring_chunk *c)
 {
     if (!c->extra) {
-        c->extra = KAP_NEW(struct extra);
+        c->extra = kap_small_calloc(sizeof *c->extra);
         r->bytes += sizeof *c->extra;
     }
     return c->extra;
@@ -160,8 +189,8 @@ static struct column *get_or_add_column(struct kap_ring *r, struct kap_ring_chun
             if (!col->next)
                 break;
         }
-        col->next = KAP_NEW(struct column);
-        r->bytes += sizeof *col;
+        col->next = kap_calloc(1, COLUMN_BYTES);
+        r->bytes += COLUMN_BYTES;
         col = col->next;
     }
     col->key = key;
@@ -327,8 +356,9 @@ void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_
     if (c && r->last_n == CHUNK)
         (void)compact_only_chunk(r);
     const uint32_t n = r->last_n;
-    if (c && n > 1 && n < CHUNK && r->mixed_chunks == 0 && key == r->only_key && type == r->only_type && !c->extra &&
-        (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns && (type == KAP_INT || !isnan(v.f))) {
+    if (c && n > 1 && n < c->column.slots && r->mixed_chunks == 0 && key == r->only_key && type == r->only_type &&
+        !c->extra && (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns &&
+        (type == KAP_INT || !isnan(v.f))) {
         c->column.v[n].i = v.i;
         c->column.present |= UINT32_C(1) << n;
         r->last_n++;
@@ -511,7 +541,7 @@ bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, str
     if (!c)
         return false;
     /* Prefetch the next chunk. Chunks are far apart in memory, so the processor does not do that by itself. */
-    for (size_t at = 0; c->next && at < sizeof *c; at += CACHE_LINE)
+    for (size_t at = 0; c->next && at < count_chunk_bytes(CHUNK); at += CACHE_LINE)
         __builtin_prefetch((const char *)c->next + at);
     const uint32_t skip = c == r->first ? r->skip : 0;
     *span = (struct kap_ring_span){ .chunk = c,

@@ -7,7 +7,7 @@
  *
  * A number takes 8 bytes. A time takes 8 bytes too, or nothing if the chunk's points are evenly spaced. Tags take
  * nothing per point while the whole chunk has one tag set. Strings are stored in a buffer of the chunk. A chunk's
- * header and first column are one allocation of 312 bytes.
+ * header and first column are one allocation of up to 312 bytes.
  *
  * Ownership: a ring has its own copies of the values, and references to the tag sets. Threads: one at a time. */
 #ifndef KAP_STREAM_RUNTIME_WINDOW_RING_H

@@ -1,5 +1,6 @@
 /* The ring against a plain list of copies: pushes and pops at random, read whole, by index, by column, and through
  * snapshots. */
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "stream/runtime/window_ring.h"
@@ -240,9 +241,10 @@ TEST(a_selectors_ring_keeps_the_other_fields)
                 { kap_sym_c("b"), kap_value_b(kap_random_below(&r, 2) != 0) },
                 { kap_sym_c("s"), kap_value_s(kap_strn(text, i % 50 ? kap_random_below(&r, 4) : sizeof text)) },
             };
-            const struct kap_point p = {
-                .time_ns = i, .tags = m.tags[0], .fields = f, .nfields = kap_random_below(&r, 9) ? 5 : 4
-            };
+            const struct kap_point p = { .time_ns = i * (int64_t)seed * KAP_S,
+                                         .tags = m.tags[0],
+                                         .fields = f,
+                                         .nfields = kap_random_below(&r, 9) ? 5 : 4 };
             kap_ring_push(&ring, &p, &keep);
             m.v[m.n++] = kap_point_copy(&p);
             const size_t popped = i % 40 ? 0 : kap_random_below(&r, m.n);
