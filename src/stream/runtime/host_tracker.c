@@ -4,6 +4,7 @@
 #include "alerts/state/retirements.h"
 #include "alerts/state/rule.h"
 #include "base/mem.h"
+#include "base/small_alloc.h"
 #include "base/table.h"
 #include "stream/runtime/group_lifecycle.h"
 #include "stream/runtime/rows.h"
@@ -63,8 +64,8 @@ struct host {
 
 /* The node-wide state. */
 struct tracker {
-    /* Maps each name to its struct host. */
-    struct kap_map *hosts;
+    /* Each struct host, by the hash of its name. A host has at least one record, whose group has that name. */
+    struct kap_table hosts;
     struct kap_table by_identity;
     /* No group vanishes after a shorter silence than this. */
     int64_t silence_ns;
@@ -105,15 +106,25 @@ static uint64_t compute_identity(struct kap_instance *s, const struct record *r)
     return hash;
 }
 
+static struct host *find_host(const struct tracker *t, struct kap_str name)
+{
+    const uint64_t hash = kap_str_hash(name);
+    struct host *host;
+    for (size_t at = 0; (host = kap_table_match(&t->hosts, hash, &at));)
+        if (kap_str_eq(kap_lifecycle_get_host(LIST_FIRST(&host->records)->group), name))
+            return host;
+    return NULL;
+}
+
 /* Adds a new record to its host and to the index. */
 static void index_record(struct kap_node *n, struct record *r)
 {
     struct tracker *t = n->state;
     const struct kap_str name = kap_lifecycle_get_host(r->group);
-    r->host = kap_map_get(t->hosts, name);
+    r->host = find_host(t, name);
     if (!r->host) {
-        r->host = KAP_NEW(struct host);
-        (void)kap_map_put(t->hosts, name, r->host);
+        r->host = kap_small_calloc(sizeof *r->host);
+        kap_table_add(&t->hosts, kap_str_hash(name), r->host);
     }
     LIST_INSERT_HEAD(&r->host->records, r, link);
     r->identity = compute_identity(n->instance, r);
@@ -157,8 +168,10 @@ static void close_record(struct kap_node *n, void *state, void *gs, struct kap_g
     if (r->is_indexed)
         kap_table_remove(&t->by_identity, r->identity, r);
     LIST_REMOVE(r, link);
-    if (LIST_EMPTY(&r->host->records))
-        kap_free(kap_map_del(t->hosts, kap_lifecycle_get_host(g)));
+    if (!LIST_EMPTY(&r->host->records))
+        return;
+    kap_table_remove(&t->hosts, kap_str_hash(kap_lifecycle_get_host(g)), r->host);
+    kap_small_free(r->host);
 }
 
 /* --- Replaced groups --- */
@@ -436,7 +449,7 @@ bool kap_host_tracker_is_needed(const struct kap_graph *g)
 static void close_tracker(struct kap_node *n, void *state)
 {
     struct tracker *t = state;
-    kap_map_free(t->hosts);
+    kap_table_done(&t->hosts);
     kap_table_done(&t->by_identity);
 }
 
@@ -470,7 +483,6 @@ void kap_host_tracker_open(struct kap_instance *s)
         .load = load_record,
     };
     struct tracker *t = KAP_NEW(struct tracker);
-    t->hosts = kap_map_new();
     t->silence_ns = compute_silence(s->graph);
     t->overlap_ns = compute_overlap(s->graph);
     for (size_t i = 0; i < s->n; i++) {
