@@ -208,6 +208,11 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     return routine.n;
 }
 
+static void prefetch_samples(const void *state, const void *gs, uint32_t group_index)
+{
+    kap_eval_samples_prefetch(&((const struct state *)state)->samples, group_index);
+}
+
 static void on_batch_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
 {
     struct state *s = state;
@@ -337,6 +342,7 @@ const struct kap_node_run alert_run = {
     .adopt_alerts = alert_adopt_alerts,
     .point = on_point,
     .rows = on_rows,
+    .prefetch = prefetch_samples,
     .begin = on_batch_begin,
     .batch_point = on_batch_point,
     .end = on_batch_end,

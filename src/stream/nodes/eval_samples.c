@@ -292,16 +292,13 @@ static void add_row(struct kap_eval_samples_store *r, struct kap_eval_samples_se
     (void)kap_eval_samples_series_add(&r->series, s, &point, r->nnames, false);
 }
 
-static void prefetch_series(const struct kap_eval_samples_store *r, const struct kap_rows *rows)
+void kap_eval_samples_prefetch(const struct kap_eval_samples *samples, uint32_t group_index)
 {
-    for (uint32_t k = 0; k < rows->n; k++)
-        kap_table_prefetch(&r->series, rows->points->groups[rows->at[k]]->index);
-    for (uint32_t k = 0; k < rows->n; k++) {
-        const struct kap_eval_samples_series *s = kap_table_match(&r->series, rows->points->groups[rows->at[k]]->index,
-                                                                  &(size_t){ 0 });
-        for (size_t offset = 0; s && offset < USUAL_SERIES_BYTES; offset += CACHE_LINE)
-            __builtin_prefetch((const char *)s + offset);
-    }
+    if (!samples->store || samples->from_ns != INT64_MIN)
+        return;
+    const char *s = kap_table_match(&samples->store->series, group_index, &(size_t){ 0 });
+    for (size_t offset = 0; s && offset < USUAL_SERIES_BYTES; offset += CACHE_LINE)
+        __builtin_prefetch(s + offset);
 }
 
 uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struct kap_rows *rows, const uint8_t *levels)
@@ -310,7 +307,6 @@ uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struc
     int fields[KAP_EVAL_SAMPLES_NAMES] = { 0 };
     for (size_t i = 0; i < r->nnames; i++)
         fields[i] = kap_rows_find(rows, r->columns[i].field);
-    prefetch_series(r, rows);
     for (uint32_t k = 0; k < rows->n; k++) {
         const uint8_t at = rows->at[k];
         const int64_t time_ns = rows->points->time_ns[at];

@@ -50,6 +50,8 @@ void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct k
 /* Records the rows that are due, with the levels at their positions. Stops at the first row that needs its event ID or its causes, and returns the number of rows before it. */
 uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struct kap_rows *rows,
                                    const uint8_t *levels);
+/* Prefetches the series of the group with this index, if points are being sampled. */
+void kap_eval_samples_prefetch(const struct kap_eval_samples *samples, uint32_t group_index);
 /* Deletes the samples of a group. */
 void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g);
 

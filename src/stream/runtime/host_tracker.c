@@ -356,6 +356,11 @@ uint32_t kap_host_tracker_note_rows(struct kap_node *source, const struct kap_ro
     return rows->n;
 }
 
+static void prefetch_host(const void *state, const void *gs, uint32_t group_index)
+{
+    __builtin_prefetch(((const struct record *)gs)->host);
+}
+
 /* --- Snapshots --- */
 
 static void save_link(struct kap_snap *w, const struct kap_group *g)
@@ -479,6 +484,7 @@ void kap_host_tracker_open(struct kap_instance *s)
         .group_size = sizeof(struct record),
         .close = close_tracker,
         .group_close = close_record,
+        .prefetch = prefetch_host,
         .save = save_record,
         .load = load_record,
     };
