@@ -62,12 +62,14 @@ static inline struct entry *find_entry(const struct table *t, uint64_t key)
     return found ? &t->v[found - 1] : NULL;
 }
 
-/* Returns the entry with this key, or NULL. It first tries the entry that the group `g` has used last. `g` may be
+/* Returns the entry with this key, or NULL. It first tries the entry with the group's index, which is right if each group has one series, and then the one that the group `g` has used last. `g` may be
  * NULL. */
 static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
 {
     if (!g || t->n == 0)
         return find_entry(t, key);
+    if (g->index < t->n && t->v[g->index].key == key)
+        return &t->v[g->index];
     uint32_t *prediction = &t->predictions[g->index & (t->slots - 1)];
     if (t->v[*prediction].key == key)
         return &t->v[*prediction];
@@ -165,8 +167,8 @@ static inline bool exceeds_max_age(const struct kap_series_times *t, const struc
 void kap_series_times_prefetch(const struct kap_series_times *t, uint32_t group_index)
 {
     const struct table *table = &t->table;
-    if (table->n)
-        __builtin_prefetch(&table->v[table->predictions[group_index & (table->slots - 1)]]);
+    if (group_index < table->n)
+        __builtin_prefetch(&table->v[group_index]);
 }
 
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)

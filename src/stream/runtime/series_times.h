@@ -15,7 +15,7 @@ struct kap_series_times;
 struct kap_series_times *kap_series_times_new(int64_t age_ns);
 void kap_series_times_free(struct kap_series_times *t); /* Accepts NULL. */
 
-/* Prefetches the entry that the group with this index has used last. */
+/* Prefetches the entry that the group with this index probably needs. */
 void kap_series_times_prefetch(const struct kap_series_times *t, uint32_t group_index);
 /* Records the time of the point, and returns whether the point is old. */
 bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p);
