@@ -681,7 +681,7 @@ paths:
             schema:
               type: object
               properties:
-                tasks: {type: object, description: 'Definitions by ID, like the next five. A task that is null is the stored one.'}
+                tasks: {type: object, description: 'Definitions by ID, like the next five. A task or a person that is null is the stored one.'}
                 templates: {type: object}
                 handlers: {type: object, description: By TOPIC/ID. Each has its topic and ID.}
                 inhibitions: {type: object}
@@ -1570,7 +1570,7 @@ paths:
                         topic: {type: string}
                         handler: {type: string}
                         kind: {type: string}
-                        result: {type: string, enum: [sent, retrying, refused, not sent]}
+                        result: {type: string, enum: [sent, retrying, refused, not reached, not sent]}
                         time: {type: string, format: date-time, description: When it was sent or tried last.}
                         reason: {type: string, description: Why it was not sent.}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -2080,6 +2080,8 @@ paths:
                 properties:
                   link: {$ref: '#/components/schemas/Link'}
                   total: {type: integer, description: 'With limit: number of matching silences.'}
+                  hits: {type: integer, description: 'With limit: the open alerts that any active silence matches, whatever the filter.'}
+                  acknowledged-hits: {type: integer, description: 'With limit: those of the hits that are acknowledged.'}
                   silences:
                     type: array
                     items: {$ref: '#/components/schemas/Silence'}
@@ -3628,6 +3630,7 @@ paths:
                         id: {type: string}
                         name: {type: string}
                         version: {type: string}
+                        rpc-address: {type: string}
                         api-address: {type: string}
                         status: {type: string}
                         asked: {type: boolean, description: This member answers the request.}
@@ -4881,7 +4884,11 @@ components:
         was: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest level of one that ended.}
         name: {type: string, description: The measurement.}
         message: {type: string}
+        title: {type: string, description: 'Replaces a generated ID for people, as in "serverB is down". Pages of more than 200 rows have no title, summary or advice.'}
+        summary: {type: string, description: 'Replaces a default message for people, as in "used is 97".'}
+        advice: {type: string, description: What to do about a problem of the server.}
         details: {type: string, description: Of a single alert.}
+        details-format: {type: string, enum: [text, html], description: 'The description of a Prometheus alert is text, and the details of a script are HTML.'}
         tags:
           type: object
           additionalProperties: {type: string}
@@ -4942,8 +4949,12 @@ components:
         incident:
           type: object
           description: With fold=incident.
-          required: [id, name, begun, alerts, times]
+          required: [id, name, begun, alerts, times, open, acknowledged, silenced, open-level]
           properties:
+            open: {type: integer, description: The open alerts of the row. These are only those that the query selects.}
+            acknowledged: {type: integer, description: The open alerts that are acknowledged.}
+            silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
+            open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}
             id: {type: string}
             name: {type: string}
             begun: {type: string, format: date-time}
@@ -5177,24 +5188,29 @@ components:
               items: {type: array, items: {type: integer}, minItems: 2, maxItems: 2}
     Incident:
       type: object
-      required: [id, name, level, state, begun, alerts, open, times, by]
+      required: [id, name, level, state, begun, alerts, open, acknowledged, silenced, open-level, times, by]
       properties:
         id: {type: string}
         name: {type: string, example: 'ping, silent: 22 of 24 hosts in ams'}
+        title: {type: string, description: 'Replaces the name for people if the only alert is a problem of the server, as in "serverB is down".'}
         level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest of its alerts.}
         state: {type: string, enum: [free, taken, silenced, ended]}
         begun: {type: string, format: date-time}
         ended: {type: string, format: date-time}
         alerts: {type: integer}
         open: {type: integer}
+        acknowledged: {type: integer, description: The open alerts that are acknowledged.}
+        silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
+        open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}
         times: {type: integer, description: How often the alert that came back most often began.}
         by:
           type: array
           description: The users who acknowledged alerts.
           items:
             type: object
-            required: [name, since]
+            required: [name, since, count]
             properties:
+              count: {type: integer, description: The open alerts that this user has acknowledged.}
               name: {type: string}
               since: {type: string, format: date-time}
               note: {type: string}
@@ -5317,6 +5333,7 @@ components:
         event: {type: string}
         at: {type: string, format: date-time}
         level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
+        last-data: {type: string, format: date-time, description: When data of the requested event last arrived at the task.}
         sentence: {type: string, example: 'used was 84: WARNING needs more than 85'}
         values: {type: object, description: Fields that the conditions read.}
         tags:

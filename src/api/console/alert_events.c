@@ -1,6 +1,7 @@
 /* The routes that show alerts. GET /alerts/events lists the alerts of all topics, with filters and paging (alert_list.h
  * does the work). GET /alerts/events/TOPIC/EVENT shows one alert with its details. Both run in the `http call` pool. */
 #include "api/console/alert_select.h"
+#include "api/console/alert_texts.h"
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
@@ -77,11 +78,12 @@ static void show_event(void *ctx, struct kap_request *rq)
     if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) == KAP_OK) {
         const struct kap_listed_alert unlisted = make_alert_from_event(ev);
         const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
-        const struct kap_str details = kap_event_get_details(ev, kap_request_arena(rq));
         struct alert_item it = alert_make_item(&s, a ? a : &unlisted);
         struct kap_json j;
         kap_reply_json(rq, &j);
-        alert_write_row(&s, &(struct alert_row){ .items = &it, .n = 1 }, &details, &j);
+        const struct alert_row row = { .items = &it, .n = 1 };
+        const struct alert_texts texts = alert_make_texts(&s, &row);
+        alert_write_row(&s, &row, &texts, ev, &j);
         alert_select_done(&s);
         kap_reply_body(rq, 200, NULL);
     } else {

@@ -3,6 +3,7 @@
  * NULL, each alert counts as having none. */
 #include "api/console/alert_incident.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 /* An item with its incident (or NULL), for sorting. */
@@ -70,6 +71,26 @@ struct alert_row *alert_group_by_incident(struct alert_selection *s, size_t *ret
     }
     *ret_n = n;
     return rows;
+}
+
+enum kap_level alert_find_open_level(const struct alert_row *row)
+{
+    enum kap_level highest[KAP_ALERT_SILENCED + 1] = { KAP_LEVEL_OK };
+    for (size_t i = 0; i < row->n; i++)
+        highest[row->items[i].state] = KAP_MAX(highest[row->items[i].state], row->items[i].level);
+    const enum kap_level level = KAP_MAX(highest[KAP_ALERT_UNACKNOWLEDGED], highest[KAP_ALERT_ACKNOWLEDGED]);
+    return level != KAP_LEVEL_OK ? level : highest[KAP_ALERT_SILENCED];
+}
+
+void alert_write_tally(const struct alert_row *row, struct kap_json *j)
+{
+    size_t counts[KAP_ALERT_SILENCED + 1] = { 0 };
+    for (size_t i = 0; i < row->n; i++)
+        counts[row->items[i].state]++;
+    kap_json_member_u64(j, "open", row->n - counts[KAP_ALERT_ENDED]);
+    kap_json_member_u64(j, "acknowledged", counts[KAP_ALERT_ACKNOWLEDGED]);
+    kap_json_member_u64(j, "silenced", counts[KAP_ALERT_SILENCED]);
+    kap_json_member_cstr(j, "open-level", kap_level_name(alert_find_open_level(row)));
 }
 
 bool alert_is_incident_id(struct kap_str key)

@@ -8,6 +8,8 @@
 #include "api/console/alert_select.h"
 
 #include "alerts/state/topics.h"
+#include "api/console/alert_incident.h"
+#include "api/console/alert_texts.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
@@ -254,11 +256,12 @@ static void write_incident(const struct alert_selection *s, const struct alert_r
     write_optional_time(j, "begun", in->begun_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);
     kap_json_member_u64(j, "times", in->times);
+    alert_write_tally(row, j);
     kap_json_object_end(j);
 }
 
-void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
-                     struct kap_json *j)
+void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct alert_texts *texts,
+                     const struct kap_event *latest, struct kap_json *j)
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_item *it = &row->items[0];
@@ -279,8 +282,11 @@ void alert_write_row(const struct alert_selection *s, const struct alert_row *ro
         kap_json_member_str(j, "was", kap_str(kap_level_name(a->worst)));
     kap_json_member_str(j, "name", a->name);
     kap_json_member_str(j, "message", a->message);
-    if (details)
-        kap_json_member_str(j, "details", *details);
+    alert_write_texts(texts, j);
+    if (latest) {
+        kap_json_member_str(j, "details", kap_event_get_details(latest, s->arena));
+        kap_json_member_cstr(j, "details-format", kap_event_has_labels(latest) ? "text" : "html");
+    }
     write_fields(j, a);
     write_optional_time(j, "open-since", a->open_ns);
     write_optional_time(j, "level-since", a->level_ns);

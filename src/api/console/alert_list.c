@@ -7,10 +7,12 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "api/console/alert_texts.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
-enum { DEFAULT_LIMIT = 50 };
+/* The default number of rows on a page, and the largest page whose rows have texts for people (alert_texts.h). */
+enum { DEFAULT_LIMIT = 50, DESCRIBED_ROWS_MAX = 200 };
 
 /* --- Making and sorting rows --- */
 
@@ -72,12 +74,13 @@ static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_s
 /* --- Describing rows and counts --- */
 
 /* Returns the public form of a row. Its texts stay valid after alert_select_done(). */
-static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row)
+static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row,
+                                         const struct alert_texts *texts)
 {
     const struct alert_item *it = &row->items[0];
     const struct kap_listed_alert *a = it->alert;
     struct kap_alert_row r = { .state = it->state,
-                               .level = a->level,
+                               .level = alert_find_open_level(row),
                                .worst = a->worst,
                                .topic = kap_sym_str(a->topics[0]),
                                .id = kap_arena_str(s->arena, a->id),
@@ -93,6 +96,8 @@ static struct kap_alert_row describe_row(const struct alert_selection *s, const 
                                .count = row->n,
                                .incident = KAP_STR(""),
                                .incident_name = KAP_STR("") };
+    r.title = texts->title.n ? texts->title : r.id;
+    r.summary = texts->summary.n ? texts->summary : r.message;
     for (size_t i = 0; i < a->nresults; i++) {
         if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.notified_ns)
             continue;
@@ -124,8 +129,8 @@ static void write_counts(const struct alert_selection *s, struct kap_json *j)
 /* --- The response --- */
 
 /* Writes the response with `n` rows. The JSON object is left open, so that the curve can be added. */
-static void write_response(const struct alert_selection *s, const struct alert_row *rows, size_t n, size_t total,
-                           struct kap_json *j)
+static void write_response(const struct alert_selection *s, const struct alert_row *rows,
+                           const struct alert_texts *texts, size_t n, size_t total, struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_link(j, "link", "self", KAP_HTTP_BASE "/alerts/events");
@@ -134,7 +139,7 @@ static void write_response(const struct alert_selection *s, const struct alert_r
     kap_json_member_u64(j, "total", total);
     kap_json_member_array(j, "events");
     for (size_t i = 0; i < n; i++)
-        alert_write_row(s, &rows[i], NULL, j);
+        alert_write_row(s, &rows[i], &texts[i], NULL, j);
     kap_json_array_end(j);
 }
 
@@ -158,9 +163,12 @@ enum kap_status kap_alert_list(const struct kap_api *api, const struct kap_alert
                                         .total = total };
         memcpy(ret->counts, s.counts, sizeof ret->counts);
         ret->rows = KAP_ARENA_ARRAY(arena, struct kap_alert_row, ret->n + 1);
-        for (size_t i = 0; i < ret->n; i++)
-            ret->rows[i] = describe_row(&s, &rows[from + i]);
-        write_response(&s, &rows[from], ret->n, total, &j);
+        struct alert_texts *texts = KAP_ARENA_ARRAY(arena, struct alert_texts, ret->n + 1);
+        for (size_t i = 0; i < ret->n; i++) {
+            texts[i] = ret->n <= DESCRIBED_ROWS_MAX ? alert_make_texts(&s, &rows[from + i]) : (struct alert_texts){ 0 };
+            ret->rows[i] = describe_row(&s, &rows[from + i], &texts[i]);
+        }
+        write_response(&s, &rows[from], texts, ret->n, total, &j);
     }
     alert_select_done(&s);
     if (has_curve)

@@ -29,12 +29,14 @@ struct kap_alert_query {
  * inhibited alert counts as silenced. */
 enum kap_alert_state { KAP_ALERT_UNACKNOWLEDGED, KAP_ALERT_ACKNOWLEDGED, KAP_ALERT_ENDED, KAP_ALERT_SILENCED };
 
-/* One row of the list. Except for the last three, its fields describe the row's first alert. */
+/* One row of the list. Except for `level` and the last three, its fields describe the row's first alert. */
 struct kap_alert_row {
     enum kap_alert_state state;
-    /* The current level, and the highest one since the alert left OK. */
+    /* The highest current level of the row's alerts, and the highest one since its first alert left OK. */
     enum kap_level level, worst;
     struct kap_str topic, id, task, message;
+    /* The ID and the message, or the texts that replace them for people. */
+    struct kap_str title, summary;
     /* When the alert left OK, reached its level, and ended. `ended_ns` is 0 while it is open. */
     int64_t open_ns, level_ns, ended_ns;
     /* Who has acknowledged the alert, and their note. Empty if nobody has. */

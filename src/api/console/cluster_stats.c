@@ -200,9 +200,10 @@ struct listing {
 static void add_member(void *ctx, const struct kap_listed_member *m)
 {
     const struct listing *l = ctx;
-    json_array_append_new(l->members, json_pack("{s:s%, s:s%, s:s%, s:b, s:b}", "id", m->id.p, m->id.n, "api-address",
-                                                m->api_address.p, m->api_address.n, "status", m->status.p, m->status.n,
-                                                "asked", 0, "answers", 0));
+    json_array_append_new(l->members,
+                          json_pack("{s:s%, s:s%, s:s%, s:s%, s:b, s:b}", "id", m->id.p, m->id.n, "rpc-address",
+                                    m->rpc_address.p, m->rpc_address.n, "api-address", m->api_address.p,
+                                    m->api_address.n, "status", m->status.p, m->status.n, "asked", 0, "answers", 0));
 }
 
 /* Returns the entry that another member has sent about itself, or NULL if it has not responded. The caller owns the

@@ -45,9 +45,9 @@ static void write_alert_list(const struct kap_api *api, struct kap_request *rq, 
                                             slash + 1));
         q.fold = KAP_STR("");
     }
-    const char *empty_text = q.filter.n || q.level.n                   ? "No open alert fits"
+    const char *empty_text = q.filter.n || q.level.n                   ? "No open alert matches"
                              : kap_tasks_count(api->tasks).enabled > 0 ? "Nothing is wrong"
-                                                                       : "No task runs: alerts cannot come";
+                                                                       : "No task is running, so nothing can alert";
     if (kap_alert_list(api, &q, kap_request_arena(rq), &list, &err) == KAP_OK)
         kap_console_write_list(out, &list, root, empty_text, kap_clock_wall(api->clock));
     else

@@ -1,5 +1,5 @@
 /* Renders the alert list as HTML, for browsers that have not run the console's script (console_list.h). The markup and
- * the class names follow those of web/src/parts.tsx. */
+ * the class names follow those of web/src/row.tsx. */
 #include "api/console/console_list.h"
 
 #include "base/duration.h"
@@ -32,9 +32,9 @@ static void write_level_icon(struct kap_buf *out, enum kap_level level)
 static void write_status(struct kap_buf *out, const struct kap_alert_row *r, int64_t now_ns)
 {
     if (r->state == KAP_ALERT_ENDED) {
-        kap_buf_adds(out, r->worst == KAP_LEVEL_CRITICAL  ? "critical, "
-                          : r->worst == KAP_LEVEL_WARNING ? "warning, "
-                                                          : "info, ");
+        kap_buf_adds(out, r->worst == KAP_LEVEL_CRITICAL  ? "critical for "
+                          : r->worst == KAP_LEVEL_WARNING ? "warning for "
+                                                          : "info for ");
         kap_html_duration(out, r->ended_ns - r->open_ns);
     } else if (r->ack_by.n) {
         kap_html_text(out, r->ack_by);
@@ -64,30 +64,18 @@ static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const 
         kap_url_escape_part(out, r->id);
     }
     kap_buf_adds(out, "\">");
-    kap_html_text(out, r->incident.n ? r->incident_name : kap_utf8_cut(r->id, MESSAGE_BYTES));
+    kap_html_text(out, r->incident.n ? r->incident_name : kap_utf8_cut(r->title, MESSAGE_BYTES));
     kap_buf_adds(out, "</a>");
     if (!r->incident.n) {
         kap_buf_adds(out, "<span class=\"msg\">");
-        kap_html_text(out, kap_utf8_cut(r->message, MESSAGE_BYTES));
+        kap_html_text(out, kap_utf8_cut(r->summary, MESSAGE_BYTES));
         kap_buf_adds(out, "</span>");
     }
     kap_buf_adds(out, "<span class=\"spark\"></span><span class=\"num\">");
-    kap_html_duration(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->level_ns));
+    kap_html_duration(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->open_ns));
     kap_buf_adds(out, "</span><span class=\"who\">");
     write_status(out, r, now_ns);
     kap_buf_adds(out, "</span></li>");
-}
-
-/* Returns the number of rows with this state and level. If the list has more rows than this page, returns the number of
- * alerts instead, since only that is known. */
-static size_t count_rows(const struct kap_alert_list *list, enum kap_alert_state state, enum kap_level level)
-{
-    size_t n = 0;
-    if (list->total > list->n)
-        return list->counts[state][level];
-    for (size_t i = 0; i < list->n; i++)
-        n += list->rows[i].state == state && list->rows[i].level == level;
-    return n;
 }
 
 /* Appends the headline, which is about the highest open level: "3 critical alerts, 2 not acknowledged". The wording is
@@ -98,8 +86,8 @@ static void write_headline(struct kap_buf *out, const struct kap_alert_list *lis
     size_t all = 0, unacknowledged = 0;
     enum kap_level worst = KAP_LEVEL_CRITICAL;
     for (; worst > KAP_LEVEL_OK; worst--) {
-        unacknowledged = count_rows(list, KAP_ALERT_UNACKNOWLEDGED, worst);
-        all = unacknowledged + count_rows(list, KAP_ALERT_ACKNOWLEDGED, worst);
+        unacknowledged = list->counts[KAP_ALERT_UNACKNOWLEDGED][worst];
+        all = unacknowledged + list->counts[KAP_ALERT_ACKNOWLEDGED][worst];
         if (all)
             break;
     }
@@ -118,7 +106,7 @@ void kap_console_write_list(struct kap_buf *out, const struct kap_alert_list *li
 {
     static const char *const sections[] = { [KAP_ALERT_UNACKNOWLEDGED] = "Not acknowledged",
                                             [KAP_ALERT_ACKNOWLEDGED] = "Acknowledged",
-                                            [KAP_ALERT_ENDED] = "OK again",
+                                            [KAP_ALERT_ENDED] = "Resolved",
                                             [KAP_ALERT_SILENCED] = "Silenced" };
     kap_buf_adds(out, "<main><div class=\"verdict\"><h1>");
     write_headline(out, list, empty_text);

@@ -3,6 +3,7 @@
  * that are open or ended within the last hour. */
 #include "api/console/incident_json.h"
 
+#include "api/console/alert_texts.h"
 #include "base/duration.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -108,6 +109,15 @@ static void find_people(const struct incident_view *v, const struct kap_incident
     qsort(ret->v, ret->n, sizeof *ret->v, compare_people);
 }
 
+/* Returns how many open alerts of the row the user has acknowledged. The row may be NULL. */
+static size_t count_acknowledged_by(const struct alert_row *row, struct kap_str name)
+{
+    size_t n = 0;
+    for (size_t i = 0; row && i < row->n; i++)
+        n += row->items[i].state == KAP_ALERT_ACKNOWLEDGED && kap_str_eq(row->items[i].ack_by, name);
+    return n;
+}
+
 /* --- The summary --- */
 
 void incident_write_summary(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
@@ -117,19 +127,23 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
     const bool is_open = row && incident_is_open(v, in);
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct people people;
-    size_t open = 0;
-    for (size_t i = 0; row && i < row->n; i++)
-        open += row->items[i].state != KAP_ALERT_ENDED;
+    const struct alert_row empty = { .n = 0 };
     kap_incident_name(v->alerts.api->incidents, in, &name);
     kap_json_object(j);
     kap_json_member_str(j, "id", kap_str(in->id));
     kap_json_member_str(j, "name", kap_buf_str(&name));
+    /* A problem of the server has a headline, which says more than the name. */
+    if (row && in->nalerts == 1 && kap_str_is(kap_sym_str(row->items[0].alert->topics[0]), "kapacitor")) {
+        const struct alert_texts texts = alert_make_texts(&v->alerts, row);
+        if (texts.title.n)
+            kap_json_member_str(j, "title", texts.title);
+    }
     kap_json_member_str(j, "level", kap_str(kap_level_name(in->level)));
     kap_json_member_str(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
     write_optional_time(j, "begun", in->begun_ns);
     write_optional_time(j, "ended", is_open ? 0 : in->ended_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);
-    kap_json_member_u64(j, "open", open);
+    alert_write_tally(row ? row : &empty, j);
     kap_json_member_u64(j, "times", in->times);
     find_people(v, in, &people);
     kap_json_member_array(j, "by");
@@ -137,6 +151,7 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
         kap_json_object(j);
         kap_json_member_str(j, "name", people.v[i].name);
         write_optional_time(j, "since", people.v[i].since_ns);
+        kap_json_member_u64(j, "count", count_acknowledged_by(row, people.v[i].name));
         if (people.v[i].note.n)
             kap_json_member_str(j, "note", people.v[i].note);
         kap_json_object_end(j);

@@ -14,6 +14,7 @@ sources += files(
     'alert_list.c',
     'alert_route.c',
     'alert_select.c',
+    'alert_texts.c',
     'changes.c',
     'cluster_stats.c',
     'console.c',

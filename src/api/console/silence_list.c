@@ -90,6 +90,30 @@ static void render_silence(void *ctx, const struct kap_silence *s)
     kap_json_object_end(&j);
 }
 
+static void note_silence(void *ctx, const struct kap_silence *s)
+{
+    *(bool *)ctx |= !s->is_acknowledgement;
+}
+
+/* Writes "hits", the number of open alerts that any active silence matches, and "acknowledged-hits", those among them
+ * that the alert list shows as acknowledged. */
+static void write_total_hits(struct kap_silences *all, const struct alert_selection *open, struct kap_json *j)
+{
+    size_t hits = 0, acknowledged = 0;
+    for (size_t i = 0; i < open->n; i++) {
+        const struct alert_item *it = &open->items[i];
+        bool is_hit = false;
+        for (size_t t = 0; it->state != KAP_ALERT_UNACKNOWLEDGED && t < it->alert->ntopics && !is_hit; t++) {
+            const struct kap_event ev = alert_as_event(it->alert, it->alert->topics[t]);
+            kap_silences_each_matching(all, &ev, &it->alert->timestamps, open->now_ns, note_silence, &is_hit);
+        }
+        hits += is_hit;
+        acknowledged += is_hit && it->state == KAP_ALERT_ACKNOWLEDGED;
+    }
+    kap_json_member_u64(j, "hits", hits);
+    kap_json_member_u64(j, "acknowledged-hits", acknowledged);
+}
+
 static int compare_expiry(const void *x, const void *y)
 {
     const struct entry *a = x, *b = y;
@@ -119,10 +143,11 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     for (size_t i = from; i < to; i++)
         (void)kap_map_put(p.shown, p.entries[i].id, &p.entries[i]);
     kap_silences_each(all, render_silence, &p);
-    alert_select_done(&open);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     kap_json_member_u64(&j, "total", p.n);
+    write_total_hits(all, &open, &j);
+    alert_select_done(&open);
     kap_json_member_array(&j, "silences");
     for (size_t i = from; i < to; i++) {
         if (p.entries[i].json.n) /* The JSON is empty if the silence was deleted between the passes. */

@@ -4,6 +4,7 @@
  * the history of all members. */
 #include "api/console/silence_preview.h"
 
+#include "api/console/alert_texts.h"
 #include "api/v1/fan_out.h"
 #include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
@@ -104,8 +105,11 @@ static void write_rows(const struct kap_silence *s, struct alert_selection *open
     for (size_t i = 0; i < open->n; i++) {
         if (match_alert(s, open->items[i].alert) != match)
             continue;
-        if (n++ < OPEN_SHOWN_MAX)
-            alert_write_row(open, &(struct alert_row){ .items = &open->items[i], .n = 1 }, NULL, j);
+        if (n++ < OPEN_SHOWN_MAX) {
+            const struct alert_row row = { .items = &open->items[i], .n = 1 };
+            const struct alert_texts texts = alert_make_texts(open, &row);
+            alert_write_row(open, &row, &texts, NULL, j);
+        }
     }
     kap_json_array_end(j);
     kap_json_member_u64(j, count_key, n);
