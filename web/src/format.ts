@@ -86,3 +86,5 @@ export function took(text?: string): string {
   const ms = duration(text)
   return ms < 100 ? `${Math.max(1, Math.ceil(ms))} ms` : `${(ms / SECOND).toFixed(1)} s`
 }
+
+export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

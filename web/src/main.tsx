@@ -17,7 +17,7 @@ import { type AlertList, type Handler, SILENCES, type SilenceList } from './type
 const open = cell<'' | 'find' | 'keys' | 'more'>('')
 
 function Counts({ of }: { of: string }) {
-  const alerts = useAnswer<AlertList>(of === 'Alerts' ? '/alerts/events?fold=incident&level=CRITICAL&limit=1' : '', 'alerts silences').value
+  const alerts = useAnswer<AlertList>(of === 'Alerts' ? '/alerts/events?level=CRITICAL&limit=1' : '', 'alerts silences').value
   const quiet = useAnswer<SilenceList>(of === 'Silences' ? SILENCES : '', 'silences').value?.total
   const members = useMembers(of === 'Tasks' || of === 'Cluster' ? 10_000 : 0)
   const handlers = useAnswer<{ handlers: Handler[] }>(of === 'Deliveries' ? '/alerts/handlers' : '', 'handlers deliveries').value?.handlers
@@ -35,7 +35,7 @@ function Counts({ of }: { of: string }) {
       {!!quiet && number(quiet)}
       {tasks !== false && tasks !== undefined && number(tasks)}
       {failing ? <b class="bad">{failing} failing</b> : null}
-      {away ? <b class="bad">{away} away</b> : null}
+      {away ? <b class="bad">{away} down</b> : null}
     </span>
   )
 }
@@ -52,7 +52,7 @@ const SCREENS: [string, string][] = [
 
 const isAt = (where: string): boolean => {
   const first = place.value.path[0] ?? ''
-  return first === where || (first === 'alerts' && !where)
+  return first === where || (first === 'alerts' && !where) || (first === 'new' && where === 'tasks')
 }
 
 async function signOut(): Promise<void> {
@@ -80,7 +80,7 @@ function Bar({ wide }: { wide: boolean }) {
       {wide && (
         <nav aria-label="Screens">
           {SCREENS.map(([title, where]) => (
-            <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
+            <a key={title} data-icon={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
               {title}
               <Counts of={title} />
             </a>
@@ -92,8 +92,8 @@ function Bar({ wide }: { wide: boolean }) {
       </span>
       <span class="conn">
         {who?.['may-read'] && !mayRespond() && <b>read only</b>}
-        <span>
-          {gone ? 'No answer from' : who ? 'Live from' : 'Asking'} <a href="/cluster">{name}</a>
+        <span class={gone ? 'status is-CRITICAL' : 'status is-OK'}>
+          {gone ? 'Disconnected from' : who ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
         </span>
         {wide && who?.['signed-in'] && <a href="/account">Account</a>}
         {who?.['signed-in'] && who.login !== 'proxy' && (
@@ -118,13 +118,19 @@ function Tabs() {
       {more && (
         <div class="rest">
           {rest.map(([title, where]) => (
-            <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined} onClick={() => open.set('')}>
+            <a
+              key={title}
+              data-icon={title}
+              href={`/${where}`}
+              aria-current={isAt(where) ? 'page' : undefined}
+              onClick={() => open.set('')}
+            >
               {title}
               <Counts of={title} />
             </a>
           ))}
           {me.value?.['signed-in'] && (
-            <a href="/account" onClick={() => open.set('')}>
+            <a href="/account" data-icon="On call" onClick={() => open.set('')}>
               Account
             </a>
           )}
@@ -136,15 +142,16 @@ function Tabs() {
         </div>
       )}
       {SCREENS.filter(isNear).map(([title, where]) => (
-        <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
+        <a key={title} data-icon={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
           {title}
         </a>
       ))}
-      <button type="button" onClick={() => open.set('find')}>
+      <button type="button" data-icon="Find" onClick={() => open.set('find')}>
         Find
       </button>
       <button
         type="button"
+        data-icon="More"
         aria-expanded={more}
         aria-current={rest.some(([, where]) => isAt(where)) ? 'page' : undefined}
         onClick={() => open.set(more ? '' : 'more')}
@@ -192,14 +199,14 @@ function Away() {
         <b>
           {me.value?.server?.name ?? location.host} has not answered for {span(Date.now() - lastSign())}.
         </b>{' '}
-        Below is {clock(serverTime(lastSign()), true)}.{others[0] && !first && ' No other member answers, either.'}
+        This page shows the state at {clock(serverTime(lastSign()), true)}.{others[0] && !first && ' No other member answers, either.'}
       </span>
       {others.map((m) => (
         <Button
           key={m.address}
           main={m.address === first}
           {...(m.address === first ? { hint: 'm' } : {})}
-          label={`Go on at ${m.name}`}
+          label={`Switch to ${m.name}`}
           act={() => location.assign(at(m.address))}
         />
       ))}

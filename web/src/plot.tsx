@@ -1,7 +1,7 @@
 /* What was judged, with its limits and levels. */
 import { ticks } from 'd3-array'
-import { timeTicks } from 'd3-time'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { labelTimes, labelValue } from './axis'
 import { clock, LEVELS, number, span, word } from './format'
 import type { Level, Why } from './types'
 
@@ -9,7 +9,7 @@ import type { Level, Why } from './types'
 const size = Number.parseFloat(getComputedStyle(document.documentElement).fontSize) / 16
 const LEFT = 44 * size
 const RIGHT = 104 * size // for the names of the limits
-const NARROW = 560 // there is no room for words
+const NARROW = 440 // there is no room for words
 const BELOW = 14 + 16 * size // the strip of levels, and the times
 const TEXT = 13 * size // pixels between two texts
 
@@ -79,7 +79,8 @@ export function Plot({ why, height = 200, pick }: { why: Why; height?: number; p
 
   const judged = [...known, ...limits.map((l) => l.value)]
   const c = why.series?.came
-  const came = pick && isAlike(judged, [...(c?.values ?? c?.lowest ?? []), ...(c?.highest ?? [])]) ? c : undefined
+  const isUnchanged = c?.values?.join() === values.join()
+  const came = pick && !isUnchanged && isAlike(judged, [...(c?.values ?? c?.lowest ?? []), ...(c?.highest ?? [])]) ? c : undefined
   const raw = came?.values ?? came?.highest ?? []
   const lowest = came?.lowest ?? []
   const all = [...judged, ...[...raw, ...lowest].filter((v) => v !== null)]
@@ -87,7 +88,7 @@ export function Plot({ why, height = 200, pick }: { why: Why; height?: number; p
   const low = Math.min(...all) - room
   const high = Math.max(...all) + room
   const narrow = width < NARROW
-  const right = Math.max(LEFT + 1, width - (narrow ? 56 * size : came ? 150 * size : RIGHT))
+  const right = Math.max(LEFT + 1, width - (narrow ? 56 * size : came ? 150 * size : limits.length ? RIGHT : LEFT))
   const bottom = height - BELOW
   const x = (t: number) => LEFT + ((t - from) / (to - from || 1)) * (right - LEFT)
   const y = (v: number) => 6 + ((high - v) / (high - low)) * (bottom - 12)
@@ -96,10 +97,10 @@ export function Plot({ why, height = 200, pick }: { why: Why; height?: number; p
 
   // Names stand at their lines, and make room for each other.
   const names = [
-    { text: came && !narrow ? `${field} ${number(now)}` : number(now), name: 'now', y: y(now) },
-    ...(came && !narrow ? [{ text: `${came.field}, as it came`, name: 'as', y: y(raw.findLast((v) => v !== null) ?? now) }] : []),
+    { text: came && !narrow ? `${field} ${labelValue(now)}` : labelValue(now), name: 'now', y: y(now) },
+    ...(came && !narrow ? [{ text: `${came.field} (input)`, name: 'as', y: y(raw.findLast((v) => v !== null) ?? now) }] : []),
     ...limits.map((l) => ({
-      text: narrow ? number(l.value) : `${word(l.level)} ${l.op} ${number(l.value)}`,
+      text: narrow ? labelValue(l.value) : `${word(l.level)} ${l.op} ${labelValue(l.value)}`,
       name: `t-${l.level}`,
       y: y(l.value)
     }))
@@ -127,19 +128,20 @@ export function Plot({ why, height = 200, pick }: { why: Why; height?: number; p
           onPointerLeave={() => setAt(undefined)}
           onClick={() => at !== undefined && pick?.(times[at] ?? 0)}
         >
-          {ticks(low, high, height / 50).map((v) => (
+          {ticks(low, high, height / 45).map((v) => (
             <g key={v}>
               <line class="grid" x1={LEFT} x2={right} y1={y(v)} y2={y(v)} />
               <text x={LEFT - 6} y={y(v) + 4} text-anchor="end">
-                {number(v)}
+                {labelValue(v)}
               </text>
             </g>
           ))}
-          {timeTicks(new Date(from), new Date(to), Math.max(2, Math.floor(width / 110 / size))).map((t) => (
-            <text key={+t} x={x(+t)} y={height - 4} text-anchor="middle">
-              {clock(+t, to - from < 600_000)}
+          {labelTimes(from, to, (right - LEFT) / size).map(([time, label]) => (
+            <text key={time} x={x(time)} y={height - 4} text-anchor="middle">
+              {label}
             </text>
           ))}
+          {known.length === values.length && <path class="fill" d={`${line(times.map(x), known.map(y))}V${bottom - 4}H${LEFT}Z`} />}
           {limits.map((l) => (
             <line key={l.level + l.value} class={`limit s-${l.level}`} x1={LEFT} x2={right} y1={y(l.value)} y2={y(l.value)} />
           ))}

@@ -1,8 +1,10 @@
 /* Who is on call, and who takes over. */
 import { useRef, useState } from 'preact/hooks'
+import { Empty } from '../empty'
 import { count, now, span } from '../format'
 import { list } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle } from '../parts'
+import { Avatar } from '../person'
 import { path } from '../route'
 import { call, drop, mayChange, mayRespond, useAnswer } from '../server'
 import type { OnCallAnswer, Schedule } from '../types'
@@ -44,7 +46,7 @@ function Override({ of, people, zone }: { of: Schedule; people: string[]; zone: 
           Somebody else takes over <span class="muted">times in {zone.name}</span>
         </span>
       </h2>
-      <div class="many">
+      <div class="pair stacked">
         <label>
           Person{' '}
           <select class="field" name="person">
@@ -89,7 +91,7 @@ function OneSchedule({ s, people, edit }: { s: Schedule; people: string[]; edit:
   const { steps = [] } = s // the browser may have stored the response of an earlier release
   const at = (time: string) => timeOf(zone.wall(Date.parse(time)))
   return (
-    <section aria-label={s.id}>
+    <section class="card" aria-label={s.id}>
       <Section name={s.id} n={`times in ${zone.name}`} />
       <div class="split">
         <div class="pane">
@@ -97,12 +99,20 @@ function OneSchedule({ s, people, edit }: { s: Schedule; people: string[]; edit:
             <div>
               <span class="muted">Now</span>
               <span>
+                {s['on-call'].map((name) => (
+                  <Avatar key={name} name={name} />
+                ))}
                 <b>{names(s['on-call'])}</b> {s.until && `until ${at(s.until)}`}
               </span>
             </div>
             <div>
               <span class="muted">Next shift</span>
-              <span>{s.next.length ? names(s.next) : 'Nobody else'}</span>
+              <span>
+                {s.next.map((name) => (
+                  <Avatar key={name} name={name} />
+                ))}
+                {s.next.length ? names(s.next) : 'Nobody else'}
+              </span>
             </div>
             {s.overrides.map((o) => (
               <div key={o.id}>
@@ -163,7 +173,9 @@ export function OnCall() {
         {mayChange() && !!all?.people.length && <Button main={!all.schedules.length} label="New schedule…" act={() => setDialog({})} />}
       </div>
       {all?.schedules.length === 0 && (
-        <p class="pad">A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first.</p>
+        <Empty icon="On call">
+          A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first.
+        </Empty>
       )}
       {all?.schedules
         .toSorted((a, b) => a.id.localeCompare(b.id))

@@ -4,6 +4,7 @@ import { confirm } from '../ask'
 import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceivers } from '../handlers/service'
 import { Button, Refusal, Section, say, useAction } from '../parts'
+import { Avatar } from '../person'
 import { path } from '../route'
 import { call, drop, mayChange } from '../server'
 import type { Person, Receiver, Responses } from '../types'
@@ -20,7 +21,10 @@ function OnePerson({ p, contacts, edit }: { p: Person; contacts: Receiver[]; edi
   }
   return (
     <li class="part person" aria-label={p.id}>
-      <b>{p.id}</b>
+      <b>
+        <Avatar name={p.id} />
+        {p.id}
+      </b>
       <div class="grow" role="status">
         {p.contacts.map((id, index) => {
           const result = tested?.find((t) => t.contact === id)
@@ -61,7 +65,7 @@ export function People({ people }: { people: Person[] }) {
   const [dialog, setDialog] = useState<{ of?: ContactPlace }>()
   const contacts = useReceivers().filter((r) => !r.topic)
   return (
-    <section aria-label="People">
+    <section class="card" aria-label="People">
       <Section name="People" n={people.length} />
       <ul>
         {people

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks'
 import { now } from '../format'
 import { list } from '../members'
 import { Button, Refusal } from '../parts'
+import { Avatar, colourPerson } from '../person'
 import { path } from '../route'
 import { API, useAnswer } from '../server'
 import type { Responses } from '../types'
@@ -38,10 +39,12 @@ export function Weeks({ schedule, zone }: { schedule: string; zone: Zone }) {
               <li
                 key={from}
                 class={!people.length ? 'gap' : from <= present && present < to ? 'on' : ''}
-                style={{ left: share(from - monday), width: share(to - from) }}
+                style={{ left: share(from - monday), width: share(to - from), ...colourPerson(people.join()) }}
                 title={`${names(people)}: ${timeOf(from)} to ${timeOf(to)}`}
               >
-                <span class={people.length ? '' : 'sr'}>{names(people)}</span>
+                <span class={people.length ? 'shift' : 'sr'} data-initial={[...people.join()][0]}>
+                  {names(people)}
+                </span>
                 <span class="sr">{`: ${timeOf(from)} to ${timeOf(to)}`}</span>
               </li>
             ))}
@@ -49,10 +52,20 @@ export function Weeks({ schedule, zone }: { schedule: string; zone: Zone }) {
           </ol>
         ])}
       </div>
+      <p class="acts">
+        {[...new Set(value?.shifts.map((shift) => shift.people.join()))].filter(Boolean).map((people) => (
+          <span key={people}>
+            <Avatar name={people} />
+            {names(people.split(','))}
+          </span>
+        ))}
+      </p>
       <div class="acts">
         <Button label="Earlier" disabled={!page} act={() => setPage(page - 1)} />
         <Button label="Later" act={() => setPage(page + 1)} />
-        <a href={`${API}/oncall${path('schedules', `${schedule}.ics`)}`}>As a calendar</a>
+        <a class="b" href={`${API}/oncall${path('schedules', `${schedule}.ics`)}`}>
+          iCal feed
+        </a>
       </div>
     </div>
   )

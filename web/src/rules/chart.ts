@@ -38,7 +38,7 @@ export function draw(into: HTMLElement, frame: Frame, d: Drawing): () => void {
   const style = getComputedStyle(into)
   const colour = (name: string) => style.getPropertyValue(`--${name}`)
   const axis = { stroke: colour('ink-2'), font: `11px ${style.fontFamily}`, ticks: { show: false }, gap: 4 }
-  const points = { show: d.rows.length < 30, size: 5, fill: colour('ink') }
+  const points = { show: d.rows.length < 30, size: 5, fill: colour('accent') }
   const { data, rowAt } = columnsOf(d.rows)
   const selected = (u: uPlot) => {
     const { left, width } = u.select
@@ -65,7 +65,7 @@ export function draw(into: HTMLElement, frame: Frame, d: Drawing): () => void {
       ],
       series: [
         {},
-        { stroke: colour('ink'), width: 1.25, points },
+        { stroke: colour('accent'), width: 1.25, points },
         { stroke: colour('control'), width: 0.5, points: { show: false } },
         { stroke: colour('ink-2'), width: 1, dash: [2, 2], points: { show: false } }
       ],

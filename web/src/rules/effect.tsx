@@ -54,7 +54,7 @@ function Values({ of, texts, saved, label, take }: Choice & { of: Result; texts:
     <section class="part">
       <h2>
         <span>
-          {label} <span class="muted">{what} with other values; lost: alerts of 5 min or longer</span>
+          {label} <span class="muted">{what} at other values. “Lost” counts missed alerts of 5 min or longer.</span>
         </span>
       </h2>
       <ul class="tries scroll">

@@ -136,7 +136,7 @@ ${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute'
     example: 'a host sends nothing for 5 minutes',
     entries: [database, measurement('cpu'), filter(), tags(), ...ends],
     combinesSeries: true,
-    script: `${BEGIN}// Critical when nothing came for
+    script: `${BEGIN}// Critical when no data arrived for
 var silent = 5m
 
 ${FROM}    |deadman(0.0, silent«known»)
@@ -154,7 +154,7 @@ ${FROM}    |deadman(0.0, silent«known»)
       database,
       measurement('net'),
       field('drop_in', 'Field that is counted'),
-      field('packets_recv', 'Field with all of them', 'all'),
+      field('packets_recv', 'Field with the total', 'all'),
       {
         name: 'total',
         label: 'These fields are',
@@ -198,7 +198,7 @@ ${alert('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»',
   {
     id: 'change',
     title: 'A value changes',
-    example: 'the number of users is another one',
+    example: 'the number of users has changed',
     entries: [database, measurement('system'), field('n_users'), filter(), tags(), ...ends],
     script: `${BEGIN}// Warning after a change for
 var span = 10m
@@ -331,7 +331,7 @@ const wrongWithText = (text: string): string | undefined =>
   /["'\\\n«»]|\{\{/.test(text) ? 'Quotes, backslashes and double braces need the editor.' : undefined
 
 /* Nothing: a form can write it. */
-export const wrongWithName = (text: string): string | undefined => (text.trim() ? wrongWithText(text) : 'This is needed.')
+export const wrongWithName = (text: string): string | undefined => (text.trim() ? wrongWithText(text) : 'Fill in this field.')
 
 export function wrongWith(e: Entry, text: string): string | undefined {
   if (e.kind === 'text' || e.kind === 'tags') return wrongWithText(text)
