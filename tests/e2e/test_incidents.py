@@ -81,7 +81,7 @@ class Incidents(unittest.TestCase):
         # The first page has one row for it. One key takes all of them.
         b = self.browser
         b.open(self.a.url)
-        b.sees('1 critical alert, not acknowledged', NAME, 'Within five minutes, 200 of 200 hosts with site=ams had an alert of the task silent.')
+        b.sees('200 critical alerts, not acknowledged', NAME, 'Within five minutes, 200 of 200 hosts with site=ams had an alert of the task silent.')
         b.until('document.querySelectorAll(".row .id").length == 1 + 20', 10)
         self.assertEqual(b.axe(), [])
         b.eval('localStorage.setItem("name", "ann")')

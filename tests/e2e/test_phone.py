@@ -169,7 +169,7 @@ class Calls(WithTwilio):
         browser = Browser()
         self.addCleanup(browser.end)
         browser.open(f'{self.server.url}/deliveries?event=db-1')
-        browser.sees('Calls and SMS that reached nobody', 'Arrived')
+        browser.sees('Calls and SMS that reached nobody', 'Delivered')
         browser.eval('document.querySelector("button.id").click()')
         browser.sees('nobody answered the call')
 

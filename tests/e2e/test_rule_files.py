@@ -271,7 +271,7 @@ class Console(Site):
         request = urllib.request.Request(f'{self.member.url}/api/v2/alerts', json.dumps(alerts).encode(), {'Content-Type': 'application/json'})
         urllib.request.urlopen(request, timeout=60).close()
         browser.open(f'{self.member.url}/#/silences/new?filter=' + urllib.parse.quote('{alertname="Down", severity=page,path="a, *"}'))
-        browser.sees('1 open alert would be silent', seconds=30)
+        browser.sees('1 open alert would be silenced', seconds=30)
 
 
 if __name__ == '__main__':

@@ -79,7 +79,7 @@ export function Ask() {
         <p class="muted">{q.text}</p>
         <div class="acts">
           <button class="b main" type="submit" disabled={!q.plain && (q.must ? text.trim() !== q.must : !text.trim())}>
-            {q.must || q.plain ? q.title : 'Go on'}
+            {q.must || q.plain ? q.title : 'Continue'}
           </button>
           <button class="b" type="button" onClick={() => end()}>
             Cancel

@@ -2,13 +2,14 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { cell } from './cell'
-import { clock, count, number, serverTime, since, span, word } from './format'
+import { clock, number, serverTime, span, word } from './format'
 import { useKeys } from './keys'
 import { nameOf } from './members'
+import { taskOf } from './names'
 import { noteAction } from './repeat'
 import { go, path, withQuery } from './route'
-import { type Answer, askWho, call, me, type Refused, refresh, signIn, useMembers } from './server'
-import { type AlertRow, type Explanation, isMany, type Level, type Missing } from './types'
+import { type Answer, askWho, me, type Refused, refresh, signIn, useMembers } from './server'
+import { type AlertRow, isMany, type Level, type Missing } from './types'
 
 /* Two things stand side by side; else one at a time. */
 export const wide = matchMedia('(min-width: 62.5em)')
@@ -106,8 +107,8 @@ export function Narrow({ value, hint = '' }: { value: string; hint?: string }) {
     <label class="field narrow">
       <input
         ref={field}
-        aria-label="Narrow down"
-        placeholder={`Narrow down${hint}`}
+        aria-label="Filter"
+        placeholder={`Filter${hint}`}
         value={value}
         onInput={(e) => go(withQuery({ filter: e.currentTarget.value, page: '' }), true)}
         onKeyDown={(e) => e.key === 'Escape' && e.currentTarget.blur()}
@@ -123,126 +124,21 @@ export const moveFocus = (e?: HTMLElement | null): void => e?.focus()
 /* After the list has been drawn, and before the next key. */
 export const focusSelectedRow = (): void => queueMicrotask(() => moveFocus(document.querySelector<HTMLElement>('.sel > a')))
 
-/* --- alerts as rows --- */
+/* --- addresses of alerts --- */
 
 export const keyOf = (e: AlertRow): string => (isMany(e) && e.incident?.id) || `${e.topic}/${e.id}`
-/* Few have no ID: those whose tag is missing. */
-export const alertName = (e: AlertRow): string => (isMany(e) && e.incident?.name) || e.id || `${e.task} (no ID)`
 export const addressOf = (e: AlertRow, search = ''): string =>
   isMany(e) ? withQuery({ fold: keyOf(e) }, '/') : path('alerts', e.topic, e.id) + search
-
-/* Nothing: another program has posted it. */
-export const taskOf = (e: AlertRow): string => (e.node === 'posted' ? '' : (e.task ?? ''))
 
 /* Two alert nodes of a task may have the same event ID. */
 export const locateExplanation = (e: AlertRow): string =>
   `${path('explain', taskOf(e))}?${new URLSearchParams({ event: e.id, node: e.node ?? '' })}`
 
-export function told(e: AlertRow): ComponentChildren {
-  if (!e.told?.length) return e.level === 'CRITICAL' && e.state === 'free' ? <b class="bad">no handler</b> : 'no handler'
-  const sent = e.told.filter((t) => t.result === 'sent')
-  const last = sent[sent.length - 1]
-  if (last) return <span class="told">{`${last.handler} ${clock(last.time)}`}</span>
-  return e.told.some((t) => t.result === 'given-up') ? <b class="bad">not delivered</b> : 'being sent'
-}
-
-function who(e: AlertRow): ComponentChildren {
-  if (e.state === 'ended') return `${word(e.was ?? 'OK')}, ${span(Date.parse(e.ended ?? '') - Date.parse(e['open-since'] ?? ''))}`
-  if (e.by) return `${e.by.name}, ${since(e.by.since)}`
-  return e.state === 'silenced' ? 'silenced' : told(e)
-}
-
-export function Row({
-  e,
-  at,
-  search,
-  selected,
-  marked,
-  plot
-}: {
-  e: AlertRow
-  at: number
-  search?: string
-  selected?: boolean
-  marked?: boolean
-  plot?: boolean
-}) {
-  const ref = useRef<HTMLLIElement>(null)
-  const { begun = e['level-since'] ?? '', times = 1 } = e.incident ?? {}
-  useEffect(() => {
-    if (!selected) return
-    bringIntoView(ref.current)
-    if (document.activeElement?.matches('body, main')) moveFocus(ref.current?.querySelector('a'))
-  }, [selected])
-  return (
-    <li ref={ref} class={`row${selected ? ' sel' : ''}${marked ? ' marked' : ''}`}>
-      <Mark level={e.level} plain />
-      <a class={isMany(e) ? 'id both' : 'id'} href={addressOf(e, search)} aria-current={selected}>
-        <bdi>{alertName(e)}</bdi>
-        {times > 1 && <span class="n"> {count(times, 'time')}</span>}
-        <span class="sr">
-          {' '}
-          {word(e.level)}
-          {marked && ', marked'}
-        </span>
-      </a>
-      {!isMany(e) && <span class="msg">{e.message}</span>}
-      <span class="spark">{plot && !isMany(e) && <Spark e={e} />}</span>
-      <span class="num">{e.state === 'ended' ? clock(e.ended) : span(at - Date.parse(begun))}</span>
-      <span class="who">{who(e)}</span>
-    </li>
-  )
-}
-
-/* The small plot, loaded when it is seen; wide lists only. */
-const seen = new Map<string, Promise<Explanation | undefined>>()
-let queue: Promise<unknown> = Promise.resolve()
-
-function Spark({ e }: { e: AlertRow }) {
-  const ref = useRef<SVGSVGElement>(null)
-  const [why, setWhy] = useState<Explanation['why']>()
-  const id = locateExplanation(e)
-  useEffect(() => {
-    const svg = ref.current
-    if (!svg || !taskOf(e)) return
-    const watcher = new IntersectionObserver(([entry]) => {
-      if (!entry?.isIntersecting) return
-      watcher.disconnect()
-      let answer = seen.get(id)
-      if (!answer) {
-        // One after the other: plots wait for everything else.
-        answer = queue.then(() => call<Explanation>('GET', id)).catch(() => undefined)
-        queue = answer
-        seen.set(id, answer)
-        setTimeout(() => seen.delete(id), 60_000)
-      }
-      answer.then((a) => setWhy(a?.why))
-    })
-    watcher.observe(svg)
-    return () => watcher.disconnect()
-  }, [id])
-  const values = why?.series?.values.filter((v) => v !== null) ?? []
-  const limit = why?.limits?.find((l) => l.level === e.level)?.value
-  const all = limit === undefined ? values : [...values, limit]
-  const low = Math.min(...all)
-  const y = (v: number) => (16 - (14 * (v - low)) / (Math.max(...all) - low || 1)).toFixed(1)
-  return (
-    <svg ref={ref} width="64" height="18" aria-hidden="true">
-      {values.length > 1 && (
-        <>
-          {limit !== undefined && <line x1="0" x2="64" y1={y(limit)} y2={y(limit)} />}
-          <polyline points={values.map((v, i) => `${((64 * i) / (values.length - 1)).toFixed(1)},${y(v)}`).join(' ')} />
-        </>
-      )}
-    </svg>
-  )
-}
-
 /* --- what went wrong --- */
 
-const bringIntoView = (e: Element | null): void => e?.scrollIntoView({ block: 'nearest' })
+export const bringIntoView = (e: Element | null): void => e?.scrollIntoView({ block: 'nearest' })
 
-/* In the server's words. */
+/* Shows the server's message. The status is added where a proxy may have caused it. */
 export const Refusal = ({ error, what }: { error: Refused | undefined; what?: string }) =>
   error ? (
     <p ref={bringIntoView} class="say bad-w" role="alert">
@@ -250,9 +146,9 @@ export const Refusal = ({ error, what }: { error: Refused | undefined; what?: st
       <span>
         {what && <b>{what} </b>}
         {error.message}
-        {error.status > 0 && ` (${error.status})`}
+        {(error.status === 401 || error.status >= 500) && ` (${error.status})`}
       </span>
-      {error.status === 403 && me.value?.authentication && <Button label="Sign in as another" act={() => signIn.set(true)} />}
+      {error.status === 403 && me.value?.authentication && <Button label="Sign in as another user" act={() => signIn.set(true)} />}
     </p>
   ) : null
 
@@ -281,18 +177,18 @@ export function State({ of }: { of: Answer<Missing> }) {
         <p class="say" role="status">
           <span>
             <b>
-              As it was at {clock(serverTime(of.at))}, {span(Date.now() - of.at)} ago.
+              Showing data from {clock(serverTime(of.at))}, {span(Date.now() - of.at)} ago.
             </b>{' '}
-            The new answer is on its way.
+            Updating…
           </span>
         </p>
       )}
       <Refusal error={of.error} />
       {missing?.map((m) => (
-        <p class="say" role="status" key={m.member}>
+        <p class="say" role="status" key={m.member} title={m.error}>
           <Mark level="WARNING" plain />
           <span>
-            <b>{name(m.member)} does not answer.</b> This list may be incomplete: {m.error}.
+            <b>{name(m.member)} does not answer.</b> This list may be incomplete.
           </span>
         </p>
       ))}
@@ -351,7 +247,7 @@ export function copy(text: string, what: string, html = ''): void {
   }
   document.execCommand('copy')
   area.remove()
-  say(`${what} is copied.`)
+  say(`${what} was copied.`)
 }
 
 /* Named by what it leads to. */

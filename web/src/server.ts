@@ -2,6 +2,7 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { cell, keep, kept, useRedraw } from './cell'
 import { setServerTime } from './format'
+import { rememberMembers } from './members'
 import { ROOT } from './route'
 import type { Me, Member } from './types'
 
@@ -67,10 +68,10 @@ export async function call<T>(method: string, path: string, body?: unknown): Pro
     if (value instanceof Object) sizes.set(value, text.length)
     return value as T
   }
-  if (answer.status === 401 && path !== '/login') throw new Refused(401, 'You were signed out. Do it again, please.')
+  if (answer.status === 401 && path !== '/login') throw new Refused(401, 'You were signed out. Please try again.')
   const own = answer.headers.get('Content-Type')?.includes('json') && (value as { error?: string }).error === 'Not Found'
-  if (own) throw new Refused(404, 'This server does not answer this yet.')
-  throw new Refused(answer.status, (value as { error?: string }).error ?? `The server answers ${answer.status}.`)
+  if (own) throw new Refused(404, 'This server does not support this request. It may run an older version.')
+  throw new Refused(answer.status, (value as { error?: string }).error ?? `The server responded with ${answer.status}.`)
 }
 
 /* For deleted objects: another user was faster, or the answer to the first request was lost. */
@@ -204,7 +205,7 @@ export function useAnswer<T>(path: string, on = '', every = 60_000, body?: unkno
 
 /* Nothing: they are not known yet, or not wanted. */
 export const useMembers = (every = 60_000): Member[] | undefined =>
-  useAnswer<{ members: Member[] }>(every ? '/cluster/figures' : '', 'members', every).value?.members
+  rememberMembers(useAnswer<{ members: Member[] }>(every ? '/cluster/figures' : '', 'members', every).value?.members)
 
 export function refresh(kind = ''): void {
   for (const [key, e] of entries) if (e.users.size && (!kind || e.on.includes(kind))) ask(key, e)

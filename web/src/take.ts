@@ -2,7 +2,8 @@
 
 import { ask } from './ask'
 import { keep, kept } from './cell'
-import { alertName, keyOf, say } from './parts'
+import { alertName } from './names'
+import { keyOf, say } from './parts'
 import { path, place } from './route'
 import { call, drop, me, refresh } from './server'
 import { type AlertRow, isMany, type Silence } from './types'
@@ -18,7 +19,7 @@ export function named(e: AlertRow) {
 export const ownName = (): string | undefined => (me.value?.['signed-in'] ? me.value.name : kept('name'))
 
 export async function myName(): Promise<string | undefined> {
-  const name = ownName() || (await ask('Your name', 'The others see it beside what you acknowledge or change.'))
+  const name = ownName() || (await ask('Your name', 'It is shown next to your acknowledgements and changes.'))
   if (name && !me.value?.['signed-in']) keep('name', name)
   return name
 }
@@ -35,7 +36,7 @@ async function check(made: Silence[], by: string): Promise<void> {
   const first = made[0]?.alerts?.[0]
   if (!first) return
   const now = await call<AlertRow>('GET', `/alerts/events${path(first.topic, first.event)}`)
-  if (now.by && now.by.name !== by) say(`${now.by.name} acknowledged ${alertName(now)} at the same moment, and has it.`)
+  if (now.by && now.by.name !== by) say(`${now.by.name} acknowledged ${alertName(now)} at the same moment, and is now responsible for it.`)
 }
 
 export async function take(rows: AlertRow[], note?: string): Promise<void> {
@@ -51,8 +52,8 @@ export async function take(rows: AlertRow[], note?: string): Promise<void> {
       throw error
     }
   }
-  const name = rows.length > 1 ? `${rows.length} alerts` : rows[0] && alertName(rows[0])
-  if (note) return say('The others see your note.')
+  const name = rows.length > 1 ? 'the marked alerts' : rows[0] && alertName(rows[0])
+  if (note) return say('Your note is saved.')
   say(`You acknowledged ${name}.`, () => Promise.all(made.map((s) => drop(`/alerts/silences/${s.id}`))))
   setTimeout(() => check(made, by).catch(() => {}), 1500)
 }

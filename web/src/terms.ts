@@ -1,5 +1,5 @@
 /* What a silence is for, as people type it: host=db-*, host!=db-1, host=~"db-[12]", event=.., topic=.., task=.. */
-import { type AlertRow, isMany, type Level, type Matcher, type Silence } from './types'
+import { type AlertRow, isMany, type Level } from './types'
 
 export interface Term {
   name: string
@@ -7,16 +7,11 @@ export interface Term {
   value: string
 }
 
-export const parse = (text: string): Term | undefined => {
-  const m = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
-  return m ? { name: m[1] as string, op: m[2] as '=', value: m[3] as string } : undefined
-}
-
 export const show = (t: Term): string => t.name + t.op + t.value
 
 /* What means the alert's own, or the form's. A tag that has one of these names is "tag.topic". */
 const TAKEN = ['topic', 'event', 'task', 'level', 'id', 'severity', 'alertname', 'for', 'why', 'about', 'from', 'wider', 'as']
-const TAG = 'tag.'
+export const TAG = 'tag.'
 export const tagName = (tag: string): string => (TAKEN.includes(tag) ? TAG + tag : tag)
 
 /* A term of a list's filter for a tag. */
@@ -25,68 +20,11 @@ export const asWord = (tag: string, value: string): string =>
 
 /* As it is, where patterns are understood. */
 export const literal = (text: string): string => text.replace(/^~|[*?[\\]/g, '\\$&')
-const exact = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
-const asRegex = (glob: string): string =>
-  glob.replace(/\\(.)|[.*+?^${}()|[\]\\]/g, (c, escaped) => (escaped ? exact(escaped) : c === '*' ? '.*' : c === '?' ? '.' : exact(c)))
-
-const LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
-
-/* Topic, event and tags have patterns; all else are conditions on labels. */
-export function conditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {
-  const own: { topic?: string; event?: string } = {}
-  const tags: Record<string, string> = {}
-  const matchers: Matcher[] = []
-  for (const { name, op, value } of terms) {
-    const isOwn = name === 'topic' || name === 'event'
-    const [of, key] = isOwn ? [own, name] : [tags, name.startsWith(TAG) ? name.slice(TAG.length) : name]
-    if (op === '=' && value && name !== 'task' && !(key in of)) {
-      Object.assign(of, { [key]: value })
-      continue
-    }
-    const regex = op[1] === '~' || /[*?[\\]/.test(value)
-    matchers.push({
-      name: LABELS[name] ?? name,
-      value: op[1] === '~' || !regex ? value : asRegex(value),
-      isRegex: regex,
-      isEqual: op[0] === '='
-    })
-  }
-  return { ...own, ...(Object.keys(tags).length ? { tags } : {}), ...(matchers.length ? { matchers } : {}) }
-}
+export const exact = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 
 /* As the address of the form has them, whose own parameters are taken names. */
 export function addTo(query: URLSearchParams, terms: Term[]): void {
   for (const { name, op, value } of terms) query.append(name + (op[0] === '!' ? '!' : ''), (op[1] === '~' ? '~' : '') + value)
-}
-
-const OWN = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
-
-export const termsIn = (query: URLSearchParams): Term[] =>
-  [...query]
-    .filter(([name]) => !OWN.includes(name))
-    .map(([name, value]) => {
-      const [not, regex] = [name.endsWith('!'), value.startsWith('~')]
-      return {
-        name: not ? name.slice(0, -1) : name,
-        op: regex ? (not ? '!~' : '=~') : not ? '!=' : '=',
-        value: regex ? value.slice(1) : value
-      }
-    })
-
-/* The other way round, for the list. */
-export function describe(s: Silence): string {
-  const parts = [
-    s.topic && `topic=${s.topic}`,
-    s.event && `event=${s.event}`,
-    ...Object.entries(s.tags ?? {}).map(([k, v]) => `${tagName(k)}=${v}`)
-  ]
-  const named = (label: string): string => Object.keys(LABELS).find((own) => LABELS[own] === label) ?? label
-  for (const m of s.matchers ?? [])
-    parts.push(named(m.name) + (m.isEqual === false ? '!' : '=') + (m.isRegex ? '~' : m.isEqual === false ? '=' : '') + m.value)
-  const what = parts.filter(Boolean)
-  if (!what.length && s.alerts)
-    what.push(...s.alerts.slice(0, 3).map((a) => a.event), s.alerts.length > 3 ? `${s.alerts.length - 3} more` : '')
-  return what.filter(Boolean).join(', ') || 'everything'
 }
 
 const MANY = 12 // tags: more are not readable, and the address must contain them

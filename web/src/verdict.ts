@@ -1,15 +1,24 @@
+/* Puts the server's counts into words. The console never counts rows, because a row may be an incident of many alerts. */
 import { count, LEVELS, number } from './format'
-import type { AlertList, AlertRow } from './types'
+import type { AlertList, Incident } from './types'
 
-/* "3 critical alerts, 2 not acknowledged": counts rows, or alerts if there are more rows than shown. */
-export function verdict({ events, total, counts }: Pick<AlertList, 'events' | 'total' | 'counts'>, isPart = false): string {
-  const rows = (state: AlertRow['state'], level: (typeof LEVELS)[number]): number =>
-    total > events.length ? counts[state][level] : events.filter((e) => e.state === state && e.level === level).length
-  const level = LEVELS.find((l) => rows('free', l) + rows('taken', l))
-  if (!level) return isPart ? 'No open alert fits' : 'Nothing is wrong'
-  const free = rows('free', level)
-  const all = free + rows('taken', level)
+type Counts = AlertList['counts']
+
+/* Returns the number of open alerts of a level that are not silenced. */
+export const countOpen = (counts: Counts | undefined, level: (typeof LEVELS)[number]): number =>
+  counts ? counts.free[level] + counts.taken[level] : 0
+
+/* Returns a headline about the highest level, such as "3 critical alerts, 2 not acknowledged". */
+export function verdict(counts: Counts, isFiltered = false): string {
+  const level = LEVELS.find((l) => countOpen(counts, l))
+  if (!level) return isFiltered ? 'No open alert matches' : 'Nothing is wrong'
+  const free = counts.free[level]
+  const all = countOpen(counts, level)
   const what = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }[level]
   const who = !free ? 'acknowledged' : `${free === all ? '' : `${number(free)} `}not acknowledged`
   return `${count(all, what)}, ${who}`
 }
+
+/* Returns "1 of 11 acknowledged" for a partly acknowledged incident, and otherwise ''. Silenced alerts need no acknowledgement. */
+export const describeShare = ({ open, acknowledged, silenced }: Pick<Incident, 'open' | 'acknowledged' | 'silenced'>): string =>
+  acknowledged && acknowledged < open - silenced ? `${number(acknowledged)} of ${number(open - silenced)} acknowledged` : ''

@@ -5,7 +5,7 @@ import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
 const contents =
-  "export * from './src/terms'; export * from './src/format'; export { verdict } from './src/verdict'; export * from './src/script'; export { difference } from './src/difference'"
+  "export * from './src/terms'; export * from './src/silence_terms'; export * from './src/format'; export { verdict } from './src/verdict'; export * from './src/script'; export { difference } from './src/difference'"
 const { outputFiles } = await build({ stdin: { contents, resolveDir: here }, bundle: true, write: false, format: 'esm' })
 const {
   addTo,
@@ -107,17 +107,15 @@ test('times', () => {
 
 test('the head is the answer', () => {
   const none = { CRITICAL: 0, WARNING: 0, INFO: 0 }
-  const counts = { free: { ...none, CRITICAL: 2859 }, taken: { ...none, CRITICAL: 1 } }
-  const row = (level, state) => ({ level, state, count: 1 })
-  const [free, taken] = ['free', 'taken'].map((state) => row('CRITICAL', state))
-  const head = (...events) => verdict({ events, total: events.length, counts })
-  assert.equal(head(free, free, taken, row('WARNING', 'free')), '3 critical alerts, 2 not acknowledged')
-  assert.equal(head(free), '1 critical alert, not acknowledged')
-  assert.equal(head(taken, taken), '2 critical alerts, acknowledged')
-  assert.equal(head(row('WARNING', 'free'), row('OK', 'ended')), '1 warning, not acknowledged')
-  assert.equal(head(row('OK', 'ended'), row('CRITICAL', 'silenced')), 'Nothing is wrong')
-  assert.equal(verdict({ events: [], total: 0, counts }, true), 'No open alert fits')
-  assert.equal(verdict({ events: [free], total: 100, counts }), '2,860 critical alerts, 2,859 not acknowledged')
+  const head = (free, taken, isFiltered) =>
+    verdict({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, isFiltered)
+  assert.equal(head({ CRITICAL: 2, WARNING: 1 }, { CRITICAL: 1 }), '3 critical alerts, 2 not acknowledged')
+  assert.equal(head({ CRITICAL: 1 }), '1 critical alert, not acknowledged')
+  assert.equal(head({}, { CRITICAL: 2 }), '2 critical alerts, acknowledged')
+  assert.equal(head({ WARNING: 1 }), '1 warning, not acknowledged')
+  assert.equal(head(), 'Nothing is wrong')
+  assert.equal(head({}, {}, true), 'No open alert matches')
+  assert.equal(head({ CRITICAL: 2859 }, { CRITICAL: 1 }), '2,860 critical alerts, 2,859 not acknowledged')
 })
 
 test('a node says what it was made with', () => {

@@ -3,7 +3,8 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { cell } from '../cell'
 import { clock, number, since, title } from '../format'
-import { Button, copyLink, Mark, alertName as nameOfAlert, Refusal, State, useAction } from '../parts'
+import { alertName, summarize } from '../names'
+import { Button, copyLink, Mark, Refusal, State, useAction } from '../parts'
 import { cameFrom, go, path, withQuery } from '../route'
 import { mayRespond, useAnswer } from '../server'
 import { ownName, release, take } from '../take'
@@ -45,7 +46,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
   const who = e.by ? `acknowledged by ${e.by.name}` : e['silenced-by']?.length ? 'silenced' : 'not acknowledged'
   const from = open ? e['level-since'] : e.ended
   return (
-    <div class="pad">
+    <div class={`pad head is-${e.level}`}>
       <p class="state">
         <Mark level={e.level} size={16} />
         <span>
@@ -58,7 +59,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
       <p class="details">
         {linked(text)} {open && !e.fold && more && <more.Now e={e} />}
       </p>
-      {e.by?.note && <p class="muted">“{e.by.note}”</p>}
+      {more && <more.Pointers e={e} />}
       {open && mayRespond() && (
         <div class="acts do">
           {e.by?.name === ownName() ? (
@@ -82,7 +83,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
           <input
             class="field"
             aria-label="Note"
-            placeholder="A note for the others"
+            placeholder="Add a note for your team"
             maxLength={1000}
             value={note}
             onInput={(ev) => setNote(ev.currentTarget.value)}
@@ -92,7 +93,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
           </button>
         </form>
       )}
-      <Refusal error={error} what="Not done." />
+      <Refusal error={error} what="The action failed." />
     </div>
   )
 }
@@ -122,8 +123,8 @@ export function Alert({ topic, id, row }: { topic: string; id: string; row: Aler
           <p>It is not open, and nothing more is known of it.</p>
         </div>
       )}
-      {e && <Head e={e} name={nameOfAlert(e)} text={e.message} />}
-      {more && (e || unknown) && <more.OfAlert topic={topic} id={id} e={e} details={answer.value?.details} />}
+      {e && <Head e={e} name={alertName(e)} text={summarize(e)} />}
+      {more && (e || unknown) && <more.OfAlert topic={topic} id={id} e={e} />}
     </article>
   )
 }

@@ -1,8 +1,9 @@
 /* What is wrong now, since when, who has taken it, who was notified? */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { clock, count, LEVELS, now, number, since, span } from '../format'
+import { count, LEVELS, now, number, since, title } from '../format'
 import { useKeys } from '../keys'
 import { more } from '../lazy'
+import { alertName } from '../names'
 import {
   addressOf,
   Button,
@@ -13,18 +14,18 @@ import {
   Mark,
   Narrow,
   Refusal,
-  Row,
   Section,
   State,
   useAction,
   useTitle
 } from '../parts'
 import { go, place, withQuery } from '../route'
+import { Rows } from '../row'
 import { type Answer, away, mayChange, mayRespond, useAnswer, useMembers } from '../server'
 import { take } from '../take'
 import { silenceFrom } from '../terms'
-import { type AlertList, type ByLevel, type Handler, isMany, type State as Kind, type Level, SILENCES, type SilenceList } from '../types'
-import { verdict } from '../verdict'
+import { type AlertList, isMany, type State as Kind } from '../types'
+import { countOpen, verdict } from '../verdict'
 import { useViews } from '../views'
 import { Alert } from './alert'
 
@@ -63,22 +64,21 @@ function useCalm(answer: Answer<AlertList>, question: string): [AlertList | unde
 }
 
 /* Why no alert can come, in a sentence; "": they can. */
-function useBlind(): string {
+function useBlind(hasOpenAlerts: boolean): string {
   const members = useMembers()
   const { tasks = 0, 'stream-tasks': streams = tasks, 'last-point': last = '' } = members?.find((m) => m.asked)?.figures ?? {}
   if (!members) return ''
-  if (!members.some((m) => m.figures?.['tasks-executing'])) return 'No task runs: alerts cannot come'
+  // A server without tasks may still have the alerts that Prometheus posts.
+  if (!members.some((m) => m.figures?.['tasks-executing'])) return hasOpenAlerts ? '' : 'No task is running, so nothing can alert'
   if (!last || !streams || now() - Date.parse(last) < SILENT_MS) return ''
-  return `No data for ${since(last)}: ${streams === tasks ? 'alerts cannot come' : `${count(streams, 'task')} cannot alert`}`
+  return `No data for ${since(last)}: ${streams === tasks ? 'nothing can alert' : `${count(streams, 'task')} cannot alert`}`
 }
 
-const sum = (counts?: ByLevel): number => (counts ? counts.CRITICAL + counts.WARNING + counts.INFO : 0)
-
 const SECTIONS: [Kind, string, [string, string]][] = [
-  ['free', 'Not acknowledged', ['for', 'notified']],
-  ['taken', 'Acknowledged', ['for', 'who']],
-  ['ended', 'OK again', ['ended', 'was']],
-  ['silenced', 'Silenced', ['for', 'who']]
+  ['free', 'Not acknowledged', ['Open for', 'Notified']],
+  ['taken', 'Acknowledged', ['Open for', 'By']],
+  ['ended', 'Resolved', ['Ended', 'Was']],
+  ['silenced', 'Silenced', ['Open for', 'Status']]
 ]
 
 export function listOf(query: URLSearchParams, limit = STEP): string {
@@ -137,20 +137,17 @@ export function Alerts({ wide }: { wide: boolean }) {
       : {},
     true
   )
-  const cut = !!list && list.total > rows.length
-  const whole = !level && !cut
-  const howMany = (l: Level): number =>
-    whole
-      ? rows.filter((e) => e.level === l && e.state !== 'silenced').length
-      : (list?.counts.free[l as 'INFO'] ?? 0) + (list?.counts.taken[l as 'INFO'] ?? 0)
-  const blind = useBlind()
+  const counts = list?.counts
+  const levels = LEVELS.filter((l) => !level || level.toUpperCase().includes(l))
+  const countState = (kind: Kind) => levels.reduce((sum, l) => sum + (counts?.[kind][l] ?? 0), 0)
+  const blind = useBlind(LEVELS.some((l) => countOpen(counts, l)))
   const views = useViews()
-  const head = blind || (list ? verdict(list, !!(filter || level)) : 'Alerts')
-  const open = rows.filter((e) => e.state === 'free' || e.state === 'taken').length
-  const urgent = rows.filter((e) => e.state === 'free' && e.level !== 'INFO').length
-  useTitle((away.use() ? 'No answer: ' : urgent ? `(${urgent}) ` : '') + (path.slice(2).join('/') || 'Alerts'))
+  const head = blind || (counts ? verdict(counts, !!(filter || level)) : 'Alerts')
+  const urgent = counts && counts.free.CRITICAL + counts.free.WARNING
+  const opened = path[2] && (selected ? alertName(selected) : path.slice(2).join('/'))
+  useTitle((away.use() ? 'Disconnected: ' : urgent ? `(${urgent}) ` : '') + (opened || 'Alerts'))
 
-  const { Disagreement, Incident, NextStep } = more.use() ?? {}
+  const { Disagreement, Failing, Incident, NextStep, Proof, SilencedBy } = more.use() ?? {}
   const incident = selected ? isMany(selected) && keyOf(selected) : fold
   const detail = incident ? (
     Incident && <Incident key={incident} id={incident} row={selected} />
@@ -162,10 +159,10 @@ export function Alerts({ wide }: { wide: boolean }) {
   if (!wide && named && detail) return <main class="one">{detail}</main>
 
   return (
-    <main class="split">
+    <main class={detail || rows.length ? 'split' : 'split alone'}>
       <section class={`pane${answer.old || answer.error ? ' old' : ''}`} aria-label="Alerts">
         <State of={answer} />
-        {!wide && <Failing />}
+        {!wide && Failing && <Failing />}
         {views && Disagreement && <Disagreement views={views} />}
         <div class="verdict">
           {views ? (
@@ -180,164 +177,67 @@ export function Alerts({ wide }: { wide: boolean }) {
             <button
               key={l}
               type="button"
-              class={`b${level === l ? ' on' : ''}`}
+              class={`b is-${countOpen(counts, l) ? l : 'empty'}${level === l ? ' on' : ''}`}
               aria-pressed={level === l}
               onClick={() => go(withQuery({ level: level === l ? '' : l }), true)}
             >
-              <Mark level={l} size={12} />
-              {number(howMany(l))}
+              <Mark level={l} size={12} plain />
+              <strong>{number(countOpen(counts, l))}</strong> {title(l)}
             </button>
           ))}
           <Narrow value={filter} hint=": text, host=db-*, team=shop" />
         </div>
         <Refusal error={error} />
-        {list && !rows.some((e) => e.state !== 'ended' && e.state !== 'silenced') && <Proof filter={filter || level} />}
+        {list && !rows.some((e) => e.state !== 'ended' && e.state !== 'silenced') && Proof && <Proof filter={filter || level} />}
         {list && !rows.length && !filter && !level && mayChange() && NextStep && <NextStep />}
         {SECTIONS.map(([kind, name, cols]) => {
           const here = rows.filter((e) => e.state === kind)
-          const all = sum(list?.counts[kind])
+          const all = countState(kind)
           if (!all && !here.length) return null
-          if (!here.length)
-            return (
-              <Section
-                key={kind}
-                name={name}
-                n={all}
-                more={
-                  <>
-                    {kind === 'silenced' && <Silences />}{' '}
-                    <button type="button" class="text" onClick={() => go(withQuery({ state: kind }, '/'), true)}>
-                      Show them
-                    </button>
-                  </>
-                }
-              />
-            )
+          const isHidden = kind === 'silenced' && query.get('state') !== kind
+          const note = isHidden ? (
+            <>
+              {SilencedBy && <SilencedBy />}{' '}
+              <button type="button" class="text" onClick={() => go(withQuery({ state: kind }, '/'), true)}>
+                Show them
+              </button>
+            </>
+          ) : (
+            kind === 'ended' && 'in the last hour'
+          )
+          const isInIncidents =
+            kind !== 'free' && !isHidden && list?.total === rows.length && here.reduce((sum, e) => sum + e.count, 0) < all
           return (
-            <Section key={kind} name={name} n={cut ? all : here.length} cols={cols} more={kind === 'ended' && 'in the last hour'}>
-              <ul class="rows">
-                {here.map((e) => (
-                  <Row
-                    key={keyOf(e)}
-                    e={e}
-                    at={now()}
-                    search={search}
-                    selected={wide && e === selected}
-                    marked={marked.has(keyOf(e))}
-                    plot={wide}
-                  />
-                ))}
-              </ul>
+            <Section key={kind} name={name} n={count(all, 'alert')} more={note} {...(here.length ? { cols } : {})}>
+              <Rows rows={here} neighbours={rows} search={search} selected={wide ? selected : undefined} marked={marked} plot={wide} />
+              {isInIncidents && <p class="aside">{here.length ? 'The others' : 'These'} belong to the incidents above.</p>}
             </Section>
           )
         })}
         {list && list.total > rows.length && (
           <p class="pad muted">
             {number(list.total - rows.length)} more rows.{' '}
-            {limit < MOST ? <Button label="Show more" act={() => setLimit(limit + STEP)} /> : 'Narrow the list down.'}
+            {limit < MOST ? <Button label="Show more" act={() => setLimit(limit + STEP)} /> : 'Use the filter to find them.'}
           </p>
         )}
         <footer class="foot">
           {marked.size ? (
             <span>
-              <b>{count(marked.size, 'row')} marked:</b> <kbd>a</kbd> acknowledge <kbd>s</kbd> silence <kbd>Esc</kbd> none
+              <b>{count(marked.size, 'row')} marked:</b> <kbd>a</kbd> acknowledge <kbd>s</kbd> silence <kbd>Esc</kbd> clear
             </span>
           ) : (
-            list && (
-              <span>
-                {cut && 'The first '}
-                {count(open, 'row')} {cut ? 'of' : open === 1 ? 'holds' : 'hold'}{' '}
-                {count(sum(list.counts.free) + sum(list.counts.taken), 'open alert')}
-              </span>
-            )
+            list && <span>{count(countState('free') + countState('taken'), 'open alert')}</span>
           )}
           <span class="keys">
-            <kbd>j</kbd> <kbd>k</kbd> move <kbd>x</kbd> mark <kbd>?</kbd> all keys
+            <kbd>j</kbd> <kbd>k</kbd> move <kbd>x</kbd> mark <kbd>?</kbd> shortcuts
           </span>
         </footer>
       </section>
-      {wide && (
+      {wide && detail && (
         <section class="pane" aria-label="One alert">
           {detail}
         </section>
       )}
     </main>
-  )
-}
-
-/* On the phone the other screens are out of sight. */
-function Failing() {
-  const bad = useAnswer<{ handlers: Handler[] }>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
-    (h) => h.state === 'failing'
-  )
-  return bad?.length ? (
-    <a class="say bad-w" href="/deliveries">
-      <Mark level="CRITICAL" plain />
-      <b>Notifications fail: {bad.map((h) => h.handler).join(', ')}</b>
-    </a>
-  ) : null
-}
-
-/* "by 4 silences, the next ends at 04:00" */
-function Silences() {
-  const here = useAnswer<SilenceList>(SILENCES, 'silences').value?.silences.filter((s) => s.state === 'holds' && s.hits) ?? []
-  const next = here
-    .map((s) => s.expires ?? '')
-    .filter(Boolean)
-    .sort()[0]
-  const soon = Date.parse(next ?? '') - now()
-  return here.length ? (
-    <>
-      by {count(here.length, 'silence')}
-      {next &&
-        (soon < 900_000 ? (
-          <b>
-            , {here.length > 1 ? 'one' : 'it'} ends in {span(soon)}
-          </b>
-        ) : (
-          `, the next ends at ${clock(next)}`
-        ))}
-    </>
-  ) : null
-}
-
-/* What an empty list is based on: members, handlers and silences. */
-function Proof({ filter }: { filter: string }) {
-  const members = useMembers(filter ? 0 : 10_000)
-  const handlers = useAnswer<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers
-  const silences = useAnswer<SilenceList>(filter ? '' : SILENCES, 'silences').value?.total
-  if (filter)
-    return (
-      <p class="pad">
-        <a href="/">Show all alerts</a>
-      </p>
-    )
-  const f = members?.find((m) => m.asked)?.figures
-  if (!f) return null
-  const bad = handlers?.filter((h) => h.state === 'failing') ?? []
-  const last = handlers
-    ?.map((h) => h.last?.time ?? '')
-    .sort()
-    .pop()
-  return (
-    <dl class="pad">
-      <dt>Last point</dt>
-      <dd>{f['last-point'] ? `${since(f['last-point'])} ago, ${number(Math.round(f['points-per-second'] ?? 0))} a second` : 'none'}</dd>
-      <dt>Watched</dt>
-      <dd>{f['tasks-executing'] ? `${number(f.series ?? 0)} series by ${count(f['tasks-executing'], 'task')}` : 'nothing'}</dd>
-      <dt>Notifications</dt>
-      <dd>
-        {!handlers?.length ? (
-          'no handlers'
-        ) : bad.length ? (
-          <b class="bad">{bad.map((h) => h.handler).join(', ')} fails</b>
-        ) : (
-          'all handlers answer'
-        )}
-        {last && `; the last went out at ${clock(last)}`}
-      </dd>
-      <dt>Silenced</dt>
-      <dd>{silences ? count(silences, 'silence') : 'nothing'}</dd>
-    </dl>
   )
 }

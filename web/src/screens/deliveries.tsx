@@ -2,12 +2,14 @@
 import { useRef, useState } from 'preact/hooks'
 import { confirm } from '../ask'
 import { Bars } from '../bars'
+import { Empty } from '../empty'
 import { clock, count, number, took } from '../format'
 import { useKinds } from '../handlers/fields'
 import { HandlerDialog, sendTest } from '../handlers/handler'
 import { describeConditions, describeDestination, taskOfTopic, useReceivers } from '../handlers/receivers'
 import { RouteDialog } from '../handlers/routing'
-import { nameOf } from '../members'
+import { nameId } from '../history_texts'
+import { nameOf, shortenProblem } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../server'
@@ -19,17 +21,24 @@ function describeResult(d: Delivery) {
   return d.state === 'sent' ? `${(d.attempts ?? 1) > 1 ? `${d.attempts} tries, ` : ''}${took(d.duration)}` : (d.status ?? d.state)
 }
 
+const summarizeMessage = ({ topic, message = '' }: Delivery): string =>
+  topic === 'kapacitor' ? shortenProblem(message.replace(/^at \S+: /, '')) : message
+
 const SHOWN = 50
 const TOPIC = 'ops' // that of new rules
 
-const STATES = { failing: 'refuses', slow: 'slow', works: 'works', idle: 'nothing to send yet' }
+const STATES = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Nothing sent yet' }
+const STATE_CLASSES = { failing: 'is-CRITICAL bad', slow: 'is-WARNING', works: 'is-OK', idle: 'muted' }
 
 function verdict(handlers: Handler[], lost = 0): string {
   const bad = handlers.filter((h) => h.state === 'failing')
   const first = bad[0]
   const gone = lost ? `. ${count(lost, 'dead letter')}.` : ''
-  if (!first) return handlers.length ? `All handlers answer${gone}` : 'There are no handlers: nobody is notified'
-  return (bad.length > 1 ? `${bad.length} handlers refuse` : `${first.handler} refuses since ${clock(first['failing-since'])}`) + gone
+  if (!first) return handlers.length ? `All handlers work${gone}` : 'There are no handlers: nobody is notified'
+  return (
+    (bad.length > 1 ? `${bad.length} handlers are failing` : `${first.handler} has been failing since ${clock(first['failing-since'])}`) +
+    gone
+  )
 }
 
 function lastAnswer(h: Handler): string {
@@ -110,10 +119,10 @@ function Rows({
               </td>
               <td>
                 <button type="button" class="text id" onClick={() => choose(d)}>
-                  {d.event}
+                  {nameId(d.event)}
                 </button>
+                {!d.message?.startsWith(`${d.event} is `) && <small class="desk muted">{summarizeMessage(d)}</small>}
               </td>
-              <td class="desk">{d.message}</td>
               <td>{d.handler}</td>
               <td class="r muted">{describeResult(d)}</td>
             </tr>
@@ -155,7 +164,7 @@ function Sent({ d }: { d: Delivery }) {
       <h2>What was sent</h2>
       <p class="muted">{own.to}</p>
       <pre>{whole ? own.body : short}</pre>
-      {short.includes(' …') && <Button label="As it was sent" on={whole} act={() => setWhole(!whole)} />}
+      {short.includes(' …') && <Button label="Show in full" on={whole} act={() => setWhole(!whole)} />}
       {own['body-bytes'] && <p class="muted">This is the beginning of {number(own['body-bytes'])} bytes.</p>}
     </div>
   )
@@ -175,7 +184,7 @@ function One({ d }: { d: Delivery }) {
       <div class="part">
         <h2>
           <span>
-            <bdi>{d.event}</bdi>, {clock(d.since, true)}
+            <bdi>{nameId(d.event)}</bdi>, {clock(d.since, true)}
           </span>{' '}
           <a href={path('alerts', d.topic, d.event)}>Open the alert</a>
         </h2>
@@ -260,6 +269,8 @@ export function Deliveries() {
   const waiting = useAnswer<{ deliveries: Delivery[] }>(ask('', 50), 'deliveries').value?.deliveries.filter((d) => !d.ended) ?? []
   const letters = (lost.value?.deliveries ?? []).filter((d) => d['dead-letter'] !== undefined)
   const unreached = (lost.value?.deliveries ?? []).filter(isReceipt)
+  // The history of a member that is down has been copied, but its dead letters are out of reach.
+  const stranded = lost.value?.missing?.length ? lost.value.deliveries.filter((d) => !letters.includes(d) && !isReceipt(d)) : []
   const one = useRef<HTMLElement>(null)
   // On a phone it is below the lists.
   const choose = (d: Delivery) => {
@@ -282,7 +293,7 @@ export function Deliveries() {
   const closeDialog = () => go(withQuery({ new: '', topic: '', handler: '' }), true)
   const behind = all.reduce((sum, h) => sum + (h.waiting ?? 0), 0)
   const rows = [...waiting, ...(lost.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
-  const shown = rows.find((d) => keyOf(d) === query.get('one')) ?? letters[0] ?? sent.value?.deliveries[0]
+  const shown = rows.find((d) => keyOf(d) === query.get('one')) ?? letters[0] ?? stranded[0] ?? sent.value?.deliveries[0]
   useTitle('Deliveries')
   const again = async () => {
     const outdated = letters.filter((d) => !marked.has(idOf(d)) && !changed.has(idOf(d)) && marked.has(idOf(latestOf(d))))
@@ -290,12 +301,12 @@ export function Deliveries() {
     for (const id of marked) sent += (await call('POST', `/alerts/dead-letters/${id}/replay`).catch(isGone)) ? 0 : 1
     for (const d of outdated) await drop(`/alerts/dead-letters/${idOf(d)}`)
     say(
-      `${count(sent, 'notification')} sent again.${sent < marked.size ? ' The others had gone already.' : ''}` +
+      `${count(sent, 'notification')} sent again.${sent < marked.size ? ' The others were already sent or removed.' : ''}` +
         (outdated.length ? ` ${count(outdated.length, 'outdated one')} removed.` : '')
     )
   }
   const forget = async () => {
-    if (!(await confirm(`Forget ${count(marked.size, 'notification')}`, 'They are not sent any more, and are not kept.'))) return
+    if (!(await confirm(`Discard ${count(marked.size, 'notification')}`, 'They are deleted and will not be sent.'))) return
     for (const id of marked) await drop(`/alerts/dead-letters/${id}`)
   }
   return (
@@ -311,10 +322,10 @@ export function Deliveries() {
         )}
       </div>
       {handlers.value && !all.length && (
-        <p class="pad">
+        <Empty icon="Deliveries">
           A handler sends the alerts of a topic to a webhook, a chat, a mailbox or a pager. A <a href="/oncall">schedule</a> notifies the
           people who are on call, one after the other.
-        </p>
+        </Empty>
       )}
       {query.has('route') && <RouteDialog close={() => go(withQuery({ route: '' }), true)} />}
       {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? TOPIC} close={closeDialog} />}
@@ -326,14 +337,14 @@ export function Deliveries() {
               <tr>
                 <th>Handler</th>
                 <th class="desk">Topics</th>
-                <th class="desk">Gets</th>
+                <th class="desk">Receives</th>
                 <th class="desk">Sends to</th>
                 <th>State</th>
-                <th>Last answer</th>
+                <th>Last response</th>
                 <th class="desk">Waiting</th>
                 <th class="desk">Last 24 h</th>
-                <th class="r desk">Arrived</th>
-                <th class="r desk">Dead letters</th>
+                <th class="r desk">Delivered</th>
+                <th class="r desk">Failed</th>
               </tr>
             </thead>
             <tbody>
@@ -348,12 +359,12 @@ export function Deliveries() {
                   <td class="desk wraps">{listTopics(h)}</td>
                   <td class="desk wraps">{h.gets}</td>
                   <td class="desk wraps">{h.to}</td>
-                  <td class={h.state === 'failing' ? 'bad' : 'muted'}>
+                  <td class={`status ${STATE_CLASSES[h.state]}`}>
                     {h.kind === 'oncall' && h.state === 'idle' ? <a href="/oncall">notifies a schedule</a> : STATES[h.state]}{' '}
                     {h.state === 'failing' && `since ${clock(h['failing-since'])}`}
                   </td>
                   <td class="msg">{lastAnswer(h)}</td>
-                  <td class="desk">{h.waiting ? `${h.waiting} wait` : ''}</td>
+                  <td class="desk">{h.waiting ? number(h.waiting) : ''}</td>
                   <td class="desk">
                     {h.day?.hours?.length ? (
                       <Bars values={h.day.hours.map(([a, b]) => a + b)} bad={h.day.hours.map(([, b]) => b)} label="Notifications an hour" />
@@ -367,15 +378,15 @@ export function Deliveries() {
           </table>
         </div>
       )}
-      <div class="split">
+      <div class={shown ? 'split' : ''}>
         <section class="pane" aria-label="Notifications">
           {event && (
             <p class="pad muted">
-              Only those of <bdi>{event}</bdi>. <a href="/deliveries">Show all</a>
+              Showing the notifications of <bdi>{nameId(event)}</bdi>. <a href="/deliveries">Show all</a>
             </p>
           )}
           {waiting.length > 0 && (
-            <Section name="Under way" n={event ? waiting.length : Math.max(behind, waiting.length)}>
+            <Section name="Pending" n={event ? waiting.length : Math.max(behind, waiting.length)}>
               <Rows rows={waiting} chosen={shown} choose={choose} />
             </Section>
           )}
@@ -386,7 +397,7 @@ export function Deliveries() {
                 {mayChange() && (
                   <>
                     <Button main hint="r" label={`Send ${marked.size} again`} disabled={!marked.size} act={() => act(again)} />
-                    <Button label="Forget…" disabled={!marked.size} act={() => act(forget)} />
+                    <Button label="Discard…" disabled={!marked.size} act={() => act(forget)} />
                   </>
                 )}
               </div>
@@ -395,14 +406,19 @@ export function Deliveries() {
               <Rows rows={letters} chosen={shown} choose={choose} {...(mayChange() ? { marked, mark } : {})} />
             </>
           )}
+          {stranded.length > 0 && (
+            <Section name="Failed" n={stranded.length}>
+              <Rows rows={stranded} chosen={shown} choose={choose} />
+            </Section>
+          )}
           {unreached.length > 0 && (
             <Section name="Calls and SMS that reached nobody" n={unreached.length}>
               <Rows rows={unreached} chosen={shown} choose={choose} />
             </Section>
           )}
           <Refusal error={sent.error} />
-          {sent.value && (
-            <Section name="Arrived" n={sent.value.total}>
+          {sent.value && (all.length > 0 || sent.value.total > 0) && (
+            <Section name="Delivered" n={sent.value.total}>
               <Rows rows={sent.value.deliveries} chosen={shown} choose={choose} />
             </Section>
           )}

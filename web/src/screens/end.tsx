@@ -1,13 +1,15 @@
 /* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host. */
 import { confirm } from '../ask'
-import { alertName, Button, say, type useAction } from '../parts'
+import { alertName } from '../names'
+import { Button, say, type useAction } from '../parts'
 import { call, mayChange } from '../server'
 import { author, named } from '../take'
 import { type AlertRow, isMany } from '../types'
 
 async function endAlerts(e: AlertRow): Promise<void> {
   const by = await author()
-  const effect = 'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
+  const effect =
+    'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
   if (!by || !(await confirm(`End ${alertName(e)}`, effect))) return
   await call('POST', '/alerts/end', { ...named(e), ...by })
   say(`You ended ${alertName(e)}.`)
@@ -22,7 +24,7 @@ async function retireHost(host: string): Promise<void> {
 }
 
 export function End({ e, act }: { e: AlertRow; act: ReturnType<typeof useAction>[0] }) {
-  const host = isMany(e) ? undefined : e.tags.host
+  const host = isMany(e) ? undefined : e.tags?.host
   if (!mayChange()) return null
   return (
     <>

@@ -2,7 +2,8 @@
 import { useState } from 'preact/hooks'
 import { clock, now, span } from '../format'
 import { list } from '../members'
-import { alertName, Button, Refusal, say, useAction } from '../parts'
+import { alertName } from '../names'
+import { Button, Refusal, say, useAction } from '../parts'
 import { call, mayRespond, useAnswer } from '../server'
 import { author, named } from '../take'
 import type { AlertRow, Escalation as Of, OnCallAnswer } from '../types'
@@ -11,7 +12,7 @@ const names = (people: string[]): string => list(people) || 'nobody'
 
 function Steps({ of }: { of: Of }) {
   if (of.paused) return <p>The escalation of {of.schedule} is paused.</p>
-  if (!of.next.length) return <p>{`All steps of ${of.schedule} have been taken.`}</p>
+  if (!of.next.length) return <p>{`The escalation of ${of.schedule} has no further steps.`}</p>
   return (
     <div class="log two">
       {of.next.map(({ step, people, time }) => (
@@ -48,7 +49,7 @@ export function Escalation({ e }: { e: AlertRow }) {
       {all.map((of) => (
         <Steps key={of.schedule} of={of} />
       ))}
-      <Refusal error={error} what="Not done." />
+      <Refusal error={error} what="The action failed." />
       {mayRespond() && (
         <div class="acts">
           <Button

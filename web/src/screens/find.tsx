@@ -4,7 +4,9 @@ import { useEffect, useState } from 'preact/hooks'
 import { Dialog } from '../ask'
 import { clock, count, duration, LEVELS, now, number, since, span, word } from '../format'
 import { describeConditions, describeDestination, nameReceiver, taskOfTopic, useReceivers } from '../handlers/receivers'
-import { addressOf, Mark, taskOf } from '../parts'
+import { nameId } from '../history_texts'
+import { alertName, summarize, taskOf } from '../names'
+import { addressOf, Mark } from '../parts'
 import { go, path } from '../route'
 import { mayRespond, useAnswer } from '../server'
 import { literal, tagName } from '../terms'
@@ -63,10 +65,16 @@ export function Find({ close }: { close: () => void }) {
   const groups: [string, Hit[]][] = [
     [
       'Open alerts',
-      (alerts?.events ?? []).map((e) => ({ to: addressOf(e), name: e.id, text: e.message, more: since(e['level-since']), level: e.level }))
+      (alerts?.events ?? []).map((e) => ({
+        to: addressOf(e),
+        name: alertName(e),
+        text: summarize(e),
+        more: since(e['open-since']),
+        level: e.level
+      }))
     ],
     [
-      'Do',
+      'Actions',
       [
         ...(some && alerts?.total && mayRespond()
           ? [
@@ -83,8 +91,8 @@ export function Find({ close }: { close: () => void }) {
           ? [
               {
                 to: ask(path('tasks', taskOf(first)), { why: first.id }),
-                name: `Why did ${first.id} alert?`,
-                text: 'or not, at a time that you choose'
+                name: `Why did ${alertName(first)} alert?`,
+                text: 'Shows its values and conditions'
               }
             ]
           : []),
@@ -121,13 +129,13 @@ export function Find({ close }: { close: () => void }) {
       ])
     ],
     [
-      'Earlier',
+      'Resolved alerts',
       (earlier?.changes ?? [])
         .filter((c) => c.level === 'OK')
         .slice(0, 5)
         .map((c) => ({
           to: addressOf(c as unknown as AlertRow),
-          name: c.id,
+          name: nameId(c.id),
           text: `${word(c.was ?? 'OK')} for ${span(duration(c['open-for']))}`,
           more: clock(c.time),
           level: c.level
@@ -181,7 +189,7 @@ export function Find({ close }: { close: () => void }) {
       </div>
       {unknown && (
         <p class="pad" role="status">
-          Nothing is known of <b>{typed}</b>: no alert of the last 30 days, no task, and no data with that name.
+          No results for <b>{typed}</b>: no alert of the last 30 days, no task, and no data with that name.
         </p>
       )}
       <div id="hits" role="listbox" aria-label="Found" class="hits">

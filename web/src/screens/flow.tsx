@@ -54,13 +54,13 @@ function Step({ n, why, script, sub, width, rate }: StepProps) {
   const text = madeWith(script, n.line, n.character, n.kind === 'alert' ? 'topic' : undefined)
   return (
     <li class={sub ? 'sub' : ''} style={{ '--w': `${width}px` }}>
-      <p class="nd">
+      <p>
         <b>{n.node}</b> <span class="mono muted">{text}</span>
       </p>
       <Passed n={n} why={why} />
       {n.dropped.map((d) => (
         <div key={d.why} class="dr">
-          <b>{a((o) => o.dropped.find((x) => x.why === d.why)?.count ?? 0)}</b> end here: {d.why}
+          <b>{a((o) => o.dropped.find((x) => x.why === d.why)?.count ?? 0)}</b> dropped: {d.why}
         </div>
       ))}
       {n.errors.map((e) => (
@@ -113,9 +113,9 @@ export function Cost({ nodes, rate }: { nodes: Node[]; rate: StepProps['rate'] }
   const cpu = nodes.map((n) => rate(n.node, (o) => o.cpu_ns)).reduce<number>((sum, r) => sum + (r ?? 0), 0) / 1e6
   return (
     <div class="part last">
-      <h2>Cost</h2>
+      <h2>Resource use</h2>
       <p class="muted">
-        {percent(cpu)} of one processor, {bytes(held)}. {groups > 0 && `${bytes(held / groups)} a series.`}
+        {percent(cpu)} of one processor, {bytes(held)}. {groups > 0 && `${bytes(held / groups)} per series.`}
       </p>
     </div>
   )

@@ -1,18 +1,23 @@
 /* One incident: why its alerts belong together, what happened, who was notified. */
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { clock, count, now, since, title } from '../format'
-import { list } from '../members'
-import { Button, copyLink, Mark, Refusal, Row, Section, State, useAction } from '../parts'
+import { clock, count, since, title } from '../format'
+import { nameId, quoteNote } from '../history_texts'
+import { list, nameMembers } from '../members'
+import { Button, copyLink, Mark, Refusal, Section, State, useAction } from '../parts'
+import { Avatar } from '../person'
 import { Plot } from '../plot'
 import { go, place } from '../route'
+import { Rows } from '../row'
 import { mayRespond, useAnswer } from '../server'
 import { ownName, release, take } from '../take'
 import { silenceFrom } from '../terms'
 import type { AlertList, AlertRow, Moment, OneIncident } from '../types'
+import { describeShare } from '../verdict'
 import { Back, Name } from './alert'
 import { End } from './end'
 import { Escalation } from './escalation'
+import { Runbook } from './more_alert'
 
 const FEW = 20 // alerts that are shown at first
 const SHOWN = 200 // all that the page has
@@ -20,12 +25,12 @@ const REGEX = 100 // alerts that a silence can name
 
 const names = (m: Moment): string => {
   const [all, shown] = [m.count ?? 0, m.alerts ?? []]
-  return shown.join(', ') + (all > shown.length ? ` and ${count(all - shown.length, 'other')}` : '')
+  return shown.map(nameId).join(', ') + (all > shown.length ? ` and ${count(all - shown.length, 'other')}` : '')
 }
 
 const what = (m: Moment): string =>
   m.what === 'taken'
-    ? `${m.by} acknowledged it${m.note ? `: “${m.note}”` : '.'}`
+    ? `${m.by} acknowledged${m.note ? `: ${quoteNote(m.note)}` : '.'}`
     : m.what === 'ended'
       ? `${count(m.count ?? 0, 'alert')} ended: ${names(m)}.`
       : `${title(m.level ?? 'OK')}: ${names(m)}.`
@@ -41,7 +46,11 @@ const told = (s: OneIncident['sent'][number]): string =>
 
 function Happened({ of }: { of: OneIncident }) {
   const lines: [string, ComponentChildren, string][] = [
-    ...of.timeline.map((m): [string, ComponentChildren, string] => [m.time, m.level && <Mark level={m.level} size={13} />, what(m)]),
+    ...of.timeline.map((m): [string, ComponentChildren, string] => [
+      m.time,
+      m.level ? <Mark level={m.level} size={13} /> : <Avatar name={m.by ?? ''} />,
+      what(m)
+    ]),
     ...of.sent.map((s): [string, ComponentChildren, string] => [
       s.first,
       s.failed ? <Mark level="WARNING" size={13} plain /> : null,
@@ -53,7 +62,7 @@ function Happened({ of }: { of: OneIncident }) {
       <h2>
         What happened <a href="/timeline">Timeline</a>
       </h2>
-      <div class="log">
+      <div class="log events">
         {lines
           .sort((a, b) => Date.parse(b[0]) - Date.parse(a[0]))
           .map(([time, mark, text]) => (
@@ -76,7 +85,7 @@ function Opened({ of: { from, to, counts } }: { of: OneIncident['curve'] }) {
   return (
     <div class="part">
       <h2>Open alerts</h2>
-      <Plot why={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={110} />
+      <Plot why={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={130} />
     </div>
   )
 }
@@ -108,7 +117,7 @@ function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
           <input
             class="field"
             aria-label="Note"
-            placeholder="A note for the others"
+            placeholder="Add a note for your team"
             maxLength={1000}
             value={note}
             onInput={(ev) => setNote(ev.currentTarget.value)}
@@ -118,7 +127,7 @@ function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
           </button>
         </form>
       )}
-      <Refusal error={error} what="Not done." />
+      <Refusal error={error} what="The action failed." />
     </>
   )
 }
@@ -132,29 +141,31 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
   const it = answer.value
   const alerts = rows.value?.events ?? []
   const open = alerts.filter((o) => o.state !== 'ended')
-  const people = it?.by.map((b) => b.name) ?? []
-  const who = it?.state === 'taken' && people.length ? `acknowledged by ${list(people)}` : 'not acknowledged'
+  // The row has the alerts that pass the filter, which are those that the buttons act on.
+  const tally = row?.incident ?? it
+  const state = row?.state ?? it?.state
+  const worst = tally?.['open-level'] ?? it?.level ?? 'OK'
+  const people = list(it?.by.filter((b) => b.count).map((b) => b.name) ?? [])
+  const share = (tally && describeShare(tally)) || (state === 'taken' && 'acknowledged')
+  const who = state === 'silenced' ? state : share ? `${share}${people && ` by ${people}`}` : 'not acknowledged'
   return (
     <article>
       <Back />
       <State of={{ ...answer, value: it }} />
       {it && (
         <>
-          <div class="pad">
+          <div class={`pad head is-${worst}`}>
             <p class="state">
-              <Mark level={it.ended ? 'OK' : it.level} size={16} />
-              <span>
-                {it.ended
-                  ? `Over for ${since(it.ended)}`
-                  : `${title(it.level)} for ${since(it.begun)}, ${it.state === 'silenced' ? 'silenced' : who}`}
-              </span>
-              <span class="muted">since {clock(it.ended ?? it.begun, true)}</span>
+              <Mark level={worst} size={16} />
+              <span>{it.ended ? `Resolved ${since(it.ended)} ago` : `${title(worst)} incident for ${since(it.begun)}, ${who}`}</span>
             </p>
-            <Name text={it.name} />
+            <Name text={nameMembers(it.title) || it.name} />
             <p>
               {!it.ended && `${it.open} of ${count(it.alerts, 'alert')} ${it.open === 1 ? 'is' : 'are'} open. `}
+              {it.silenced > 0 && `${it.silenced} of them ${it.silenced === 1 ? 'is' : 'are'} silenced. `}
               {it.reason}
             </p>
+            {open[0] && <Runbook e={open[0]} />}
             {row && open.length > 0 && mayRespond() && <Actions e={row} alerts={open} />}
           </div>
           {row && <Escalation e={row} />}
@@ -163,12 +174,8 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
         </>
       )}
       {alerts.length > 0 && (
-        <Section name="Alerts" n={rows.value?.total} cols={['for', 'notified']}>
-          <ul class="rows">
-            {alerts.slice(0, all ? SHOWN : FEW).map((o) => (
-              <Row key={o.topic + o.id} e={o} at={now()} />
-            ))}
-          </ul>
+        <Section name="Alerts" n={rows.value?.total} cols={['Open for', 'Status']}>
+          <Rows rows={alerts.slice(0, all ? SHOWN : FEW)} neighbours={alerts} />
           {!all && alerts.length > FEW && (
             <p class="pad">
               <Button label={`Show ${count(alerts.length, 'alert')}`} act={() => setAll(true)} />

@@ -9,17 +9,17 @@ const KEYS: [string, string][] = [
   ['j k', 'next, previous row; arrows too'],
   ['Enter', 'open'],
   ['Esc', 'back'],
-  ['f', 'narrow the list down'],
-  ['x', 'mark for an action on several'],
-  ['a', 'Acknowledge'],
+  ['f', 'filter the list'],
+  ['x', 'select several rows'],
+  ['a', 'acknowledge'],
   ['s', 'silence'],
-  ['w', 'why?'],
+  ['w', 'show why the alert fired'],
   ['y', 'copy the link'],
   ['r', 'send again'],
   ['n', 'new silence, new rule'],
   ['e v', 'edit a rule, its versions'],
-  ['Ctrl Enter', 'do what the dark button says'],
-  ['m', 'go on at another member'],
+  ['Ctrl Enter', 'submit the form'],
+  ['m', 'switch to another member'],
   ['?', 'this list']
 ]
 
@@ -38,7 +38,7 @@ export function KeyList({ close }: { close: () => void }) {
           ))}
         </dl>
         <label>
-          <input type="checkbox" checked={on} onChange={() => setOn(singleKeys(!on))} /> Single letters do something
+          <input type="checkbox" checked={on} onChange={() => setOn(singleKeys(!on))} /> Enable single-key shortcuts
         </label>
         <div class="acts">
           <button type="button" class="b" onClick={close}>

@@ -2,6 +2,8 @@
 export { Account } from '../account/account'
 export { Disagreement } from '../disagree'
 export { OnCall } from '../oncall/oncall'
+export { Spark } from '../spark'
+export { Failing, Proof, SilencedBy } from './alert_notes'
 export { Cluster } from './cluster'
 export { Deliveries } from './deliveries'
 export { Find } from './find'

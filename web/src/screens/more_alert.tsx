@@ -2,9 +2,13 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { clock, duration, now, number, since, span, title, took } from '../format'
+import { nameProduct } from '../handlers/products'
+import { quoteNote, shortenIds } from '../history_texts'
 import { useKeys } from '../keys'
 import { list } from '../members'
-import { addressOf, Button, locateExplanation, Mark, alertName as nameOfAlert, Refusal, taskOf } from '../parts'
+import { alertName, summarize, taskOf } from '../names'
+import { addressOf, Button, locateExplanation, Mark, Refusal } from '../parts'
+import { Avatar } from '../person'
 import { Plot } from '../plot'
 import { go, path } from '../route'
 import { mayChange, useAnswer, useMembers } from '../server'
@@ -29,9 +33,62 @@ function lines(node: Node): ComponentChildren {
   return /^(P|DIV|H\d|[OU]L|LI|T[RABLE]+|BR|PRE)$/.test(node.nodeName) ? <span class="line">{inside}</span> : inside
 }
 
+const isRunbook = (name: string) => /^runbook(_url)?$/i.test(name)
+const isAddress = (value: unknown) => /^\s*https?:\/\//i.test(`${value}`)
+
+/* A link to the runbook in a tag, field or annotation of the alert, if it has one. */
+export function Runbook({ e }: { e: AlertRow }) {
+  const found = Object.entries({ ...e.tags, ...e.fields }).find(([name, value]) => isRunbook(name) && isAddress(value))
+  return found ? (
+    <p>
+      <a class="runbook" data-icon="Runbook" href={`${found[1]}`} target="_blank" rel="noreferrer">
+        Runbook
+      </a>
+    </p>
+  ) : null
+}
+
+/* What helps the next responder: the note of the acknowledgement, and the runbook. */
+export const Pointers = ({ e }: { e: AlertRow }) => (
+  <>
+    {e.by?.note && (
+      <p class="remark">
+        <Avatar name={e.by.name} />
+        {e.by.name}: {quoteNote(e.by.note)}
+      </p>
+    )}
+    <Runbook e={e} />
+  </>
+)
+
+/* The description and the other annotations of a Prometheus alert, which are plain text. */
+function Description({ e }: { e: AlertRow }) {
+  const text = e.advice ?? (e.details === e.message ? '' : e.details)
+  const isShownElsewhere = (name: string, value: string) =>
+    ['generatorURL', 'endsAt', 'summary', 'description'].includes(name) ||
+    [e.message, e.details].includes(value) ||
+    (isRunbook(name) && isAddress(value))
+  const others = Object.entries(e.fields ?? {}).filter(([name, value]) => typeof value === 'string' && !isShownElsewhere(name, value))
+  if (!text && !others.length) return null
+  return (
+    <div class="part">
+      <h2>{e.advice ? 'What to do' : 'Description'}</h2>
+      <p class="details">{linked(text ?? '')}</p>
+      {others.map(([name, value]) => (
+        <p key={name} class="details">
+          <span class="muted">{name}:</span> {linked(`${value}`)}
+        </p>
+      ))}
+    </div>
+  )
+}
+
 function Details({ text = '' }: { text?: string | undefined }) {
   // Nothing in it is executed. Without event handlers the browser does not report that it blocks them.
-  const body = new DOMParser().parseFromString(text.replace(/\son\w+=/gi, ' x='), 'text/html').body
+  const body = new DOMParser().parseFromString(
+    text.replace(/<[a-z][^<>]*/gi, (tag) => tag.replace(/\son\w+=/gi, ' x=')),
+    'text/html'
+  ).body
   const plain = body.textContent?.trim()
   if (!plain || plain.startsWith('{')) return null
   return (
@@ -57,32 +114,36 @@ function told(all: Delivery[]): string[] {
         .filter((d) => d.state !== 'sent')
         .map((d) =>
           d.state === 'given-up'
-            ? `${d.handler}${isReceipt(d) ? '' : ' did not'}: ${d.status ?? ''} ${d.answer || d.error || ''}`
+            ? `${d.handler}${isReceipt(d) ? '' : ' failed'}: ${d.status ?? ''} ${d.answer || d.error || ''}`
             : `sending to ${d.handler}`
         )
     )
   ]
 }
 
-function what(c: Change, deliveries: Delivery[]): string {
-  const by = c.by ? ` ${c.by.name}${c.by.note ? `: “${c.by.note}”` : ' acknowledged it'}.` : ''
-  const text = c.level === 'OK' ? `OK after ${span(duration(c['open-for']))}.${by}` : `${title(c.level)}${c.message && `: ${c.message}`}.`
+function what(c: Change, deliveries: Delivery[], isGenerated: boolean): string {
+  const by = c.by ? ` ${c.by.name}${c.by.note ? `: ${quoteNote(c.by.note)}` : ' acknowledged it'}.` : ''
+  // A generated message only repeats the ID and the level.
+  const message = isGenerated || c.message === c.id ? '' : c.message?.replace(/\.$/, '')
+  const text = c.level === 'OK' ? `OK after ${span(duration(c['open-for']))}.${by}` : `${title(c.level)}${message && `: ${message}`}.`
   const who = told(deliveries.filter((d) => d.time === c.time && d.level === c.level))
   return text + (c.silenced ? ' Silenced.' : who.length ? ` ${who.join(', ')}.` : '')
 }
 
-function Happened({ e }: { e: Pick<AlertRow, 'topic' | 'id'> }) {
+function Happened({ e }: { e: Pick<AlertRow, 'topic' | 'id' | 'summary'> & { topics?: string[] } }) {
   const from = new Date(Math.floor(now() / DAYS) * DAYS - 30 * DAYS).toISOString()
   const which = { topic: e.topic, event: e.id, limit: '12' }
   const history = useAnswer<History>(`/alerts/history?${new URLSearchParams({ ...which, from })}`, 'alerts deliveries')
   const deliveries = useAnswer<{ deliveries: Delivery[] }>(
-    `/alerts/deliveries?${new URLSearchParams({ ...which, done: 'true', limit: '50' })}`,
+    `/alerts/deliveries?${new URLSearchParams({ event: e.id, done: 'true', limit: '50' })}`,
     'deliveries'
   )
   const notifications = `/deliveries?${new URLSearchParams({ event: e.id })}`
   // An ID may be empty, which asks for all.
-  const all = deliveries.value?.deliveries.filter((d) => d.event === e.id) ?? []
   const changes = history.value?.changes.filter((c) => c.id === e.id)
+  // The handlers in a script have a topic of their own.
+  const isOwnTopic = (topic: string) => topic === e.topic || e.topics?.includes(topic) || topic.startsWith(`main:${changes?.[0]?.task}:`)
+  const all = deliveries.value?.deliveries.filter((d) => d.event === e.id && isOwnTopic(d.topic)) ?? []
   // The latest notification of each handler.
   const lost = all.find((d, i) => d.state !== 'sent' && !isReceipt(d) && all.findIndex((o) => o.handler === d.handler) === i)
   return (
@@ -91,12 +152,12 @@ function Happened({ e }: { e: Pick<AlertRow, 'topic' | 'id'> }) {
         What happened <a href={notifications}>What was sent?</a>
       </h2>
       <Refusal error={history.error} />
-      <div class="log">
+      <div class="log events">
         {changes?.map((c) => (
           <div key={c.time + c.level}>
             <time dateTime={c.time}>{clock(c.time, true)}</time>
             <Mark level={c.level} size={13} />
-            <span>{what(c, all)}</span>
+            <span>{what(c, all, e.summary !== undefined)}</span>
           </div>
         ))}
       </div>
@@ -114,33 +175,47 @@ function Happened({ e }: { e: Pick<AlertRow, 'topic' | 'id'> }) {
 function Notified({ e }: { e: AlertRow }) {
   const { value } = useAnswer<Receivers>(`/alerts/why${path(e.topic, e.id)}`, 'alerts deliveries silences handlers')
   if (!value) return null
+  const skipped = value.receivers.filter((r) => !r.time)
   return (
     <div class="part">
       <h2>Who was notified?</h2>
-      {value['held-by'] && <p>Further notifications are held back by {value['held-by']}.</p>}
+      {value['held-by'] && <p>Further notifications are held back by {shortenIds(value['held-by'])}.</p>}
       {!value.receivers.length && (
         <p class="muted">
           Nobody: its topics have no handlers.{' '}
           {mayChange() && !e.topic.startsWith('main:') && <a href={`/deliveries?${new URLSearchParams({ new: e.topic })}`}>New handler</a>}
         </p>
       )}
-      <table class="plain">
-        <tbody>
-          {value.receivers.map((r) => (
-            <tr key={`${r.topic}/${r.handler}`}>
-              <td>
-                <b class="id">{r.handler}</b> <span class="muted">{r.kind}</span>
-              </td>
-              <td>{r.time ? `${WORDS[r.result] ?? r.result} ${clock(r.time, true)}` : `Not sent: ${r.reason}.`}</td>
-            </tr>
+      <ul class="receivers">
+        {value.receivers
+          .filter((r) => r.time)
+          .map((r) => (
+            <li key={`${r.topic}/${r.handler}`} class="ends">
+              <span>
+                <b class="id">{r.handler}</b> <span class="muted">{nameProduct(r.kind)}</span>
+              </span>
+              <span class={`badge is-${r.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
+                {WORDS[r.result] ?? r.result} {clock(r.time, true)}
+              </span>
+            </li>
           ))}
-        </tbody>
-      </table>
+        {[...new Set(skipped.map((r) => r.reason))].map((reason) => (
+          <li key={reason}>
+            {skipped
+              .filter((r) => r.reason === reason)
+              .map((r) => r.handler)
+              .join(', ')}
+            <small class="line muted">
+              Not sent: {shortenIds(reason?.replace(/^(?=(acknowledgement|silence) )/, 'held back by ') ?? '')}.
+            </small>
+          </li>
+        ))}
+      </ul>
     </div>
   )
 }
 
-const WORDS: Record<string, string> = { sent: 'Sent', retrying: 'Not accepted yet, tried since', refused: 'Refused' }
+const WORDS: Record<string, string> = { sent: 'Sent', retrying: 'Retrying since', refused: 'Refused', 'not reached': 'Not reached' }
 
 function useExplanation(e: AlertRow) {
   const ofNode = useAnswer<Explanation>(taskOf(e) && locateExplanation(e), 'alerts', 15_000)
@@ -150,12 +225,23 @@ function useExplanation(e: AlertRow) {
   return isRenamed ? ofTask : ofNode
 }
 
+/* A deadman compares the number of points, which the node stats() calls "emitted". */
+const isDeadman = (e: AlertRow): boolean => e.name === 'stats' && e.fields?.emitted !== undefined
+
 /* The message is that of the moment when the level changed. Nothing, while it has the value of now. */
 export function Now({ e }: { e: AlertRow }) {
-  const series = useExplanation(e).value?.why?.series
+  const { series, 'last-data': lastData } = useExplanation(e).value?.why ?? {}
+  if (isDeadman(e))
+    return lastData ? (
+      <strong class="line">
+        Last data at {clock(lastData, true)}, {since(lastData)} ago
+      </strong>
+    ) : null
   const value = series?.values.findLast((v) => v !== null)
   if (typeof value !== 'number') return null
-  const said = e.message.match(/-?\d+(\.\d+)?/g)?.some((n) => number(Number(n)) === number(value))
+  const said = summarize(e)
+    .match(/-?\d+(\.\d+)?/g)
+    ?.some((n) => number(Number(n)) === number(value))
   return said ? null : <span class="muted">now {number(value)}</span>
 }
 
@@ -169,9 +255,15 @@ function Values({ e }: { e: AlertRow }) {
   return (
     <div class="part">
       <h2>
-        {why?.series?.field ?? 'Values'} <a href={reason}>Why did it fire?</a>
+        {isDeadman(e) ? 'Points received' : (why?.series?.field ?? 'Values')} <a href={reason}>Why did it fire?</a>
       </h2>
-      {why ? <Plot why={why} /> : <p class="muted">{error?.message}</p>}
+      {isDeadman(e) && why?.series?.values.every((v) => !v) ? (
+        <p class="muted">No points have arrived recently.</p>
+      ) : why ? (
+        <Plot why={why} />
+      ) : (
+        <p class="muted">{error?.message}</p>
+      )}
     </div>
   )
 }
@@ -194,7 +286,7 @@ function Also({ e }: { e: AlertRow }) {
       </h2>
       {others.map((o) => (
         <a key={addressOf(o)} class="go also" href={addressOf(o)}>
-          <Mark level={o.level} /> <b>{nameOfAlert(o)}</b> {o.message} <span class="muted">{since(o['level-since'])}</span>
+          <Mark level={o.level} /> <b>{alertName(o)}</b> {summarize(o)} <span class="muted">{since(o['level-since'])}</span>
         </a>
       ))}
     </div>
@@ -248,12 +340,12 @@ function Origin({ e }: { e: AlertRow }) {
 }
 
 /* `e`: nothing where only its history is known. */
-export function OfAlert({ topic, id, e, details }: { topic: string; id: string; e: AlertRow | undefined; details: string | undefined }) {
+export function OfAlert({ topic, id, e }: { topic: string; id: string; e: AlertRow | undefined }) {
   if (!e) return <Happened e={{ topic, id }} />
   return (
     <>
       <Escalation e={e} />
-      <Details text={details} />
+      {e['details-format'] === 'html' ? <Details text={e.details} /> : e['details-format'] && <Description e={e} />}
       <Values e={e} />
       <Notified e={e} />
       <Happened e={e} />

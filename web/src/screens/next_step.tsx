@@ -1,7 +1,7 @@
 /* What a new installation lacks on the way to its first notification: data, a rule, a handler. */
 import { nameOf } from '../members'
 import { at, ROOT } from '../route'
-import { useAnswer, useMembers } from '../server'
+import { me, useAnswer, useMembers } from '../server'
 import type { Responses } from '../types'
 
 const EVERY = 4000
@@ -9,18 +9,24 @@ const EVERY = 4000
 /* A member offers and backtests only the data that it has received.  One that was just added lacks earlier data. */
 export function NoData() {
   const other = useMembers(EVERY)?.find((m) => !m.asked && m.figures?.['last-point'] && m['api-address'])
+  const token = me.value?.authentication ? '\n  token = "$KAPACITOR_TOKEN"' : ''
   if (other)
     return (
       <>
         No data have arrived at this member, but at {nameOf(other)}.{' '}
         {/* Without the draft of a rule, which was not fitted to those data. */}
-        <a href={at(other['api-address'] ?? '').replace(/#.*/, '')}>Go on at {nameOf(other)}</a>
+        <a href={at(other['api-address'] ?? '').replace(/#.*/, '')}>Open this page on {nameOf(other)}</a>
       </>
     )
   return (
     <>
       No data have arrived. Add this output to Telegraf:
-      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${ROOT}"]\n  organization = "any"\n  bucket = "telegraf/autogen"`}</pre>
+      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${ROOT}"]\n  organization = "any"\n  bucket = "telegraf/autogen"${token}`}</pre>
+      {token && (
+        <p>
+          Create the token under <a href="/account">Account</a>, with the permission write_points.
+        </p>
+      )}
     </>
   )
 }
@@ -30,7 +36,7 @@ export function NextStep() {
   const handlers = useAnswer<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
   if (!figures || !handlers || (figures.tasks && handlers.length)) return null
   return (
-    <div class="part">
+    <div class="part next">
       <h2>Next step</h2>
       {figures.tasks ? (
         <p>There is no handler, so an alert would notify nobody.</p>

@@ -1,15 +1,20 @@
 /* What will this silence hit? The list on the left follows the form. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Bars } from '../bars'
+import { Empty } from '../empty'
 import { clock, count, now, number, span, title } from '../format'
+import { nameId } from '../history_texts'
 import { useKeys } from '../keys'
 import { findOwnZone } from '../oncall/zone'
-import { Button, copy, Key, Mark, moveFocus, Narrow, Refusal, Row, Section, say, useAction, useTitle, wide } from '../parts'
+import { Button, copy, Key, Mark, moveFocus, Narrow, Refusal, Section, say, useAction, useTitle, wide } from '../parts'
+import { Avatar } from '../person'
 import { cameFrom, go, place } from '../route'
+import { Rows } from '../row'
 import { call, drop, mayRespond, me, useAnswer } from '../server'
+import { conditions, describe, parse, termsIn } from '../silence_terms'
 import { myName } from '../take'
-import { addTo, conditions, describe, literal, parse, show, type Term, tagName, termsIn, termsOfOne } from '../terms'
-import { type AlertList, type AlertRow, type Level, type Preview, SILENCES, type Silence, type SilenceList } from '../types'
+import { addTo, literal, show, type Term, tagName, termsOfOne } from '../terms'
+import { type Level, type Preview, SILENCES, type Silence, type SilenceList } from '../types'
 
 const HOUR = 3_600_000
 const LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
@@ -92,11 +97,11 @@ function Where({
   const is = (t: Term[]) => t.map(show).join() === terms.map(show).join()
   return (
     <div class="fl">
-      <label for="where">Where</label>
+      <label for="where">Match</label>
       <div>
         {about && wider && (
           <div class="g pick">
-            <Button label={`only ${about}`} on={is(only)} act={() => set(only)} />
+            <Button label={`only ${nameId(about)}`} on={is(only)} act={() => set(only)} />
             <Button label={`all with ${show(wider)}`} on={is([wider])} act={() => set([wider])} />
             {!finer && <Button label="other…" act={more} />}
           </div>
@@ -229,7 +234,7 @@ export function NewSilence() {
       const made = await call<Silence>('POST', '/alerts/silences', { ...whole, id: as, ...(author ? { author } : {}) })
       stay()
       go('/silences')
-      say(`${describe(made)} is silent.`, () => drop(`/alerts/silences/${made.id}`))
+      say(`${describe(made)} is silenced.`, () => drop(`/alerts/silences/${made.id}`))
     })
   const back = () => (cameFrom() ? history.back() : go('/'))
   useKeys({ Escape: back, 'Ctrl Enter': save })
@@ -238,31 +243,31 @@ export function NewSilence() {
 
   return (
     <main class="split even">
-      <section class="pane" aria-label="What it hits">
+      <section class="pane" aria-label="Matching alerts">
         <div class="verdict" aria-live="polite">
           <h1>
             {!terms.length
               ? 'Choose the alerts to silence'
               : p
-                ? `${count(p.hits, 'open alert')} would be silent`
+                ? `${count(p.hits, 'open alert')} would be silenced`
                 : 'Searching for matching alerts'}
           </h1>
         </div>
         <Refusal error={preview.error} />
         {p && p.hits > 0 && (
-          <Section name="Would be silent" n={p.hits} cols={['for', 'notified']}>
-            <Rows rows={p.events} />
+          <Section name="Matching alerts" n={p.hits} cols={['Open for', 'Status']}>
+            <Rows plot rows={p.events} />
           </Section>
         )}
         {p && p.loud > 0 && (
-          <Section name="Stays loud in the same place" n={p.loud} cols={['for', 'notified']}>
-            <Rows rows={p['loud-events']} />
+          <Section name="Not silenced because of their level" n={p.loud} cols={['Open for', 'Status']}>
+            <Rows plot rows={p['loud-events']} />
           </Section>
         )}
         <div class="desk">
           {kept && (
             <Section
-              name="In the last 24 h it would have kept back"
+              name="In the last 24 h it would have suppressed"
               more={
                 !kept.count
                   ? 'nothing'
@@ -286,7 +291,7 @@ export function NewSilence() {
                   <table class="plain">
                     {kept.alerts.slice(0, 8).map((a) => (
                       <tr key={a.topic + a.id}>
-                        <td>{a.id}</td>
+                        <td>{nameId(a.id)}</td>
                         <td>{a.message}</td>
                         <td class="r">{count(a.count, 'time')}</td>
                       </tr>
@@ -301,7 +306,7 @@ export function NewSilence() {
       </section>
       <section class="pane" aria-label="The silence">
         <div class="pad">
-          <h2 class="big">Silence</h2>
+          <h2 class="big">New silence</h2>
         </div>
         <Where
           terms={terms}
@@ -333,7 +338,7 @@ export function NewSilence() {
           </div>
         </div>
         <div class="fl">
-          <span id="for">For</span>
+          <span id="for">Duration</span>
           <div>
             <div class="g pick" role="group" aria-labelledby="for">
               {CHOICES.map((c) => (
@@ -345,10 +350,10 @@ export function NewSilence() {
           </div>
         </div>
         <div class="fl">
-          <label for="why">Why</label>
+          <label for="why">Reason</label>
           <div>
             <input id="why" class="field" value={comment} onInput={(e) => setComment(e.currentTarget.value)} />
-            <p class="muted">Seen by all beside the alerts, with your name.</p>
+            <p class="muted">Everybody sees this, together with your name.</p>
           </div>
         </div>
         <Refusal error={error} what="Not silenced." />
@@ -391,7 +396,7 @@ function Holding() {
   if (!here.length) return null
   return (
     <div class="part">
-      <h2>Silences that hold now</h2>
+      <h2>Active silences</h2>
       <table class="hold">
         <tbody>
           {here.slice(0, 10).map((s) => (
@@ -407,14 +412,6 @@ function Holding() {
     </div>
   )
 }
-
-const Rows = ({ rows }: { rows: AlertRow[] }) => (
-  <ul class="rows">
-    {rows.map((e) => (
-      <Row key={`${e.topic}/${e.id}`} e={e} at={now()} plot />
-    ))}
-  </ul>
-)
 
 const WEEK = 'mon,tue,wed,thu,fri,sat,sun'
 
@@ -432,12 +429,10 @@ export function Silences() {
   const filter = place.use().query.get('filter') ?? ''
   const [limit, setLimit] = useState(100)
   const answer = useAnswer<SilenceList>(`/alerts/silences?${new URLSearchParams({ limit: `${limit}`, filter })}`, 'silences alerts')
-  const counts = useAnswer<AlertList>('/alerts/events?limit=1', 'silences alerts').value?.counts.silenced
   const [act, error] = useAction()
   const last = useRef<SilenceList | undefined>(undefined) // until the next answer is here
   last.current = answer.value ?? last.current
-  const { silences: all = [], total = 0 } = last.current ?? {}
-  const hits = counts ? counts.CRITICAL + counts.WARNING + counts.INFO : 0
+  const { silences: all = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = last.current ?? {}
   useTitle('Silences')
   const more = (s: Silence) => {
     const { hits: _, state: __, ...rest } = s
@@ -447,7 +442,7 @@ export function Silences() {
   const end = async (s: Silence) => {
     await drop(`/alerts/silences/${s.id}`)
     const { hits: _, state: __, ...rest } = s
-    say(`${describe(s)} is loud again.`, () => call('POST', '/alerts/silences', rest))
+    say(`The silence for ${describe(s)} has ended.`, () => call('POST', '/alerts/silences', rest))
   }
   return (
     <main>
@@ -458,23 +453,27 @@ export function Silences() {
             : filter
               ? count(total, 'silence')
               : total
-                ? `${count(total, 'silence')} ${total === 1 ? 'keeps' : 'keep'} ${count(hits, 'open alert')} quiet`
+                ? `${count(total, 'silence')} ${total === 1 ? 'matches' : 'match'} ${count(hits, 'open alert')}`
                 : 'Nothing is silenced'}
         </h1>
         {(total > 10 || filter) && <Narrow value={filter} />}
         {mayRespond() && <Button main hint="n" label="New silence" act={() => go('/silences/new')} />}
+        {acknowledged > 0 && !filter && <p class="muted under">The list of alerts shows {number(acknowledged)} of them as acknowledged.</p>}
       </div>
       <Refusal error={error ?? answer.error} />
-      {total > all.length && <p class="pad muted">The {number(all.length)} that end first.</p>}
+      {last.current && !total && !filter && (
+        <Empty icon="Silences">A silence stops the notifications of matching alerts for a time, for example during maintenance.</Empty>
+      )}
+      {total > all.length && <p class="pad muted">Showing the {number(all.length)} that end first.</p>}
       {all.length > 0 && (
         <table class="wide-rows look-at">
           <thead>
             <tr>
-              <th>What</th>
-              <th class="r desk">Hits now</th>
-              <th>Until</th>
-              <th class="desk">Why</th>
-              <th class="desk">Who</th>
+              <th>Matches</th>
+              <th class="desk">Open alerts</th>
+              <th>Active</th>
+              <th class="desk">Reason</th>
+              <th class="desk">Created by</th>
               <th>
                 <span class="sr">Actions</span>
               </th>
@@ -486,18 +485,21 @@ export function Silences() {
                 <td class="mono">
                   {describe(s)} {s.levels && s.levels.length < 3 && <span class="muted">{s.levels.map(title).join(', ')}</span>}
                 </td>
-                <td class="r desk">{number(s.hits ?? 0)}</td>
+                <td class="desk">{number(s.hits ?? 0)}</td>
                 <td>
                   {until(s)}
-                  {s.state === 'pending' && <span class="muted"> not now</span>}
+                  {s.state === 'pending' && <span class="muted"> (not active now)</span>}
                   {s.expires && Date.parse(s.expires) - now() < HOUR / 4 && <b> ends in {span(Date.parse(s.expires) - now())}</b>}
                 </td>
                 <td class="desk msg">{s.comment}</td>
-                <td class="desk msg">{s.author}</td>
+                <td class="desk msg">
+                  {s.author && <Avatar name={s.author} />}
+                  {s.author}
+                </td>
                 <td class="r">
                   {mayRespond() && (
                     <span class="g">
-                      {s.expires && !s.until && <Button label="2 h more" act={() => act(() => more(s))} />}
+                      {s.expires && !s.until && <Button label="Extend by 2 h" act={() => act(() => more(s))} />}
                       <Button label="End it" act={() => act(() => end(s))} />
                     </span>
                   )}

@@ -1,7 +1,7 @@
 /* One task: its pipeline, and why it alerted, or did not. */
 import { useEffect } from 'preact/hooks'
 import { ask } from '../ask'
-import { clock, LEVELS, number } from '../format'
+import { clock, count, LEVELS, number } from '../format'
 import { useKeys } from '../keys'
 import { Button, copyLink, Refusal, say, useAction, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
@@ -24,7 +24,7 @@ function useSummary(id: string, series: number): string {
   return [
     on === all ? `runs on ${all === 1 ? 'this member' : `all ${all} members`}` : `runs on ${on} of ${all} members`,
     series > 0 && `watches ${number(series)} series`,
-    open > 0 ? `${open} ${open === 1 ? 'is' : 'are'} open` : 'none is open'
+    open > 0 ? count(open, 'open alert') : 'no open alerts'
   ]
     .filter(Boolean)
     .join(', ')
@@ -80,7 +80,7 @@ export function OneTask({ id }: { id: string }) {
         <section class="pane" aria-label="Pipeline">
           <div class="pad">
             <h2>Pipeline</h2>
-            <p class="muted">Counts are live.{why?.at && ` Grey: ${why.event} at ${clock(why.at, true)}.`}</p>
+            <p class="muted">Counts are live.{why?.at && ` The shaded values are those of ${why.event} at ${clock(why.at, true)}.`}</p>
           </div>
           {e ? <Flow nodes={e.nodes} why={why} script={t?.script ?? ''} rate={rate} /> : on && <Refusal error={answer.error} />}
           {e && <Cost nodes={e.nodes} rate={rate} />}
@@ -91,9 +91,11 @@ export function OneTask({ id }: { id: string }) {
           ) : (
             isUnknown && (
               <div class="pad">
-                <h1>Nothing is known of {event || about}</h1>
+                <h1>No data for {event || about}</h1>
                 <p class="muted">
-                  {failing ? `${failing.node} fails: ${failing.errors[0]?.error}` : 'No value of it was judged since this task started.'}
+                  {failing
+                    ? `${failing.node} fails: ${failing.errors[0]?.error}`
+                    : 'The task has evaluated no data for it since it started.'}
                 </p>
               </div>
             )

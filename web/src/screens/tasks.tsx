@@ -57,9 +57,9 @@ function Row({ t, uptime }: { t: TaskRow; uptime: number }) {
         ))}
         {!levels.length && <span class="muted">none</span>}
       </td>
-      <td class="desk">{w.alerts > 0 && <Bars values={w.days} label="Alerts a day" />}</td>
+      <td class="r desk">{w.alerts > 0 && <Bars values={w.days} label="Alerts a day" />}</td>
       <td class="r few">{w.alerts > 0 && number(w.alerts)}</td>
-      <td class="r few">{w.messages > 0 && number(w.messages)}</td>
+      <td class="r">{w.messages > 0 && number(w.messages)}</td>
       <td class="r desk">{w.ended > 0 && percent(w.brief / w.ended)}</td>
       {a ? (
         <>
@@ -96,12 +96,12 @@ function List() {
       <div class="verdict">
         <h1>{!list ? 'Tasks' : count(list.all, 'task') + (dead ? `, ${number(dead)} of them cannot alert` : '')}</h1>
         <Narrow value={filter} />
-        {mayChange() && <Button hint="n" label="New rule" act={() => go('/new')} />}
+        {mayChange() && <Button main hint="n" label="New rule" act={() => go('/new')} />}
       </div>
       <Refusal error={answer.error} />
       {list?.all === 0 && mayChange() && <NextStep />}
       {at && at.total > 0 && !filter && (
-        <Section name="Look at these" n={at.total}>
+        <Section name="Need attention" n={at.total}>
           <table class="wide-rows look-at">
             <tbody>
               {at.tasks.map((t) => (
@@ -120,7 +120,7 @@ function List() {
           )}
         </Section>
       )}
-      {list && (
+      {!!list?.all && (
         <Section name={filter ? 'Found' : 'All'} n={`${number(list.total)}, the noisiest first`}>
           <div>
             <table class="wide-rows">
@@ -128,7 +128,7 @@ function List() {
                 <tr>
                   <th>Task</th>
                   <th>Open</th>
-                  <th class="desk" colSpan={2}>
+                  <th class="r desk" colSpan={2}>
                     Alerts, 7 d
                   </th>
                   <th class="r phone">Alerts, 7 d</th>
@@ -137,8 +137,8 @@ function List() {
                     Short alerts
                   </th>
                   <th class="r desk">Series</th>
-                  <th class="r desk">Points a minute</th>
-                  <th class="r desk">Processor</th>
+                  <th class="r desk">Points/min</th>
+                  <th class="r desk">CPU</th>
                   <th class="r desk">Changed</th>
                 </tr>
               </thead>

@@ -1,19 +1,31 @@
 /* What happened lately: for who comes on duty, and for the report in the chat. */
-import { clock, count, span, title } from '../format'
+
+import { Empty } from '../empty'
+import { clock, count, span } from '../format'
+import { quoteNote } from '../history_texts'
+import { nameMembers } from '../members'
 import { Button, copy, Mark, Section, State, useTitle } from '../parts'
+import { Avatar } from '../person'
 import { go, place, withQuery } from '../route'
 import { useAnswer } from '../server'
 import type { Incident, Report } from '../types'
 
 const PERIODS = ['12h', '24h', '3d', '7d']
 
-const name = (i: Incident): string => i.name + (i.times > 1 ? ` (${i.times} times)` : '')
+const name = (i: Incident): string => (nameMembers(i.title) || i.name) + (i.times > 1 ? ` (${i.times} times)` : '')
 const when = (i: Incident): string => (i.ended ? `${clock(i.begun)}–${clock(i.ended)}` : `since ${clock(i.begun)}`)
 
-/* "ben after 2 min: “a new disk comes”" */
-const who = (i: Incident): string =>
-  i.by.map((b) => `${b.name} after ${span(Date.parse(b.since) - Date.parse(i.begun))}${b.note ? `: “${b.note}”` : ''}`).join(', ') ||
-  'nobody'
+/* An open incident has its present level, as in the list of alerts. One that has ended has its highest level. */
+const levelOf = (i: Incident) => (i.open && i['open-level']) || i.level
+
+/* "ben (1 of 11) after 2 min: “a new disk comes”" */
+function describeResponder(i: Incident, b: Incident['by'][number]): string {
+  const all = i.open - i.silenced
+  const share = b.count < all ? ` (${b.count} of ${all})` : ''
+  return `${b.name}${share} after ${span(Date.parse(b.since) - Date.parse(i.begun))}${b.note ? `: ${quoteNote(b.note)}` : ''}`
+}
+
+const who = (i: Incident): string => i.by.map((b) => describeResponder(i, b)).join(', ') || 'nobody'
 
 const sent = (i: Pick<Incident, 'pages' | 'messages' | 'failed'>): string =>
   [i.pages && count(i.pages, 'page'), i.messages && count(i.messages, 'message'), i.failed && `${i.failed} failed`]
@@ -23,40 +35,66 @@ const sent = (i: Pick<Incident, 'pages' | 'messages' | 'failed'>): string =>
 const asText = (r: Report): string =>
   [['Open', r.open] as const, ['Ended', r.ended] as const]
     .filter(([, all]) => all.length)
-    .map(([head, all]) => `${head}\n${all.map((i) => `  ${i.level}  ${name(i)}  ${when(i)}  ${who(i)}; ${sent(i)}`).join('\n')}`)
+    .map(([head, all]) => `${head}\n${all.map((i) => `  ${levelOf(i)}  ${name(i)}  ${when(i)}  ${who(i)}; ${sent(i)}`).join('\n')}`)
     .join('\n') || 'No alerts'
 
+/* The bars share an axis, which begins with the first incident, but not before the report. */
+const findAxisStart = (r: Report): number =>
+  Math.max(
+    Date.parse(r.from),
+    [...r.open, ...r.ended].reduce((first, i) => Math.min(first, Date.parse(i.begun)), Date.parse(r.to) - 60_000)
+  )
+
 /* When it was open, within the time of the report. */
-function Span({ of, r }: { of: Incident; r: Report }) {
-  const [from, to] = [Date.parse(r.from), Date.parse(r.to)]
+function Span({ of, r, from }: { of: Incident; r: Report; from: number }) {
+  const to = Date.parse(r.to)
   const x = (time: string) => (200 * Math.max(0, Date.parse(time) - from)) / (to - from)
   const width = Math.max(3, x(of.ended ?? r.to) - x(of.begun))
   return (
-    <svg class="bars" viewBox="0 0 200 10" width="200" height="10" aria-hidden="true">
-      <rect width="200" height="1" y="9" />
-      <rect class={`f-${of.level}`} x={Math.min(x(of.begun), 200 - width)} width={width} height="9" />
+    <svg class="bars wide" viewBox="0 0 200 10" preserveAspectRatio="none" height="10" aria-hidden="true">
+      <rect class="track" width="200" height="10" />
+      <rect class={`f-${levelOf(of)}`} x={Math.min(x(of.begun), 200 - width)} width={width} height="10" />
     </svg>
   )
 }
 
-const Rows = ({ all, r }: { all: Incident[]; r: Report }) => (
-  <table class="wide-rows">
+const Rows = ({ all, r, from }: { all: Incident[]; r: Report; from: number }) => (
+  <table class="wide-rows timeline">
+    <thead class="desk">
+      <tr>
+        <th>Incident</th>
+        <th>Time</th>
+        <th>
+          <span class="ends">
+            <span>{clock(from)}</span> now
+          </span>
+        </th>
+        <th>Acknowledged by</th>
+        <th>Sent to people</th>
+      </tr>
+    </thead>
     <tbody>
       {all.map((i) => (
         <tr key={i.id}>
           <td>
-            <Mark level={i.level} size={13} />
-          </td>
-          <td>
-            <a href={`/?fold=${i.id}`}>
+            <Mark level={levelOf(i)} />{' '}
+            <a class="id" href={`/?fold=${i.id}`}>
               <bdi>{name(i)}</bdi>
             </a>
           </td>
-          <td>{when(i)}</td>
+          <td class="muted">{when(i)}</td>
           <td class="desk">
-            <Span of={i} r={r} />
+            <Span of={i} r={r} from={from} />
           </td>
-          <td>{who(i)}</td>
+          <td>
+            {i.by.map((b) => (
+              <p key={b.name}>
+                <Avatar name={b.name} />
+                {describeResponder(i, b)}
+              </p>
+            ))}
+            {!i.by.length && <span class="muted">{i.state === 'silenced' ? 'silenced' : 'not acknowledged'}</span>}
+          </td>
           <td class={i.failed ? 'desk bad' : 'desk muted'}>{sent(i)}</td>
         </tr>
       ))}
@@ -65,10 +103,9 @@ const Rows = ({ all, r }: { all: Incident[]; r: Report }) => (
 )
 
 function verdict(r: Report): string {
-  const worst = r.open.find((i) => i.level === 'CRITICAL') ?? r.open[0]
   const ended = `${r.ended.length ? count(r.ended.length, 'incident') : 'none'} ended`
-  if (!worst) return r.ended.length ? `Nothing is open, ${ended}` : 'No alerts'
-  return r.open.length === 1 ? `${title(worst.level)}: ${worst.name}. Besides, ${ended}` : `${r.open.length} incidents are open, ${ended}`
+  if (!r.open.length) return r.ended.length ? `Nothing is open, ${ended}` : 'No alerts'
+  return `${count(r.open.length, 'open incident')}, ${ended}`
 }
 
 /* What the messages were about, if few incidents caused many. */
@@ -98,21 +135,26 @@ export function Timeline() {
       <State of={answer} />
       <div class="verdict">
         <h1>{r ? verdict(r) : 'Timeline'}</h1>
-        {PERIODS.map((p) => (
-          <Button key={p} label={p} on={p === last} act={() => go(withQuery({ last: p }), true)} />
-        ))}
+        <span class="segments">
+          {PERIODS.map((p) => (
+            <Button key={p} label={p} on={p === last} act={() => go(withQuery({ last: p }), true)} />
+          ))}
+        </span>
         {r && <Button hint="y" label="Copy as text" act={() => copy(asText(r), 'The report')} />}
       </div>
       {r && (
         <>
+          {!r.open.length && !r.ended.length && (
+            <Empty icon="Timeline">No incident was open in the last {last}. Choose a longer period to see earlier ones.</Empty>
+          )}
           {r.open.length > 0 && (
             <Section name="Open" n={r.open.length}>
-              <Rows all={r.open} r={r} />
+              <Rows all={r.open} r={r} from={findAxisStart(r)} />
             </Section>
           )}
           {r.ended.length > 0 && (
             <Section name="Ended" n={r.ended.length}>
-              <Rows all={r.ended} r={r} />
+              <Rows all={r.ended} r={r} from={findAxisStart(r)} />
             </Section>
           )}
           <p class="pad muted">

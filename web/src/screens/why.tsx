@@ -1,5 +1,6 @@
 /* Why did this fire, or not? One sentence from the condition that was nearest to holding, then the proof. */
 import { clock, now, number, title, took, word } from '../format'
+import { nameId } from '../history_texts'
 import { addressOf, Mark, Refusal } from '../parts'
 import { Plot } from '../plot'
 import { go, withQuery } from '../route'
@@ -66,9 +67,9 @@ function Conditions({ why }: { why: Why }) {
       <thead>
         <tr>
           <th>Level</th>
-          <th>Asks for</th>
+          <th>Condition</th>
           <th>At {clock(why.at, true)}</th>
-          <th>Holds</th>
+          <th>Met</th>
         </tr>
       </thead>
       <tbody>
@@ -93,9 +94,9 @@ export function Reason({ why, error }: { why: Why; error?: string | undefined })
     return (
       <div class="pad">
         <Question why={why} />
-        <h1>That is not known any more</h1>
+        <h1>No values are stored for that time</h1>
         <p class="muted">
-          The first value of {why.event} that is known is of {clock(why.series?.from, true)}.
+          The oldest stored value of {why.event} is from {clock(why.series?.from, true)}.
         </p>
       </div>
     )
@@ -127,7 +128,7 @@ export function Changes({ task, field }: { task: string; field?: string | undefi
   const deliveries = useAnswer<{ deliveries: Delivery[] }>('/alerts/deliveries?done=true&limit=200', 'deliveries').value?.deliveries ?? []
   return (
     <div class="part">
-      <h2>Changes of all its series, last 30 days</h2>
+      <h2>Level changes in the last 30 days</h2>
       <Refusal error={error} />
       {value && !value.changes.length && <p class="muted">None.</p>}
       <table class="chg">
@@ -144,7 +145,7 @@ export function Changes({ task, field }: { task: string; field?: string | undefi
                 </td>
                 <td>
                   <a class="id" href={addressOf(c as unknown as AlertRow)}>
-                    {c.id}
+                    {nameId(c.id)}
                   </a>
                 </td>
                 <td>
