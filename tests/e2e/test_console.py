@@ -235,7 +235,7 @@ class Console(unittest.TestCase):
         b.click('.filters button:nth-child(2)')
         b.until('!document.querySelector(".rows").innerText.includes("db-07")', 5)
         self.assertIn('level=WARNING', b.eval('location.search'))
-        self.open('/?filter=db-99', 'No open alert fits')
+        self.open('/?filter=db-99', 'No open alert matches')
         self.assertNotIn('Nothing is wrong', b.text())
 
     def test_an_alert_is_raised_taken_and_ends_by_keyboard(self):
@@ -246,7 +246,7 @@ class Console(unittest.TestCase):
         b.sees('2 rows marked')
         b.until('document.activeElement.matches(".row.sel a")', 10)
         b.press('s')
-        b.sees('2 open alerts would be silent')
+        b.sees('2 open alerts would be silenced')
         self.assertEqual(b.eval('document.activeElement.id'), 'why')
         b.press('Escape')
         b.sees('Not acknowledged')
@@ -263,7 +263,7 @@ class Console(unittest.TestCase):
         wait_for('another member knows it', lambda: any(e.get('by', {}).get('name') == 'ann' for e in self.b.get('/alerts/events')['events']))
         self.shown('taken')
         self.world.used['db-01'] = 40.0
-        b.sees('OK again', seconds=10)
+        b.sees('Resolved', seconds=10)
         wait_for('the recovery is told', lambda: any(d.event['id'] == 'db-01' and d.event['level'] == 'OK' for d in self.sink.all()))
 
     def test_two_take_the_same_alert(self):
@@ -283,7 +283,7 @@ class Console(unittest.TestCase):
     @soak_only
     def test_an_answer_that_is_lost(self):
         """An action that is repeated at another member takes effect once, also when the first member completes it later."""
-        b = self.open('/silences/new?host=db-03', '1 open alert would be silent', member=self.c)
+        b = self.open('/silences/new?host=db-03', '1 open alert would be silenced', member=self.c)
         b.eval('localStorage.setItem("name", "ben")')
         body = json.dumps({'alerts': [{'topic': 'disk', 'id': 'db-07'}], 'by': 'ann'})
         lost = self.c.connect(30)
@@ -296,10 +296,10 @@ class Console(unittest.TestCase):
             since = self.b.request('POST', '/kapacitor/v1/alerts/take', body)[0]
             self.assertEqual(since, 200)
             b.open(self.b.url + b.eval('location.pathname + location.search'))
-            b.sees('1 open alert would be silent')
+            b.sees('1 open alert would be silenced')
             b.eval('localStorage.setItem("name", "ben")')
             b.press('Control+Enter')
-            b.sees('is silent.')
+            b.sees('is silenced.')
         finally:
             self.c.kill(signal.SIGCONT)
         self.assertEqual(lost.getresponse().status, 200)
@@ -346,7 +346,7 @@ class Console(unittest.TestCase):
         b.sees('Why did it fire?')
         self.assertNotIn('Task Full', b.text())
         b.press('s')
-        b.sees('1 open alert would be silent')
+        b.sees('1 open alert would be silenced')
         self.assertEqual(b.eval('document.querySelectorAll(".chip").length'), 2)
 
     @soak_only
@@ -447,11 +447,11 @@ class Console(unittest.TestCase):
     def test_a_silence_says_what_it_hits_before_it_is_made(self):
         b = self.open('/alerts/disk/db-03', 'Warning for')
         b.press('s')
-        b.sees('1 open alert would be silent', 'db-03', 'Not touched')
+        b.sees('1 open alert would be silenced', 'db-03', 'Not touched')
         self.shown('new-silence')
         b.eval('localStorage.setItem("name", "ben")')
         b.press('Control+Enter')
-        b.sees('is silent.', 'End it', 'ben')
+        b.sees('is silenced.', 'End it', 'ben')
         self.shown('silences')
         silenced = wait_for('all members know it', lambda: self.c.get('/alerts/events?state=silenced')['events'])
         self.assertEqual([e['id'] for e in silenced], ['db-03'])
@@ -464,7 +464,7 @@ class Console(unittest.TestCase):
 
     @soak_only
     def test_a_silence_for_some_hours_of_each_night(self):
-        b = self.open('/silences/new?topic=backup', '0 open alerts would be silent')
+        b = self.open('/silences/new?topic=backup', '0 open alerts would be silenced')
         b.eval('localStorage.setItem("name", "ben")')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "other…").click()')
         b.until('document.querySelector("input[name=from]")', 5)
@@ -490,7 +490,7 @@ class Console(unittest.TestCase):
         wait_for('it is over', lambda: self.a.get('/alerts/events/disk/db-03')['level'] == 'OK')
         self.world.used['db-03'] = 88.2
         wait_for('the latest of several is given up', lambda: len(self.lost()) > max(before, 1))
-        b = self.open('/deliveries', 'chat refuses since', 'dead letter', '403', 'Answer', 'What was sent', '"level": "WARNING"')
+        b = self.open('/deliveries', 'chat has been failing since', 'dead letter', '403', 'Answer', 'What was sent', '"level": "WARNING"')
         self.shown('deliveries')
         self.refuses.status = 200
         self.addCleanup(setattr, self.refuses, 'status', 403)
@@ -524,7 +524,7 @@ class Console(unittest.TestCase):
         wait_for('it is given up', lambda: self.a.get('/alerts/deliveries?result=given-up&handler=tickets&event=db-07')['deliveries'])
         b = self.open('/alerts/settings/db-07', 'Send it again, or change the settings of')
         b.eval('[...document.querySelectorAll("a.go")].find((a) => a.innerText.startsWith("Send it again")).click()')
-        b.sees('Dead letters', 'Forget…', 'tickets')
+        b.sees('Dead letters', 'Discard…', 'tickets')
         b.eval('[...document.querySelectorAll(".dels tr")].find((r) => r.innerText.includes("tickets")).querySelector("button").click()')
         b.sees('to tickets (slack)')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Change its settings").click()')
@@ -556,19 +556,19 @@ class Console(unittest.TestCase):
         self.shown('tasks')
         b.click('a[href="/tasks/disk_filling"]')
         b.sees('Pipeline', 'from1')
-        b = self.open('/tasks/disk_filling?why=db-03', 'used was 88.2. A warning needs more than 85.', 'critical', 'Asks for', 'short')
+        b = self.open('/tasks/disk_filling?why=db-03', 'used was 88.2. A warning needs more than 85.', 'critical', 'Condition', 'short')
         b.until('document.querySelector(".plot svg path")', 10)
         b.sees('measurement disk, groupBy host, dc', 'used 88.2', 'warning, 6.8 below critical', 'runs on all 3 members, watches 29 series')
         self.shown('why')
         b.sees('a minute', seconds=15)
         # Another moment: a click on the plot, or its address.
         b.eval('location.assign("/tasks/disk_filling?why=db-03&at=2001-01-01T00:00:00Z")')
-        b.sees('That is not known any more')
+        b.sees('No values are stored for that time')
 
     # --- the cluster ---
 
     def test_the_cluster(self):
-        b = self.open('/cluster', 'All 3 members answer', 'serverB', 'delivers', 'What happened')
+        b = self.open('/cluster', 'All 3 members are online', 'serverB', 'delivers', 'What happened')
         b.until('document.querySelectorAll(".curve polyline").length == 3', 5)
         events = {'member is listed', "this member delivers the cluster's alerts"}
         wait_for('joins and leaders', lambda: events <= {e['text'] for e in self.a.get('/cluster/log?events=true&limit=1000')['entries']})
@@ -637,7 +637,7 @@ class Console(unittest.TestCase):
         b.sees('Acknowledge', 'Critical for')
         self.shown('phone-alert')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText.startsWith("Silence")).click()')
-        b.sees('would be silent', 'only db-07')
+        b.sees('would be silenced', 'only db-07')
         self.shown('phone-silence')
         for path in ('/silences', '/deliveries', '/tasks', '/cluster'):
             self.open(path, 'More')
@@ -653,7 +653,7 @@ class Console(unittest.TestCase):
         self.addCleanup(self.c.start)
         b.devtools('Network.enable', {})
         b.devtools('Network.setBlockedURLs', {'urls': ['*/ping']})
-        b.sees('serverC has not answered for', 'Go on at', 'No other member answers, either.', seconds=20)
+        b.sees('serverC has not answered for', 'Switch to', 'No other member answers, either.', seconds=20)
         b.devtools('Network.setBlockedURLs', {'urls': []})
         b.until('!document.body.innerText.includes("No other member answers")', 15)
         self.shown('away')
@@ -661,7 +661,7 @@ class Console(unittest.TestCase):
         b.sees('Live from server', 'Critical for')
         self.assertNotIn(str(self.c.http), b.eval('location.host'))
         self.assertEqual(b.eval('location.pathname'), '/alerts/disk/db-07')
-        self.open('/cluster', 'serverC is away')
+        self.open('/cluster', 'serverC is down')
         self.shown('cluster-away')
         self.open('/deliveries', 'serverC does not answer. This list may be incomplete')
 
@@ -747,7 +747,7 @@ class Login(unittest.TestCase):
         b.sees('0 tasks', 'Sign out')
         # A login ends while the user types.
         b.open(member.url + '/silences/new?host=a')
-        b.sees('0 open alerts would be silent')
+        b.sees('0 open alerts would be silenced')
         b.click('#why')
         b.devtools('Network.clearBrowserCookies', {})
         b.type('a new disk')
@@ -758,10 +758,10 @@ class Login(unittest.TestCase):
         b.press('Tab')
         b.type('secret')
         b.press('Enter')
-        b.sees('Not silenced. You were signed out. Do it again, please.')
+        b.sees('Not silenced. You were signed out. Please try again.')
         self.assertEqual((b.eval('document.title'), b.eval('document.querySelector("#why").value')), ('New silence · Kapacitor', 'a new disk'))
         b.press('Control+Enter')
-        b.sees('is silent.', 'a new disk')
+        b.sees('is silenced.', 'a new disk')
         b.click('.done button')
         b.sees('Nothing is silenced')
         b.open(member.url + '/tasks')
@@ -775,7 +775,7 @@ class Login(unittest.TestCase):
         b.press('Tab')
         b.type('feed')
         b.press('Enter')
-        b.sees('feed has no right to see this')
+        b.sees('feed is not allowed to see this')
         # Who may only look sees all and finds nothing to change it with.
         member.request('POST', '/kapacitor/v1/users', {'name': 'eve', 'password': 'eve', 'type': 'normal', 'permissions': ['read_api']},
                        {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()})
@@ -787,7 +787,7 @@ class Login(unittest.TestCase):
         b.type('eve')
         b.press('Enter')
         b.sees('read only', '0 tasks')
-        for path, text in (('/silences', 'Nothing is silenced'), ('/cluster', 'This member'), ('/deliveries', 'no handlers'), ('/', 'No task runs: alerts cannot come')):
+        for path, text in (('/silences', 'Nothing is silenced'), ('/cluster', 'This member'), ('/deliveries', 'no handlers'), ('/', 'No task is running, so nothing can alert')):
             b.open(member.url + path)
             b.sees('read only', text)
             names = b.eval('[...document.querySelectorAll("main button")].map((b) => b.innerText)')
@@ -831,7 +831,7 @@ class Cut(unittest.TestCase):
         b = chromium()
         b.screen(1440, 900, False)
         b.open(one.url + '/')
-        b.sees('No task runs')
+        b.sees('No task is running')
         net.cut([one], [two])
         b.sees(f'{two.address} does not agree', 'reaches nobody else', seconds=40)
         self.assertEqual(b.axe(), [])

@@ -1,65 +1,32 @@
 /* Is the cluster well, who does what? */
 import type { ComponentChildren } from 'preact'
 import { ask } from '../ask'
+import { listEvents, replaceMemberIds } from '../cluster_events'
 import { difference } from '../difference'
 import { Disagreement } from '../disagree'
 import { bytes, clock, count, now, number, percent, since } from '../format'
+import { shortenIds } from '../history_texts'
 import { list, nameOf, some } from '../members'
-import { Button, Refusal, State, say, useAction, useTitle } from '../parts'
+import { Button, Mark, Refusal, State, say, useAction, useTitle } from '../parts'
 import { place } from '../route'
 import { call, drop, isAdmin, useAnswer } from '../server'
 import type { Figures, LogEntry, Member, Missing } from '../types'
 import { useViews } from '../views'
 
-const nameIn = (members: Member[], id: unknown): string => {
-  const m = members.find((o) => o.id === id)
-  return m ? nameOf(m) : String(id)
-}
-
-const NAMES = ['problem', 'member', 'task', 'topic', 'handler', 'template', 'id'] // what an entry is about; the log has the rest
-const MANY = 6 // members: the table is turned
-
 function verdict(members: Member[]): string {
-  const away = members.filter((m) => !m.answers)
-  const rest = members.filter((m) => m.answers).map(nameOf)
-  const [first] = away
-  if (!first) return members.length > 1 ? `All ${members.length} members answer` : 'This member is a cluster of its own'
-  const who =
-    away.length > 1
-      ? `${list(away.map(nameOf))} are away`
-      : `${nameOf(first)} is away${first['away-since'] ? ` since ${clock(first['away-since'])}` : ''}`
-  return `${who}. ${list(rest)} ${rest.length > 1 ? 'do' : 'does'} ${away.length > 1 ? 'their' : 'its'} work.`
+  const down = members.filter((m) => !m.answers).map(nameOf)
+  if (down.length) return `${some(down)} ${down.length > 1 ? 'are' : 'is'} down`
+  return members.length > 1 ? `All ${members.length} members are online` : 'This member runs standalone'
 }
 
 /* The sentence is what one member sees: do the others see it, too? */
 function seenBy(members: Member[]): string {
   const own = members.find((m) => m.asked)
   const same = own ? members.filter((m) => m !== own && m.reaches && !difference(own, m)).map(nameOf) : []
-  return own && same.length ? `Seen by ${nameOf(own)}; ${list(same)} ${same.length > 1 ? 'see' : 'sees'} the same.` : ''
+  return own && same.length ? `${some([nameOf(own), ...same])} agree on this.` : ''
 }
 
-interface Line extends LogEntry {
-  by: string[]
-  about: string[]
-}
-
-/* What several members say at a time, or one says of several, is one line. */
-function lines(entries: LogEntry[], members: Member[]): Line[] {
-  const all: Line[] = []
-  for (const e of entries) {
-    const about = Object.entries(e.fields ?? {})
-      .filter(([k, v]) => v !== '' && NAMES.includes(k))
-      .map(([, v]) => nameIn(members, v))
-    const near = all.find((l) => l.text === e.text && Date.parse(l.time) - Date.parse(e.time) < 5000)
-    if (near) {
-      near.by = [...new Set([...near.by, e.name ?? ''])]
-      near.about = [...new Set([...near.about, ...about])]
-    } else all.push({ ...e, by: [e.name ?? ''], about })
-  }
-  return all
-}
-
-const n = (v?: number): string => (v === undefined ? 'not known' : number(Math.round(v)))
+const n = (v?: number): string => (v === undefined ? 'unknown' : number(Math.round(v)))
 
 /* The last hour, as the member has it; where it is away a red line. */
 const SLOTS = 120
@@ -70,8 +37,15 @@ function Curve({ f, m }: { f: Figures; m: Member }) {
   const gone = m.answers ? 0 : Math.min(SLOTS, Math.ceil((now() - Date.parse(m['away-since'] ?? '')) / SLOT_MS) || 1)
   const first = SLOTS - gone - values.length
   const most = Math.max(1, ...values)
+  const start = Math.min(SLOTS - 1, Math.max(0, first)) // A member that started recently fills the width too.
   return (
-    <svg class="curve" viewBox={`0 0 ${SLOTS} 20`} preserveAspectRatio="none" role="img" aria-label={`In the last hour at most ${n(most)}`}>
+    <svg
+      class="curve"
+      viewBox={`${start} 0 ${SLOTS - start} 20`}
+      preserveAspectRatio="none"
+      role="img"
+      aria-label={`In the last hour at most ${n(most)}`}
+    >
       <path d={`M0 19H${SLOTS}`} />
       <polyline
         points={values
@@ -83,65 +57,64 @@ function Curve({ f, m }: { f: Figures; m: Member }) {
   )
 }
 
-const FIGURES: [string, (f: Figures, m: Member) => ComponentChildren, string?][] = [
-  [
-    'Points a second',
-    (f, m) => (
-      <>
-        <Curve f={f} m={m} /> {m.answers ? n(f['points-per-second']) : 'none'}
-      </>
-    )
-  ],
-  [
-    'Runs',
-    (f) =>
-      f.tasks === f['tasks-executing']
-        ? `all ${count(f.tasks ?? 0, 'task')}`
-        : `${n(f['tasks-executing'])} of ${count(f.tasks ?? 0, 'task')}`,
-    'nothing'
-  ],
-  ['Series', (f) => n(f.series)],
-  // One member delivers the events of all topics.
-  ['Alerts', (f) => (f['topics-delivering'] ? <b>delivers</b> : f.topics ? 'stands by' : 'none yet'), 'nothing'],
-  [
-    'Still to be delivered',
-    (f) => (f['deliveries-waiting'] ? `${count(f['deliveries-waiting'], 'event')}, to ${list(f['waiting-for'] ?? [])}` : 'nothing'),
-    'not known'
-  ],
-  ['Processor, memory', (f) => `${percent(f.cpu ?? 0)}, ${bytes(f['memory-bytes'] ?? 0)}`]
-]
+function listFigures(m: Member, f: Figures): [string, string][] {
+  const pending = f['deliveries-waiting']
+  return [
+    // One member delivers the events of all topics.
+    ['Role', f['topics-delivering'] ? 'delivers notifications' : f.topics ? 'standby' : 'no alerts yet'],
+    ['Tasks', `${n(f['tasks-executing'])} of ${n(f.tasks)} running`],
+    ['Series', n(f.series)],
+    ['Queue', pending ? `${count(pending, 'notification')} for ${list(f['waiting-for'] ?? [])}` : 'empty'],
+    ['CPU, memory', `${percent(f.cpu ?? 0)}, ${bytes(f['memory-bytes'] ?? 0)}`],
+    ['Definitions', m['definitions-behind'] ? `${count(m['definitions-behind'], 'change')} behind` : 'up to date']
+  ]
+}
 
-/* `gone`: what one that is away does; else what it said last. */
-function Cell({ m, of: [name, of, gone] }: { m: Member; of: (typeof FIGURES)[number] }) {
-  if (m.figures) return <td>{of(m.figures, m)}</td>
-  if (gone || !m.last) return <td class="muted">{gone ?? 'not known'}</td>
+function MemberCard({ m, children }: { m: Member; children: ComponentChildren }) {
+  const latest = m.figures ?? m.last
+  const rows = [
+    ...(m.figures ? listFigures(m, m.figures) : [['Down since', clock(m['away-since'], true)]]),
+    ['Address', m['api-address']],
+    ['Version', m.version]
+  ]
   return (
-    <td class="muted">
-      {name !== 'Points a second' && 'was '}
-      {of(m.last, m)}
-    </td>
+    <li class={`card member is-${m.answers ? 'OK' : 'CRITICAL'}`}>
+      <div class="ends">
+        <h2>{nameOf(m)}</h2>
+        <span class="badge">{m.answers ? 'Online' : `Down${m['away-since'] ? ` for ${since(m['away-since'])}` : ''}`}</span>
+      </div>
+      {m.figures && (
+        <p class="muted">
+          <strong class="big">{n(m.figures['points-per-second'])}</strong> points per second
+        </p>
+      )}
+      {latest && <Curve f={latest} m={m} />}
+      <dl>
+        {rows.map(
+          ([name, text]) =>
+            text && (
+              <div key={name}>
+                <dt>{name}</dt>
+                <dd>{text}</dd>
+              </div>
+            )
+        )}
+      </dl>
+      {children}
+    </li>
   )
 }
 
-const Head = ({ m }: { m: Member }) => (
-  <th scope="col">
-    <b>{nameOf(m)}</b>
-    <br />
-    {m.answers ? (
-      m.asked ? (
-        'answers, shows this page'
-      ) : (
-        'answers'
-      )
-    ) : (
-      <span class="bad">no answer {m['away-since'] && `for ${since(m['away-since'])}`}</span>
-    )}
-  </th>
-)
-
-function describeDefinitions(m: Member): string {
-  if (m['definitions-behind']) return `${count(m['definitions-behind'], 'change')} behind`
-  return m.answers ? 'up to date' : 'not known'
+/* The same problem at several members is one, even if they have known it for different times. */
+function mergeProblems(members: Member[]) {
+  const problems = new Map<string, { text: string; advice: string | undefined; reporters: string[] }>()
+  for (const m of members)
+    for (const problem of [...(m.problems ?? []), ...(m.warnings ?? [])]) {
+      const text = replaceMemberIds(shortenIds(problem), members).replace(/^member (\S+) ?\(.*?\) is failed/, '$1 has been down')
+      const key = text.replace(/\b\d[\d.hm]*[hms]\b/g, '')
+      problems.set(key, { text, advice: m.advice?.[problem], reporters: [...(problems.get(key)?.reporters ?? []), nameOf(m)] })
+    }
+  return problems
 }
 
 export function Cluster() {
@@ -150,16 +123,10 @@ export function Cluster() {
   const log = useAnswer<{ entries: LogEntry[] }>('/cluster/log?events=true&limit=60', 'members', 15_000)
   const [act, error] = useAction()
   const views = useViews()
-  const members = answer.value?.members ?? []
-  // The same problem at several members is one; IDs say little to people.
-  const problems = new Map<string, string[]>()
-  const advice = new Map<string, string>()
-  for (const m of members)
-    for (const p of [...(m.problems ?? []), ...(m.warnings ?? [])]) {
-      const text = members.reduce((t, o) => t.replaceAll(o.id, nameOf(o)), p)
-      problems.set(text, [...(problems.get(text) ?? []), nameOf(m)])
-      if (m.advice?.[p]) advice.set(text, m.advice[p])
-    }
+  const members =
+    answer.value?.members.toSorted((a, b) => Number(a.answers) - Number(b.answers) || nameOf(a).localeCompare(nameOf(b))) ?? []
+  const online = members.filter((m) => m.answers).length
+  const problems = mergeProblems(members)
   useTitle('Cluster')
   const add = async () => {
     const address = await ask('Add a member', 'Its RPC address: host:9091. It takes over the tasks and handlers of this cluster.')
@@ -168,130 +135,65 @@ export function Cluster() {
     say(`${address} is a member.`)
   }
   const remove = async (m: Member) => {
-    if (await ask(`Remove ${nameOf(m)}`, `It becomes a cluster of its own, its tasks disabled. Type its name.`, nameOf(m)))
+    if (await ask(`Remove ${nameOf(m)}`, `It becomes a standalone server, and its tasks are disabled. Type its name.`, nameOf(m)))
       await drop(`/cluster/members/${m.id}`)
   }
-  const many = members.length > MANY
   return (
-    <main class="split cluster">
-      <section class="pane" aria-label="Members">
-        <State of={answer} />
-        {views && <Disagreement views={views} />}
-        <div class="verdict">
-          {views ? <h2 class="big">{verdict(members)}</h2> : <h1>{members.length ? verdict(members) : 'Cluster'}</h1>}
-          <p class="muted under">{seenBy(members)}</p>
-        </div>
-        <Refusal error={error} />
-        {members.length > 0 && (
-          <div class="scroll" role="region" aria-label="Figures" tabIndex={0}>
-            {many ? (
-              <table class="wide-rows">
-                <thead>
-                  <tr>
-                    <th>Member</th>
-                    {FIGURES.map(([name]) => (
-                      <th key={name}>{name}</th>
-                    ))}
-                  </tr>
-                </thead>
-                <tbody>
-                  {members.map((m) => (
-                    <tr key={m.id}>
-                      <td>
-                        <b>{nameOf(m)}</b> {!m.answers && <span class="bad">no answer</span>}
-                      </td>
-                      {FIGURES.map((f) => (
-                        <Cell key={f[0]} m={m} of={f} />
-                      ))}
-                    </tr>
-                  ))}
-                </tbody>
-              </table>
-            ) : (
-              <table class="own">
-                <thead>
-                  <tr>
-                    <td />
-                    {members.map((m) => (
-                      <Head key={m.id} m={m} />
-                    ))}
-                  </tr>
-                </thead>
-                <tbody>
-                  {FIGURES.map((f) => (
-                    <tr key={f[0]}>
-                      <th scope="row">{f[0]}</th>
-                      {members.map((m) => (
-                        <Cell key={m.id} m={m} of={f} />
-                      ))}
-                    </tr>
-                  ))}
-                  {members.length > 1 && (
-                    <tr>
-                      <th scope="row">Definitions</th>
-                      {members.map((m) => (
-                        <td key={m.id}>{describeDefinitions(m)}</td>
-                      ))}
-                    </tr>
-                  )}
-                  <tr>
-                    <th scope="row">Address, version</th>
-                    {members.map((m) => (
-                      <td key={m.id}>
-                        {m['api-address']}
-                        {m.version && `, ${m.version}`}
-                      </td>
-                    ))}
-                  </tr>
-                </tbody>
-              </table>
-            )}
-          </div>
+    <main>
+      <State of={{ ...answer, value: undefined }} />
+      {views && <Disagreement views={views} />}
+      <div class="verdict">
+        {views ? <h2 class="big grow">{verdict(members)}</h2> : <h1>{members.length ? verdict(members) : 'Cluster'}</h1>}
+        {isAdmin() && <Button label="Add a member…" act={() => act(add)} />}
+        {members.length > 1 && (
+          <p class="muted under">
+            {online < members.length && `${online} of ${members.length} members are online. `}
+            {seenBy(members)}
+          </p>
         )}
-      </section>
-      <section class="pane" aria-label="What happened">
-        <div class="part">
+      </div>
+      <Refusal error={error} />
+      <ul class="members" aria-label="Members">
+        {members.map((m) => (
+          <MemberCard key={m.id} m={m}>
+            {!m.answers && isAdmin() && (
+              <>
+                <p class="muted">To replace it, add the new member first.</p>
+                <Button label={`Remove ${nameOf(m)}…`} act={() => act(() => remove(m))} />
+              </>
+            )}
+          </MemberCard>
+        ))}
+      </ul>
+      <div class="columns">
+        {problems.size > 0 && (
+          <section class="card part" aria-label="Problems">
+            <h2>Problems</h2>
+            {[...problems].map(([key, { text, advice, reporters }]) => (
+              <p key={key} class="look">
+                <Mark level="WARNING" plain /> <strong>{text}</strong>
+                <span class="line">{advice}</span>
+                <span class="muted">Reported by {list(reporters)}</span>
+              </p>
+            ))}
+          </section>
+        )}
+        <section class="card part" aria-label="What happened">
           <h2>What happened</h2>
           <Refusal error={log.error} />
-          <div class="log two">
-            {lines(log.value?.entries ?? [], members).map((e) => (
+          <div class="log events">
+            {listEvents(log.value?.entries ?? [], members).map((e) => (
               <div key={e.time + e.text}>
                 <time dateTime={e.time}>{clock(e.time, true)}</time>
-                <span class={e.level === 'error' ? 'bad' : ''}>
-                  {e.text}
-                  {e.about.length > 0 && `: ${some(e.about)}`} <span class="muted">({list(e.by)})</span>
+                <Mark level={e.level} size={13} />
+                <span>
+                  {e.text} {e.reporters.length > 0 && <span class="muted">(on {some(e.reporters)})</span>}
                 </span>
               </div>
             ))}
           </div>
-        </div>
-        {problems.size > 0 && (
-          <div class="part">
-            <h2>Look at</h2>
-            {[...problems].map(([text, at]) => (
-              <p key={text} class="look">
-                {text} <span class="muted">({list(at)})</span>
-                <br />
-                {advice.get(text)}
-              </p>
-            ))}
-          </div>
-        )}
-        {isAdmin() && (
-          <div class="part">
-            <h2>Members</h2>
-            <p class="muted">To replace one: add the new one first, then remove the old one.</p>
-            <div class="acts">
-              <Button label="Add a member…" act={() => act(add)} />
-              {members
-                .filter((m) => !m.answers)
-                .map((m) => (
-                  <Button key={m.id} label={`Remove ${nameOf(m)}…`} act={() => act(() => remove(m))} />
-                ))}
-            </div>
-          </div>
-        )}
-      </section>
+        </section>
+      </div>
     </main>
   )
 }
