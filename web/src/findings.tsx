@@ -1,6 +1,7 @@
 /* What the server's validation finds in a definition while it is written. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
+import { capitalize } from './format'
 import { Mark } from './parts'
 import { call } from './server'
 import type { Responses } from './types'
@@ -43,8 +44,17 @@ export const Warnings = ({ of }: { of: Finding[] }) => (
   <>
     {of.map(({ message, line }) => (
       <Warning key={`${line} ${message}`}>
-        <span>{message.charAt(0).toUpperCase() + message.slice(1)}.</span>
+        <span>{capitalize(message)}.</span>
       </Warning>
     ))}
   </>
 )
+
+/* Returns the warnings about definitions that were just saved as sentences, or ''. */
+export async function describeWarnings(saved: object): Promise<string> {
+  const findings = await validate(saved).catch(() => [])
+  return findings
+    .filter((f) => f.severity === 'warning')
+    .map((f) => ` Warning: ${f.message}.`)
+    .join('')
+}

@@ -1,7 +1,10 @@
 /* The parts of the dialogs in which definitions are created and changed. */
 import type { ComponentChildren } from 'preact'
-import { useEffect, useId, useState } from 'preact/hooks'
+import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Dialog } from './ask'
+import { cell } from './cell'
+import { type FieldError, locateError } from './field_errors'
+import { Refusal } from './parts'
 import { call, type Refused } from './server'
 
 /* Reads a definition once. A form must not begin with a cached copy, and the browser must not store its secrets. '' reads nothing. */
@@ -21,7 +24,11 @@ export function useStored<T>(path: string): { value?: T; error?: Refused } {
 
 const focusFirstField = (e: HTMLElement | null): void => e?.querySelector<HTMLElement>('input, select, textarea')?.focus()
 
-/* The fields appear when `isReady`, and the first one gets the focus. `end` has the messages and buttons. */
+/* The error that the open dialog shows at one of its fields. */
+const fieldError = cell<FieldError | undefined>(undefined)
+
+/* The fields appear when `isReady`, and the first one gets the focus. `end` has the warnings and buttons.
+ * An error is shown at the field that it names, or else below the fields. */
 export function FormDialog(props: {
   title: string
   isReady: boolean
@@ -29,11 +36,31 @@ export function FormDialog(props: {
   close: () => void
   children: ComponentChildren
   end: ComponentChildren
+  error: Refused | undefined
 }) {
+  const form = useRef<HTMLFormElement>(null)
+  const [generalError, setGeneralError] = useState<Refused>()
+  useLayoutEffect(() => {
+    const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
+    const located =
+      props.error &&
+      locateError(
+        props.error.message,
+        controls.map((c) => c.name)
+      )
+    const control = controls.find((c) => c.name === located?.field)
+    for (let fold = control?.closest('details'); fold; fold = fold.parentElement?.closest('details')) fold.open = true
+    control?.focus()
+    fieldError.set(located)
+    setGeneralError(located ? undefined : props.error)
+    return () => fieldError.set(undefined)
+  }, [props.error])
   return (
     <Dialog label={props.title} close={props.close} wide stays>
       <form
+        ref={form}
         class="pad settings"
+        onInput={(e) => (e.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
         onSubmit={(e) => {
           e.preventDefault()
           props.submit()
@@ -45,6 +72,7 @@ export function FormDialog(props: {
             {props.children}
           </div>
         )}
+        <Refusal error={generalError} />
         {props.end}
       </form>
     </Dialog>
@@ -53,21 +81,31 @@ export function FormDialog(props: {
 
 /* A control with its label, and a sentence that screen readers read with it. */
 export function Labelled({
+  name,
   label,
   about,
   children
 }: {
+  name?: string
   label: string
   about?: ComponentChildren
-  children: (props: { id: string; class: string; 'aria-describedby': string }) => ComponentChildren
+  children: (props: { id: string; class: string; 'aria-describedby': string; 'aria-invalid'?: boolean }) => ComponentChildren
 }) {
   const id = useId()
+  const located = fieldError.use()
+  const error = located?.field === name && located?.text
   return (
     <div class="labelled">
       <label for={id}>{label}</label>
-      {children({ id, class: 'field', 'aria-describedby': `${id}-about` })}
+      {children({ id, class: 'field', 'aria-describedby': `${id}-about`, ...(error ? { 'aria-invalid': true } : {}) })}
       <span id={`${id}-about`} class="muted">
-        {about}
+        {error ? (
+          <span class="bad" role="alert">
+            {error}
+          </span>
+        ) : (
+          about
+        )}
       </span>
     </div>
   )
@@ -82,7 +120,7 @@ interface Field<T> {
 }
 
 export const TextField = ({ label, about, set, ...own }: Field<string> & { required?: boolean; placeholder?: string }) => (
-  <Labelled label={label} about={about}>
+  <Labelled name={own.name} label={label} about={about}>
     {(props) => (
       <input {...props} {...own} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => set(e.currentTarget.value)} />
     )}
@@ -92,7 +130,7 @@ export const TextField = ({ label, about, set, ...own }: Field<string> & { requi
 export type Choice = [value: string, label: string]
 
 export const ChoiceField = ({ label, about, set, choices, ...own }: Field<string> & { choices: Choice[] }) => (
-  <Labelled label={label} about={about}>
+  <Labelled name={own.name} label={label} about={about}>
     {(props) => (
       <select {...props} {...own} onChange={(e) => set(e.currentTarget.value)}>
         {choices.map(([value, text]) => (

@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks'
 import { FlagField, TextField } from '../form'
 import { findOwnZone } from '../oncall/zone'
+import { convertFilter } from './match'
 import { formatDuration, joinTexts, type Options, type Typed } from './options'
 
 /* `changes` has only the keys that the user has changed. That of an emptied field is undefined. */
@@ -15,6 +16,9 @@ export function useConditions(stored: Options, of: 'handler' | 'contact') {
   const changes: Options = Object.fromEntries(
     Object.entries(changed).map(([name, value]) => [name, typeof value === 'string' ? value.trim() || undefined : value])
   )
+  const expression = convertFilter(`${typed.match ?? ''}`)
+  const isFilter = !!expression && expression !== changes.match
+  if (isFilter) changes.match = expression
   const shown = { ...stored, ...changed }
   const bind = (name: string, label: string) => ({ name, label, set: (value: string | boolean) => setTyped({ ...typed, [name]: value }) })
   const text = (name: string, label: string, placeholder: string, about: string) => {
@@ -31,7 +35,12 @@ export function useConditions(stored: Options, of: 'handler' | 'contact') {
   const flag = (name: string, label: string) => <FlagField {...bind(name, label)} value={!!shown[name]} />
   const fields = (
     <>
-      {text('match', 'Only alerts that match', 'all alerts', `For example: "team" == 'db' AND level() == CRITICAL`)}
+      {text(
+        'match',
+        'Only alerts that match',
+        'all alerts',
+        isFilter ? `Saved as ${expression}` : 'Such as team=db host=db-* level=critical, or a lambda expression.'
+      )}
       {of === 'handler' && !!shown.match && flag('always-end', 'Also send their recoveries')}
       {of === 'handler' && flag('fallback', 'Only alerts that no other handler of the topic matches')}
       <div class="pair">

@@ -14,7 +14,7 @@ function readJson(text: string): Options {
   } catch {
     // The message below says what is expected.
   }
-  throw new Error('Further options must be a JSON object.')
+  throw new Error('more: must be a JSON object.')
 }
 
 /* `stored`: the options; nothing if they are in a script. `self`: nothing for a new handler. */
@@ -42,7 +42,7 @@ export function useDestination(kinds: HandlerKind[] | undefined, firstKind: stri
   const all = (stored && kind?.options.filter((o) => o.name !== service.chosenBy)) || []
   const main = all.find((o) => o.name !== kind?.service?.['named-by'])
   const usual = all.filter((o) => o === main || o.name === 'call' || !kind?.testable || stored?.[o.name] !== undefined)
-  const values = { stored: stored ?? {}, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
+  const values = { kind: kind?.kind, stored: stored ?? {}, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
   return {
     kind,
     isLoaded,

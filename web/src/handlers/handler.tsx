@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { confirm } from '../ask'
 import { useWarnings, validate, Warnings } from '../findings'
 import { FormDialog, TextField, useStored } from '../form'
-import { Button, Refusal, say, useAction } from '../parts'
+import { Button, say, useAction } from '../parts'
 import { path } from '../route'
 import { call, drop, useAnswer } from '../server'
 import type { Handler, Responses, Schemas } from '../types'
@@ -12,6 +12,7 @@ import { useConditions } from './conditions'
 import { useDestination } from './destination'
 import { useKinds, WEBHOOK } from './fields'
 import { findUnusedName, type Options } from './options'
+import { nameProduct } from './products'
 import { type Named, taskOfTopic } from './receivers'
 import { changeReceivers } from './service'
 
@@ -99,10 +100,10 @@ export function HandlerDialog({
       isReady={isRead && destination.wasLoaded}
       submit={() => act(() => save(!of && !!testable))}
       close={close}
+      error={error ?? stored.error}
       end={
         <>
           <Warnings of={warnings} />
-          <Refusal error={error ?? stored.error} />
           <div class="acts">
             <button class="b main" type="submit" disabled={!canSave}>
               {!of && testable ? 'Save and send a test message' : 'Save'}
@@ -118,7 +119,7 @@ export function HandlerDialog({
     >
       {exists ? (
         <p class="muted">
-          {kind}, {task ? <a href={path('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
+          {nameProduct(kind)}, {task ? <a href={path('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
         </p>
       ) : (
         destination.kindField

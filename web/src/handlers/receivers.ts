@@ -2,6 +2,7 @@
 import { call, useAnswer } from '../server'
 import type { Receiver, Responses } from '../types'
 import { formatDuration } from './options'
+import { nameProduct } from './products'
 
 export const RECEIVERS = '/alerts/receivers'
 
@@ -27,7 +28,7 @@ export function nameReceiver({ topic, handler }: Named): string {
 
 /* "slack #db (console-chat)" */
 export const describeDestination = (r: Receiver): string =>
-  [r.kind, r.to?.join(', '), r.element && `(${r.element})`].filter(Boolean).join(' ')
+  [nameProduct(r.kind), r.to?.join(', '), r.element && `(${r.element})`].filter(Boolean).join(' ')
 
 /* "" for a receiver that gets each alert once, at any time. */
 export const describeConditions = (r: Receiver): string =>

@@ -8,6 +8,7 @@ import { API, call, type Refused } from '../server'
 import type { HandlerKind, HandlerOption, Responses, Schemas } from '../types'
 import { Folded, OptionFields } from './fields'
 import { changesOf, findUnusedName, type Options, type Typed, usualOptions } from './options'
+import { nameOption, nameProduct } from './products'
 import { isSame, loadReceivers, type Named, nameReceiver, RECEIVERS } from './receivers'
 
 const NEW = '*' // in place of the name of an element
@@ -96,7 +97,7 @@ export function useService(kind: HandlerKind | undefined, own: Options | undefin
     created.current = !element && isChanged ? target : ''
   }
 
-  const values = { stored, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
+  const values = { kind: kind?.kind, stored, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
   const names = new Set([...(self ? [given] : []), ...elements.filter((e) => e.options.enabled).map(nameElement)])
   const choices: Choice[] = [[NEW, 'A new one'], ...[...names].map((n): Choice => [n, n || 'The default one'])]
   const sharers = some([...new Set(others.map(nameReceiver))])
@@ -105,7 +106,7 @@ export function useService(kind: HandlerKind | undefined, own: Options | undefin
       {chosenBy && names.size > 0 && (
         <ChoiceField
           name={chosenBy}
-          label={chosenBy}
+          label={nameOption(chosenBy)}
           about={isShared ? `Shared with ${sharers}. For another destination, choose a new one.` : ''}
           value={name}
           choices={choices}
@@ -116,7 +117,11 @@ export function useService(kind: HandlerKind | undefined, own: Options | undefin
     </>
   )
   const last = service && isLoaded && (
-    <Folded key={section} title={`Settings of ${chosenBy ? `this ${chosenBy}` : `[${section}]`}`} open={!own || (isOff && !!element)}>
+    <Folded
+      key={section}
+      title={`Settings of ${chosenBy ? `this ${chosenBy}` : `[${section}], for all ${nameProduct(kind?.kind ?? '')} handlers`}`}
+      open={!own || (isOff && !!element)}
+    >
       {!mayChange && (
         <p class="muted">They are in kapacitor.conf, and cannot be changed here: {(config.error ?? listed.error)?.message}.</p>
       )}

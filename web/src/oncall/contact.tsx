@@ -1,13 +1,14 @@
 /* The dialog that adds a person or a contact, and changes or deletes a contact. */
 import { useState } from 'preact/hooks'
 import { confirm } from '../ask'
+import { describeWarnings } from '../findings'
 import { FormDialog, TextField, useStored } from '../form'
 import { useConditions } from '../handlers/conditions'
 import { useDestination } from '../handlers/destination'
 import { useKinds } from '../handlers/fields'
 import type { Options } from '../handlers/options'
 import { changeReceivers } from '../handlers/service'
-import { Button, Refusal, say, useAction } from '../parts'
+import { Button, say, useAction } from '../parts'
 import { path } from '../route'
 import { call } from '../server'
 import type { OnCallAnswer } from '../types'
@@ -49,7 +50,9 @@ export function ContactDialog({ of, close }: { of: ContactPlace | undefined; clo
   const save = async () => {
     const latest = await loadPerson()
     await destination.save(person, (options) => putContact(latest, { ...old, kind: destination.kind?.kind ?? '', ...changes, options }))
-    say(`${person} is saved.`)
+    const id = latest.id ?? person
+    const saved = await call<Definition>('GET', path('oncall', 'people', id))
+    say(`${person} is saved.${await describeWarnings({ people: { [id]: saved } })}`)
     close()
   }
   const remove = async ({ id }: ContactPlace) => {
@@ -64,19 +67,17 @@ export function ContactDialog({ of, close }: { of: ContactPlace | undefined; clo
       isReady={destination.wasLoaded}
       submit={() => act(save)}
       close={close}
+      error={error ?? stored.error}
       end={
-        <>
-          <Refusal error={error ?? stored.error} />
-          <div class="acts">
-            <button class="b main" type="submit" disabled={!destination.isLoaded}>
-              Save
-            </button>
-            {of && !!stored.value?.contacts[1] && (
-              <Button label="Delete…" disabled={!destination.isLoaded} act={() => act(() => remove(of))} />
-            )}
-            <Button label="Cancel" act={close} />
-          </div>
-        </>
+        <div class="acts">
+          <button class="b main" type="submit" disabled={!destination.isLoaded}>
+            Save
+          </button>
+          {of && !!stored.value?.contacts[1] && (
+            <Button label="Delete…" disabled={!destination.isLoaded} act={() => act(() => remove(of))} />
+          )}
+          <Button label="Cancel" act={close} />
+        </div>
       }
     >
       {!of && (

@@ -8,7 +8,7 @@ import { Folded } from '../handlers/fields'
 import { joinTexts, type Options } from '../handlers/options'
 import { loadReceivers, nameReceiver } from '../handlers/receivers'
 import { list, some } from '../members'
-import { Button, Refusal, say, useAction } from '../parts'
+import { Button, say, useAction } from '../parts'
 import { path } from '../route'
 import { call, drop } from '../server'
 import type { OnCallAnswer, Schedule } from '../types'
@@ -66,12 +66,17 @@ function Rows(props: {
 const Rotation = (r: Row) => (
   <>
     <div class="pair">
-      <TextField {...bindKey(r, 'people')} label="People" about="In their order, with commas." required />
+      <TextField {...bindKey(r, 'people')} label="People" about="In the order of their shifts, separated by commas." required />
       <TextField {...bindKey(r, 'change')} label="Handover" about='"mon 09:00" each week, "09:00" each day.' />
     </div>
     <div class="pair">
       <TextField {...bindKey(r, 'from')} label="First day" about="The first person begins on it." />
-      <TextField {...bindKey(r, 'every')} label="Length of a shift" about="In handovers." placeholder="1" />
+      <TextField
+        {...bindKey(r, 'every')}
+        label="Length of a shift"
+        about="The number of handovers that a person stays on call."
+        placeholder="1"
+      />
       <TextField {...bindKey(r, 'hours')} label="Hours" about="Such as mon-fri 08:00-18:00" placeholder="always" />
     </div>
     {r.n > 1 && <p class="muted">In its hours, it replaces the rotations above.</p>}
@@ -134,10 +139,12 @@ export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; a
   const save = async () => {
     // The page's lists may be some seconds old, and the server would replace a schedule of the same name.
     const latest = await call<OnCallAnswer>('GET', '/oncall')
-    if (!of && latest.schedules.some((s) => s.id === id)) throw new Error(`There is a schedule ${id} already.`)
+    if (!of && latest.schedules.some((s) => s.id === id)) throw new Error(`id: There is a schedule ${id} already.`)
     const unknown = listPeople(draft).filter((name) => !latest.people.some((p) => p.id.toLowerCase() === name.toLowerCase()))
-    if (unknown.length) throw new Error(`There is no person ${list(unknown)}. Add the people first.`)
-    const effect = of ? describeHandover(await fetchPreview(draft)) : 'Rules and handlers can notify it now.'
+    const row = 1 + (draft.rotations ?? []).findIndex((r) => listPeople({ rotations: [r] }).some((name) => unknown.includes(name)))
+    if (unknown.length)
+      throw new Error(`${row ? `rotation ${row}: people: ` : ''}There is no person ${list(unknown)}. Add the people first.`)
+    const effect = of ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
     await call('POST', '/oncall/schedules', writeSchedule(draft))
     say(`${id} is saved. ${effect}`.trim())
     close()
@@ -153,18 +160,16 @@ export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; a
       isReady={isReady}
       submit={() => act(save)}
       close={close}
+      error={error ?? stored.error}
       end={
-        <>
-          <Refusal error={error ?? stored.error} />
-          <div class="acts">
-            {of && isReady && <Preview draft={draft} />}
-            <button class="b main" type="submit" disabled={!isReady}>
-              Save
-            </button>
-            {of && <Button label="Delete…" disabled={!isReady} act={() => act(() => remove(of))} />}
-            <Button label="Cancel" act={close} />
-          </div>
-        </>
+        <div class="acts">
+          {of && isReady && <Preview draft={draft} />}
+          <button class="b main" type="submit" disabled={!isReady}>
+            Save
+          </button>
+          {of && <Button label="Delete…" disabled={!isReady} act={() => act(() => remove(of))} />}
+          <Button label="Cancel" act={close} />
+        </div>
       }
     >
       <div class="pair">
@@ -193,7 +198,12 @@ export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; a
         >
           {(r) => <Step {...r} others={others} />}
         </Rows>
-        <TextField {...bindKey(whole, 'repeat')} label="Begin again after" about="Such as 30m, from the last step." placeholder="never" />
+        <TextField
+          {...bindKey(whole, 'repeat')}
+          label="Repeat the steps after"
+          about="Such as 30m, from the last step."
+          placeholder="never"
+        />
       </Folded>
     </FormDialog>
   )

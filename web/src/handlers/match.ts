@@ -1,0 +1,32 @@
+/* Lets people write the `match` of a handler like the other filters. The server stores the lambda expression that this makes of it. */
+import { asRegex } from '../silence_terms'
+import { TAG } from '../terms'
+
+const TERM =
+  /([\p{L}_][\p{L}\d_.-]*)\s*(=~|!~|!=|>=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s"'=,~][^\s"=]*?))(?:\s*,\s*(?=[^\s,]+\s*[=!>])|\s+(?:AND\s+)?|$)/giuy
+const LEVEL_NAMES = ['OK', 'INFO', 'WARNING', 'CRITICAL']
+/* An expression may begin with one of its constants, and cannot test the topic or the ID. */
+const NO_TAGS = [...LEVEL_NAMES, 'TRUE', 'FALSE', 'topic', 'event']
+
+function convertTerm([, name = '', op = '', quoted, singleQuoted, bare = '']: string[]): string | undefined {
+  const value = quoted?.replace(/\\(["\\])/g, '$1') ?? singleQuoted ?? bare
+  const comparison = op === '=' ? '==' : op
+  const isRegex = op.endsWith('~')
+  if (name === 'level') {
+    const level = LEVEL_NAMES.find((l) => [l, l.slice(0, 4)].includes(value.toUpperCase()))
+    return level && !isRegex ? `level() ${comparison} ${level}` : undefined
+  }
+  if (NO_TAGS.includes(name) || op === '>=') return undefined
+  const subject = name === 'task' ? 'taskName()' : `"${name.startsWith(TAG) ? name.slice(TAG.length) : name}"`
+  if (!isRegex && !/[*?'\\]/.test(value)) return `${subject} ${comparison} '${value}'`
+  const pattern = (isRegex ? `(?:${value})` : asRegex(value.replaceAll('\\', '\\\\'))).replace(/\\.|\//g, (s) => (s === '/' ? '\\/' : s))
+  return `${subject} ${op[0]}~ /^${pattern}$/`
+}
+
+/* Turns `team=db level=critical` into `"team" == 'db' AND level() == CRITICAL`. Any other text is only trimmed. */
+export function convertFilter(typed: string): string {
+  const text = typed.trim()
+  const terms = [...text.matchAll(TERM)]
+  const converted = terms.map(convertTerm)
+  return terms.map(([whole]) => whole).join('') === text && converted.every(Boolean) ? converted.join(' AND ') : text
+}
