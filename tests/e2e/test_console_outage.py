@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""What the console says during an outage: counts, names, runbooks and silent hosts. Also the mistakes in its forms.
+
+usage: test_console_outage.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
+"""
+import datetime
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import wait_for  # noqa: E402
+from test_first_rule import Page  # noqa: E402
+
+MEMORY = '''dbrp "telegraf"."autogen"
+stream|from().measurement('mem').groupBy('host', 'dc')
+    |alert().id('mem:{{ .Tags.host }}').warn(lambda: "used" > 80).crit(lambda: "used" > 90).stateChangesOnly().topic('ops')
+'''
+SILENT = '''dbrp "telegraf"."autogen"
+stream|from().measurement('mem').groupBy('host')|deadman(0.0, 1s).stateChangesOnly().topic('ops')
+'''
+
+
+class Outage(Page):
+    def start_task(self, name, script):
+        self.member.post('/tasks', {'id': name, 'status': 'enabled', 'script': script})
+        wait_for('the task runs', self.member.running)
+
+    def read_texts(self, selector):
+        return self.b.eval(f'[...document.querySelectorAll("{selector}")].map((e) => e.textContent)')
+
+    def wait_for_error(self, field, text):
+        self.b.until(f'document.querySelector("[name={field}][aria-invalid]:focus + * [role=alert]")?.innerText.includes("{text}")', 10)
+
+    def test_counts_and_levels_agree_on_all_screens(self):
+        self.start_task('mem', MEMORY)
+        self.member.write(''.join(f'mem,dc=ams,host=h{i} used={99 if i else 85}\n' for i in range(7)), db='telegraf')
+        wait_for('one incident', lambda: [i['open'] for i in self.member.get('/alerts/incidents')['incidents']] == [7])
+        self.member.post('/alerts/take', {'by': 'ann', 'alerts': [{'topic': 'ops', 'id': f'mem:h{i}'} for i in range(1, 7)]})
+        self.assertIn('6 critical alerts, acknowledged', self.member.request('GET', '/', headers={'Accept': 'text/html'})[1])
+        self.open('/', '6 critical alerts, acknowledged', 'Critical incident for', '6 of 7 acknowledged by ann', '7 open alerts')
+        self.b.until('document.querySelector(".top nav a").textContent == "Alerts6" && document.querySelector("article .row")', 10)
+        self.assertEqual(self.read_texts('.row.sel.is-CRITICAL .msg'), ['Incident 6 of 7 acknowledged'])
+        self.assertEqual(self.read_texts('.filters button'), ['6 Critical', '1 Warning', '0 Info'])
+        self.assertEqual(sorted(self.read_texts('article .row .msg')), ['used is 85'] + ['used is 99'] * 6)
+        self.open('/timeline', '1 open incident', 'ann (6 of 7)')
+        self.member.post('/alerts/silences', {'tags': {'dc': 'ams'}, 'duration': '1h'})
+        self.open('/silences', '1 silence matches 7 open alerts', '6 of them as acknowledged')
+
+    def test_prometheus_alerts_have_names_runbooks_and_plain_descriptions(self):
+        text = '{job="a"}: Pod <none> has online=0. <a href="https://other.example/">graph</a>'
+        self.member.request('POST', '/api/v2/alerts', [{
+            'labels': {'alertname': 'Slow', 'job': 'api', 'instance': instance}, 'endsAt': '2100-01-01T00:00:00Z',
+            'annotations': {'summary': 'It is slow', 'description': text, 'runbook_url': 'https://wiki.example/slow'},
+        } for instance in ('api-1', 'api-2')])
+        wait_for('both are open', lambda: self.member.get('/alerts/events')['total'] == 2)
+        self.open('/', '2 critical alerts', 'Slow on api-', '{job="a"}: Pod <none> has online=0. <a href="')
+        self.assertEqual(sorted(self.read_texts('.row .id bdi')), ['Slow', 'Slow', 'api-1', 'api-2'])
+        self.assertEqual(self.read_texts("a[href='https://wiki.example/slow']"), ['Runbook'])
+        self.assertEqual(self.read_texts("a[href='https://other.example/']"), ['other.example/'])
+
+    def test_a_silent_host_has_the_time_of_its_last_data(self):
+        self.start_task('silent', SILENT)
+        before = int(time.time())
+        self.member.write('mem,host=a used=1', db='telegraf')
+        [alert] = wait_for('the host is silent', lambda: self.member.get('/alerts/events?filter=host=a')['events'])
+        self.open('/?filter=host=a', 'silent (host=a)', 'no data for 1s', 'Last data at')
+        why = self.member.get('/explain/silent?event=' + alert['id'].replace(' ', '%20'))['why']
+        last, opened = (datetime.datetime.fromisoformat(t).timestamp() for t in (why['last-data'], alert['open-since']))
+        self.assertTrue(before - 1 <= last <= opened + 1, (before, last, opened))
+
+    def test_a_form_takes_a_filter_and_shows_mistakes_at_their_fields(self):
+        self.open('/deliveries?new=ops', 'Webhook URL')
+        self.assertEqual(self.read_texts('.tiles button'), ['Slack', 'Email', 'PagerDuty', 'Microsoft Teams', 'On-call schedule', 'Webhook'])
+        self.fill('url', self.sink.url)
+        self.fill('match', 'team db\n')
+        self.wait_for_error('match', 'not a valid condition')
+        self.fill('match', 'team=db path=/var/* level=critical')
+        self.fill('hours', '00:00-24:00')
+        self.fill('zone', 'Berlin\n')
+        self.wait_for_error('zone', 'Unknown time zone')
+        self.fill('zone', 'Europe/Berlin\n')
+        self.b.sees('webhook is saved')
+        for path, is_notified in ('/var/log', True), ('/home', False):
+            route = self.member.get(f'/alerts/route/ops?label=team=db&label=path={path}&label=level=critical')
+            self.assertEqual([r['notified'] for r in route['receivers']], [is_notified])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)

@@ -1,0 +1,95 @@
+/* Names of alerts, axes, the history of the cluster, and what forms make of input and errors: node --test web/test */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { build } from 'esbuild'
+
+const modules = ['axis', 'cluster_events', 'field_errors', 'handlers/match', 'history_texts', 'members', 'names']
+const stdin = {
+  contents: modules.map((name) => `export * from './src/${name}'`).join('\n'),
+  resolveDir: new URL('..', import.meta.url).pathname
+}
+const { outputFiles } = await build({ stdin, bundle: true, write: false, format: 'esm' })
+const { convertFilter, labelTimes, listDistinctions, listEvents, locateError, nameId, nameRow, rememberMembers, shortenIds, summarize } =
+  await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+
+let seed = 11
+function random(n) {
+  seed = (seed * 48271) % 2147483647
+  return seed % n
+}
+
+test('rows show the values in which they differ', () => {
+  const row = (name, tags) => ({ id: `${name}{a="b"}`, count: 1, tags: { env: 'prod', instance: 'db-1', ...tags } })
+  const rows = [row('Full', { path: '/' }), row('Full', { path: '/var' }), row('Down'), { id: 'db-1', task: 'cpu', count: 1 }]
+  assert.deepEqual(listDistinctions(rows), [['/', 'db-1'], ['/var', 'db-1'], ['db-1'], ['cpu']])
+  assert.equal(nameId('Slow{env="a,\\"b",instance="api-1",severity="page"}'), 'Slow (api-1, a,"b)')
+  assert.equal(nameId('cpu:{host}'), 'cpu:{host}')
+})
+
+test('the labels of a time axis never overlap', () => {
+  for (let i = 0; i < 300; i++) {
+    const [to, length, width] = [Date.now(), Math.round(1000 * 1.1 ** random(140)), 150 + random(1200)]
+    const labels = labelTimes(to - length, to, width)
+    for (let n = 1; n < labels.length; n++) assert.ok(((labels[n][0] - labels[n - 1][0]) / length) * width > 7 * labels[n][1].length)
+  }
+  assert.ok(labelTimes(Date.now() - 540_000, Date.now(), 400).length >= 3)
+})
+
+test('a filter becomes an expression, and anything else stays', () => {
+  for (const text of ['team=db level=critical', ' team = "db", level=CRIT ', "team='db' and level=Critical", 'team=db,level=critical'])
+    assert.equal(convertFilter(text), `"team" == 'db' AND level() == CRITICAL`)
+  assert.equal(convertFilter('host!=db-* task=~a|b tag.level=1'), `"host" !~ /^db-.*$/ AND taskName() =~ /^(?:a|b)$/ AND "level" == '1'`)
+  for (const text of [
+    `"team" == 'db'`,
+    'level() >= WARNING',
+    'OK != level()',
+    'team==db',
+    'a=b OR a=c',
+    'level=loud',
+    'topic=a',
+    'a=~',
+    ''
+  ])
+    assert.equal(convertFilter(text), text)
+})
+
+test('a quoted value of a filter matches only itself', () => {
+  const signs = 'aä1[]\\.+^$(){}|/ ,="\''
+  for (let i = 0; i < 2000; i++) {
+    const value = Array.from({ length: 1 + random(8) }, () => signs[random(signs.length)]).join('')
+    const [, text, pattern] = /^"a" (?:== '([^'\\]*)'|=~ \/((?:\\.|[^/\\])*)\/)$/.exec(convertFilter(`a=${JSON.stringify(value)}`))
+    const matches = (other) => (pattern ? new RegExp(pattern).test(other) : other === text)
+    assert.ok(matches(value) && !matches(`${value}x`), value)
+  }
+})
+
+test('an error finds its field', () => {
+  const locate = (message) => locateError(message, ['url', 'from', 'from-2'])
+  assert.deepEqual(locate('url is missing.'), { field: 'url', text: 'Fill in this field.' })
+  assert.deepEqual(locate('schedule: rotation 2: "from": must be a day'), { field: 'from-2', text: 'This must be a day.' })
+  assert.equal(locate('chat did not accept the test message: url is wrong'), undefined)
+  assert.equal(locate('no answer from: the server'), undefined)
+})
+
+test('what several members have logged is one event', () => {
+  const entry = (name, text) => ({ time: '2027-01-01T10:00:00Z', name, text, level: 'warn', fields: { member: 'id-3' } })
+  const entries = ['member has failed', 'member is alive', 'member has failed'].flatMap((text) => [entry('a', text), entry('b', text)])
+  assert.deepEqual(
+    listEvents(entries, [{ id: 'id-3', name: 'c' }]).map((e) => e.text),
+    ['c went down', 'c came online', 'c went down']
+  )
+})
+
+test('sentences of the server lose their long IDs', () => {
+  assert.equal(nameId("host=a:from1 for task 'silent'"), 'silent (host=a)')
+  assert.equal(shortenIds('acknowledgement 0a9db5c0-4da1-4246-9c98-8b7629e9879c of ann'), 'the acknowledgement of ann')
+  assert.equal(shortenIds('refused Lag{env="a}",instance="pg",severity="page"} and 2 more'), 'refused Lag (pg, a}) and 2 more')
+})
+
+test('an alert about a member has its name', () => {
+  rememberMembers([{ name: 'serverC', 'rpc-address': '10.0.0.3:9091' }])
+  const summary = 'member 32987cf0-c7bc-4519-acd6-1d615cb1bd34 (10.0.0.3:9091) is failed for 50s: it does not answer'
+  assert.equal(nameRow({ title: '10.0.0.3 is down' }), 'serverC is down')
+  assert.equal(nameRow({ title: '10.0.0.30 is down' }), '10.0.0.30 is down')
+  assert.equal(summarize({ summary }), 'Down for 50s: it does not answer')
+})
