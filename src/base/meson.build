@@ -54,6 +54,7 @@ sources += files(
     'shadow.c',
     'size.c',
     'small_alloc.c',
+    'snappy.c',
     'stats.c',
     'steady_clock.c',
     'stopping.c',

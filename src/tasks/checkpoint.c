@@ -2,11 +2,13 @@
  * is written first, after a gap that is left for the header, because the header has its size and checksum. */
 #include "tasks/checkpoint.h"
 
+#include "base/data/binary.h"
 #include "base/files.h"
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/snappy.h"
 #include "storage/damage.h"
 #include "base/version.h"
 
@@ -24,6 +26,9 @@
 
 /* An encoded ID that is longer than NAME_MAX_BYTES is cut to NAME_KEPT_BYTES, and gets a hash. */
 enum { NAME_MAX_BYTES = 180, NAME_KEPT_BYTES = 120, HEADER_MAX_BYTES = 4096 };
+enum { PLAIN_FORMAT = 1, COMPRESSED_FORMAT = 2, BLOCK_BYTES = 256 << 10 };
+/* Snappy shrinks nothing to a 32nd, so a smaller file is not compressed. */
+enum { MIN_COMPRESSED_BYTES = BLOCK_BYTES / 32 };
 
 static enum kap_status fail_errno(struct kap_error *err, const char *what, const char *path)
 {
@@ -57,10 +62,14 @@ struct kap_checkpoint_writer {
     char *path;
     char *task;
     uint64_t fingerprint;
-    /* Checksum of the state so far. */
+    /* Checksum of what is stored so far. */
     struct kap_hash *hash;
-    /* Space reserved for the header, and size of the state so far. */
+    /* Space reserved for the header, and size of what is stored after it so far. */
     size_t header_bytes, bytes;
+    /* Size of the state so far. */
+    size_t state_bytes;
+    /* The part of the state that is not stored yet, and space for compressing it. */
+    struct kap_buf block, compressed;
     /* Previous size of a reused spare file, or 0. */
     size_t old_bytes;
 };
@@ -72,20 +81,22 @@ static uint64_t hash_position(int64_t position_ns)
 }
 
 /* Appends the JSON of the header, without padding or newline. */
-static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
-                         int64_t position_ns)
+static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, int64_t state_bytes,
+                         uint64_t sum, int64_t position_ns)
 {
     char hex[17];
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_member_i64(&j, "format", KAP_CHECKPOINT_FORMAT);
+    kap_json_member_i64(&j, "format", state_bytes < BLOCK_BYTES ? PLAIN_FORMAT : COMPRESSED_FORMAT);
     kap_json_member_cstr(&j, "task", w->task);
     kap_json_key(&j, "graph");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->fingerprint);
     kap_json_cstr(&j, hex);
     kap_json_member_cstr(&j, "version", KAP_VERSION);
     kap_json_member_i64(&j, "bytes", bytes);
+    if (state_bytes >= BLOCK_BYTES)
+        kap_json_member_i64(&j, "state_bytes", state_bytes);
     kap_json_key(&j, "sum");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum);
     kap_json_cstr(&j, hex);
@@ -101,7 +112,7 @@ static void write_header(struct kap_buf *out, const struct kap_checkpoint_writer
 static size_t measure_header(const struct kap_checkpoint_writer *w)
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
-    write_header(&longest, w, INT64_MAX, 0, INT64_MAX);
+    write_header(&longest, w, INT64_MAX, INT64_MAX, 0, INT64_MAX);
     return longest.n + 1;
 }
 
@@ -109,6 +120,8 @@ static void writer_free(struct kap_checkpoint_writer *w)
 {
     close(w->fd);
     (void)kap_hash_end(w->hash);
+    kap_buf_done(&w->block);
+    kap_buf_done(&w->compressed);
     kap_free(w->path);
     kap_free(w->task);
     kap_free(w);
@@ -172,12 +185,35 @@ enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint6
     return KAP_OK;
 }
 
-enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err)
+/* Appends the collected block to the file, and empties it. */
+static enum kap_status store_block(struct kap_checkpoint_writer *w, struct kap_error *err)
 {
     const size_t offset = w->header_bytes + w->bytes;
-    kap_hash_add(w->hash, piece);
-    w->bytes += piece.n;
-    return kap_write_at(w->fd, offset, piece) ? KAP_OK : fail_errno(err, "write", w->path);
+    struct kap_str stored = kap_buf_str(&w->block);
+    if (w->state_bytes >= BLOCK_BYTES) {
+        kap_buf_reset(&w->compressed);
+        kap_add_le32(&w->compressed, 0);
+        kap_snappy_compress(stored, &w->compressed);
+        const uint32_t size = htole32((uint32_t)(w->compressed.n - sizeof(uint32_t)));
+        memcpy(w->compressed.p, &size, sizeof size);
+        stored = kap_buf_str(&w->compressed);
+    }
+    kap_hash_add(w->hash, stored);
+    w->bytes += stored.n;
+    kap_buf_reset(&w->block);
+    return kap_write_at(w->fd, offset, stored) ? KAP_OK : fail_errno(err, "write", w->path);
+}
+
+enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err)
+{
+    for (size_t at = 0, n; at < piece.n; at += n) {
+        n = KAP_MIN(piece.n - at, BLOCK_BYTES - w->block.n);
+        kap_buf_addn(&w->block, piece.p + at, n);
+        w->state_bytes += n;
+        if (w->block.n == BLOCK_BYTES)
+            KAP_TRY(store_block(w, err));
+    }
+    return KAP_OK;
 }
 
 void kap_checkpoint_drop(struct kap_checkpoint_writer *w)
@@ -192,9 +228,13 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t posi
                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf header = { 0 };
+    if (w->block.n && store_block(w, err) != KAP_OK) {
+        kap_checkpoint_drop(w);
+        return KAP_EIO;
+    }
     const uint64_t sum = kap_hash_end(w->hash);
     w->hash = kap_hash_new();
-    write_header(&header, w, (int64_t)w->bytes, sum, position_ns);
+    write_header(&header, w, (int64_t)w->bytes, (int64_t)w->state_bytes, sum, position_ns);
     while (header.n < w->header_bytes - 1)
         kap_buf_addc(&header, ' ');
     kap_buf_addc(&header, '\n');
@@ -328,7 +368,13 @@ static bool has_task(const json_t *header, struct kap_str task)
 /* Returns whether a later release has written the file. Such a file is unreadable, but not damaged. */
 static bool has_newer_format(const json_t *header)
 {
-    return json_integer_value(json_object_get(header, "format")) > KAP_CHECKPOINT_FORMAT;
+    return json_integer_value(json_object_get(header, "format")) > COMPRESSED_FORMAT;
+}
+
+/* Returns the original size of a compressed state, or 0 if the state is not compressed. */
+static uint64_t get_state_bytes(const json_t *header)
+{
+    return (uint64_t)json_integer_value(json_object_get(header, "state_bytes"));
 }
 
 /* Checks the format, the task, the size and the checksums of a checkpoint. Fails with KAP_EINVAL. */
@@ -338,9 +384,11 @@ static enum kap_status check_checkpoint(const json_t *header, struct kap_str tas
     if (!json_is_object(header))
         return kap_fail(err, KAP_EINVAL, "it is damaged: no header");
     const json_int_t format = json_integer_value(json_object_get(header, "format"));
-    if (format != KAP_CHECKPOINT_FORMAT)
-        return kap_fail(err, KAP_EINVAL, "it has format %lld, this version reads %d", (long long)format,
-                        KAP_CHECKPOINT_FORMAT);
+    if (format != PLAIN_FORMAT && format != COMPRESSED_FORMAT)
+        return kap_fail(err, KAP_EINVAL, "it has format %lld, this version reads up to %d", (long long)format,
+                        COMPRESSED_FORMAT);
+    if ((format == COMPRESSED_FORMAT) != (get_state_bytes(header) > 0))
+        return kap_fail(err, KAP_EINVAL, "it is damaged: its header does not fit its format");
     if (!has_task(header, task))
         return kap_fail(err, KAP_EINVAL, "it is of another task");
     const json_int_t bytes = json_integer_value(json_object_get(header, "bytes"));
@@ -368,6 +416,25 @@ static json_t *split_header(struct kap_str file, struct kap_str *state)
     return json_loadb(file.p, n, 0, NULL);
 }
 
+/* Appends the state that is stored after a checked header. Fails with KAP_EINVAL, and then appends nothing. */
+static enum kap_status unpack_state(const json_t *header, struct kap_str stored, struct kap_buf *state,
+                                    struct kap_error *err)
+{
+    const size_t before = state->n;
+    struct kap_reader in = { .in = stored };
+    if (get_state_bytes(header) == 0) {
+        kap_buf_add(state, stored);
+        return KAP_OK;
+    }
+    while (in.in.n > 0)
+        if (!kap_snappy_decompress(kap_get_raw(&in, kap_get_le32(&in, "size"), "block"), BLOCK_BYTES, state))
+            kap_reader_fail(&in, "block");
+    if (!in.bad && state->n - before == get_state_bytes(header))
+        return KAP_OK;
+    state->n = before;
+    return kap_fail(err, KAP_EINVAL, "it is damaged: it cannot be decompressed");
+}
+
 enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t fingerprint, struct kap_buf *state,
                                     bool *changed, struct kap_error *err)
 {
@@ -376,13 +443,13 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     KAP_TRY(read_file(path, &file, err));
     struct kap_str rest = KAP_STR("");
     json_auto_t *header = split_header(kap_buf_str(&file), &rest);
-    const enum kap_status st = check_checkpoint(header, task, rest, err);
-    if (st == KAP_OK) {
-        kap_buf_add(state, rest);
+    enum kap_status st = check_checkpoint(header, task, rest, err);
+    if (st == KAP_OK)
+        st = unpack_state(header, rest, state, err);
+    if (st == KAP_OK)
         *changed = !has_hex(header, "graph", fingerprint);
-    } else if (!has_newer_format(header)) {
+    else if (!has_newer_format(header))
         kap_damage_copy(path, LOSS);
-    }
     return st;
 }
 
@@ -421,7 +488,10 @@ uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task)
 {
     KAP_AUTO_FREE char *path = make_path(dir, task, SUFFIX);
     struct stat s;
-    return stat(path, &s) == 0 ? (uint64_t)s.st_size : 0;
+    if (stat(path, &s) != 0)
+        return 0;
+    json_auto_t *header = s.st_size >= MIN_COMPRESSED_BYTES ? read_header(path) : NULL;
+    return KAP_MAX((uint64_t)s.st_size, get_state_bytes(header));
 }
 
 /* --- Removing --- */

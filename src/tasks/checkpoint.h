@@ -10,6 +10,10 @@
  * - The fingerprint is a hash of the task's script, variables and graph. It shows whether the task has changed since.
  * - The position is the time of the latest entry of the input log that the state contains, or 0 if that is unknown.
  *
+ * That is format 1. A state of 256 KiB or more has format 2, in which it is cut into blocks of that size. Each is
+ * compressed with Snappy, and follows its compressed size (4 bytes, little-endian). The header's "bytes" and "sum" then
+ * describe what is stored, and "state_bytes" is the size of the state itself.
+ *
  * A file is written under a temporary name, synced and renamed, so a reader finds either the old checkpoint or the new
  * one. Strings are borrowed for the call. Thread-safe. */
 #ifndef KAP_TASKS_CHECKPOINT_H
@@ -19,8 +23,6 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-
-enum { KAP_CHECKPOINT_FORMAT = 1 };
 
 /* Creates the directory and its parents, with access for the owner only. Fails with KAP_EIO. */
 enum kap_status kap_checkpoint_open(const char *dir, struct kap_error *err);
@@ -77,7 +79,8 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
                                     bool *changed, struct kap_error *err);
 /* Returns the wall-clock time at which the checkpoint was written, or 0 if there is none. */
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task);
-/* Returns the size of the checkpoint's file, or 0 if there is none. */
+/* Returns the size of the checkpoint's file, or of its decompressed state if that is larger. Returns 0 if there is no
+ * checkpoint. */
 uint64_t kap_checkpoint_bytes(const char *dir, struct kap_str task);
 /* Sets *ret_ns to the checkpoint's position, or to 0 if that is unknown or damaged. Returns false if there is no
  * checkpoint. */

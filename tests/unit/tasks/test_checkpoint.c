@@ -1,4 +1,4 @@
-#include "test.h"
+#include "seeded.h"
 
 #include "base/duration.h"
 #include "base/log.h"
@@ -197,6 +197,42 @@ TEST_WITH(damage_is_refused, make_dir, drop_dir)
             fail_msg("%s at %zu was taken", cut ? "cut" : "bit", at);
         kap_buf_reset(&got);
     }
+}
+
+/* The sizes lie around the multiples of a block, and the pieces end anywhere. */
+static void check_large_state(struct kap_random *r)
+{
+    enum { BLOCK = 256 << 10 };
+    KAP_AUTO_BUF struct kap_buf state = { 0 }, got = { 0 };
+    KAP_AUTO_FREE char *temporary = NULL, *path = kap_asprintf("%s/a.checkpoint", dir);
+    struct kap_checkpoint_writer *w;
+    struct kap_error err;
+    const size_t blocks = 1 + kap_random_below(r, 3), size = blocks * BLOCK - 1 + kap_random_below(r, 3);
+    while (state.n < size)
+        kap_buf_addf(&state, "dc=east,role=database,host=%d", (int)kap_random_below(r, 100));
+    state.n = size;
+    OK(kap_checkpoint_begin(dir, KAP_STR("a"), 7, NULL, &w, &err), &err);
+    for (size_t at = 0, n; at < size; at += n) {
+        n = kap_random_below(r, size - at + 1);
+        OK(kap_checkpoint_add(w, kap_strn(state.p + at, n), &err), &err);
+    }
+    OK(kap_checkpoint_end(w, POSITION_NS, &temporary, &err), &err);
+    OK(kap_checkpoint_rename(dir, KAP_STR("a"), temporary, &err), &err);
+    OK(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), &err);
+    assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&state)));
+    assert_in_range(kap_checkpoint_bytes(dir, KAP_STR("a")), size, size + 512);
+    FILE *f = fopen(path, "r+b");
+    assert_true(f && fseek(f, 0, SEEK_END) == 0);
+    assert_int_equal((size_t)ftell(f) < size / 2, size >= BLOCK);
+    assert_true(fseek(f, 512 + (long)kap_random_below(r, 9000), SEEK_SET) == 0 && fputs("damage", f) >= 0 &&
+                fclose(f) == 0);
+    assert_int_equal(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), KAP_EINVAL);
+    assert_int_equal(got.n, size);
+}
+
+TEST_WITH(large_states_are_compressed, make_dir, drop_dir)
+{
+    for_seeds(30, check_large_state);
 }
 
 static bool only_b(void *ctx, struct kap_str task)
