@@ -21,7 +21,10 @@ enum {
     MIN_TOTAL_BYTES = 4 << 20,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
-    /* Most points to replay: 17 minutes of 3,000 Telegraf hosts. */
+    /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf hosts. */
+    LONG_REPLAY_POINTS = 3000000,
+    LONG_REPLAY_ROUNDS = 10,
+    /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */
     MAX_REPLAY_POINTS = 15000000,
 };
 
@@ -77,9 +80,10 @@ static bool can_replay(const struct kap_tasks *t, const struct kap_input_log_sta
     const int64_t age_ns = kap_clock_mono(t->opt.clock) - saved->mono_ns + t->opt.checkpoint_interval_ns;
     const bool has_new_gap = log->complete_after_ns != saved->complete_after_ns &&
                              log->complete_after_ns >= saved->last_ns;
+    const int max_rounds = points < LONG_REPLAY_POINTS ? MAX_POSTPONED_ROUNDS : LONG_REPLAY_ROUNDS;
     return !has_new_gap && log->left_out == saved->left_out &&
            bytes < (log->deleted_ns ? log->bytes : log->most_bytes) / 2 && points < MAX_REPLAY_POINTS &&
-           age_ns / MAX_POSTPONED_ROUNDS < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
+           age_ns / max_rounds < t->opt.checkpoint_interval_ns && (!log->age_ns || age_ns < log->age_ns / 2);
 }
 
 static int compare_checkpoint_times(const void *a, const void *b)

@@ -312,6 +312,7 @@ unit_tests = {
     ],
     'tasks': [
         'checkpoint',
+        'deferral',
         'lifecycle',
         'load',
         'rule_files',
