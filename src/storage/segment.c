@@ -115,7 +115,9 @@ bool kap_segment_open(const struct kap_segment_format *f, const char *folder, ui
         return false;
     ret->format = f;
     ret->bytes = fstat(ret->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
-    ret->end = check_first_line(line, kap_segment_bytes(ret, 0, 2 * line.n));
+    const struct kap_str found = kap_segment_bytes(ret, 0, 2 * line.n);
+    const bool is_former = f->former_first_line && kap_str_has_prefix(found, kap_str(f->former_first_line));
+    ret->end = is_former ? KAP_SEGMENT_CONTINUES : check_first_line(line, found);
     ret->has_first_line = ret->end == KAP_SEGMENT_CONTINUES;
     ret->at = f->head_bytes ? f->head_bytes(ret) : ret->has_first_line ? line.n : 0;
     if (ret->end == KAP_SEGMENT_IS_DAMAGED && !f->is_ordered)

@@ -98,6 +98,7 @@ unit_tests = {
     'base/data': [
         'data',
         'line',
+        'logged',
         'packed',
         'remote_write',
     ],

@@ -3,19 +3,30 @@
  *
  * The format resembles that of base/data/packed.h, but names are stored only once for many writes. A block of names
  * extends a dictionary, and blocks of points refer to its entries by number. The dictionary has families (a measurement
- * in a database and retention policy), series, and shapes (lists of field names and types). Each kind is numbered from
- * 0 in order of appearance.
+ * in a database and retention policy), series, shapes (lists of field names and types) and baselines. Each kind is
+ * numbered from 0 in order of appearance.
  *
- *    names   ('f' database policy measurement | 's' family key | 't' family n (field type)...)...
- *    points  n span... point...
- *    span    family, its number of points, the oldest time, the distance to the newest time
- *    point   head [shape] [time] value...
- *    head    distance << 2, plus 2 if a shape follows, plus 1 if a time follows. The distance is the zigzag-encoded
- *            difference between the point's series number and the previous point's series number + 1
+ * A baseline has the values of the first point of one series and shape. A *relative* point stores only how it differs
+ * from its baseline, so constants take one bit, and counters lose their leading digits. A *plain* point has all values.
+ *
+ *    names   ('f' database policy measurement | 's' family key | 't' family n (field type)... |
+ *             'b' series shape size value...)...
+ *    points  0 n span... point...
+ *    span    family, its number of points, the oldest time minus that of the previous span, the distance to the newest
+ *    point   head [shape] [time] value...  if it is plain; without a shape, it has that of the previous plain point
+ *            head [time] mask change...    if it is relative
+ *    head    distance << 3, plus 4 if the point is relative, plus 2 if a shape follows, plus 1 if a time follows. The
+ *            distance is the zigzag-encoded difference between the point's series number and the previous plain
+ *            point's series number + 1. Relative points count their baseline numbers in the same way
+ *    mask    a bit for each field that differs from the baseline, the lowest first, padded to whole bytes
+ *    change  a value; for an integer, its difference to the baseline, modulo 2^64
  *    time    the difference to the previous point's time, modulo 2^64
  *    value   a float, a signed varint, one byte for a boolean, or a string
  *    float   its 8 bytes, the most significant first. Or the byte KAP_LOGGED_SHORT + n and only the first n bytes,
  *            if the others are zero, as in whole numbers; n = 7 stands for all 8
+ *
+ * Blocks of version 1, which releases up to 0.4.0 wrote, lack the leading 0, and their n is never 0. Their spans have
+ * absolute times, all their points are plain, and the distance in a head is shifted by 2.
  *
  * A block of points depends on no other block of points, and a reader can tell from its spans whether to skip it.
  * Varints and strings are encoded as in base/data/binary.h. The caller owns writers and dictionaries, and uses each
@@ -27,11 +38,9 @@
 
 struct kap_reader; /* Defined in base/data/binary.h. */
 
-/* The flags in the head of a point, and the shift of its series distance. */
-enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_SERIES_SHIFT = 2 };
-/* A first byte from this value on marks a shortened float. Among full floats, only those below -1e269 and some NaNs
- * begin so. */
-enum { KAP_LOGGED_SHORT = 0xf8 };
+/* The flags in the head of a point, and the shift of its distance. */
+enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_RELATIVE = 4, KAP_LOGGED_DISTANCE_SHIFT = 3 };
+enum { KAP_LOGGED_BASELINE_FIELDS = 64 }; /* The most fields of a baseline. */
 
 /* Summary of the points that one family has in a block. */
 struct kap_logged_span {
@@ -41,16 +50,28 @@ struct kap_logged_span {
     int64_t oldest_ns, newest_ns;
 };
 
-/* These two functions encode and decode one span. */
-void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s);
-struct kap_logged_span kap_logged_get_span(struct kap_reader *in);
+/* These two functions encode and decode one span, whose oldest time is stored relative to `base_ns`. */
+void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns);
+struct kap_logged_span kap_logged_get_span(struct kap_reader *in, int64_t base_ns);
+
+/* An iterator over the spans at the start of a block of points. */
+struct kap_logged_spans {
+    struct kap_reader *in;
+    size_t left;
+    int64_t base_ns;
+    bool is_version_1;
+};
+struct kap_logged_spans kap_logged_begin_spans(struct kap_reader *block);
+/* Returns false after the last span, and if the block is damaged, which its reader then shows. */
+bool kap_logged_next_span(struct kap_logged_spans *spans, struct kap_logged_span *ret);
 
 /* --- Writing --- */
 
 struct kap_logged_writer;
 
-/* Creates an encoder. It remembers which names it has written, so its blocks of names must be read in order. */
-struct kap_logged_writer *kap_logged_writer_new(void);
+/* Creates an encoder. It remembers which names it has written, so its blocks of names must be read in order.
+ * Once its baselines take `baseline_bytes` of memory, the points of further series are plain. */
+struct kap_logged_writer *kap_logged_writer_new(uint32_t baseline_bytes);
 void kap_logged_writer_free(struct kap_logged_writer *w); /* Accepts NULL. */
 
 /* An encoded batch. The bytes belong to the writer, and are valid until its next call. */
@@ -87,6 +108,11 @@ struct kap_logged_shape {
     uint64_t batch;
 };
 
+struct kap_logged_baseline {
+    uint32_t series, shape;
+    struct kap_str values; /* They are encoded. */
+};
+
 /* A reader's dictionary. Initialize it with zeros, and set `cache`. */
 struct kap_logged_names {
     struct kap_series_cache *cache;
@@ -96,7 +122,8 @@ struct kap_logged_names {
     struct kap_logged_family *families;
     struct kap_logged_series *series;
     struct kap_logged_shape *shapes;
-    size_t nfamilies, families_cap, nseries, series_cap, nshapes, shapes_cap;
+    struct kap_logged_baseline *baselines;
+    size_t nfamilies, families_cap, nseries, series_cap, nshapes, shapes_cap, nbaselines, baselines_cap;
     /* Number of blocks of points read so far. */
     uint64_t nbatches;
 };

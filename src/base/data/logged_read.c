@@ -2,7 +2,7 @@
  * functions and describes the format.
  *
  * kap_logged_read_names() adds a block of names to a dictionary. That numbers the families (measurements in a database
- * and retention policy), the series, and the shapes (lists of field names and types). kap_logged_read_points() decodes
+ * and retention policy), the series, the shapes (lists of field names and types) and the baselines. kap_logged_read_points() decodes
  * a block of points, which refer to these numbers, into a batch. The block begins with spans, each of which has the
  * number and time range of one family's points. A series is looked up in the series cache only when a point needs
  * it. */
@@ -12,15 +12,34 @@
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
+#include "base/data/logged_float.h"
 
-struct kap_logged_span kap_logged_get_span(struct kap_reader *in)
+enum { VERSION_1_DISTANCE_SHIFT = 2 };
+
+struct kap_logged_span kap_logged_get_span(struct kap_reader *in, int64_t base_ns)
 {
     struct kap_logged_span s;
     s.family = (uint32_t)kap_get_u64(in, "family");
     s.points = kap_get_u64(in, "points");
-    s.oldest_ns = kap_get_i64(in, "time");
+    s.oldest_ns = (int64_t)((uint64_t)base_ns + (uint64_t)kap_get_i64(in, "time"));
     s.newest_ns = (int64_t)((uint64_t)s.oldest_ns + kap_get_u64(in, "time"));
     return s;
+}
+
+struct kap_logged_spans kap_logged_begin_spans(struct kap_reader *block)
+{
+    const size_t first = kap_get_count(block, "spans");
+    return (struct kap_logged_spans){ block, first ? first : kap_get_count(block, "spans"), .is_version_1 = first > 0 };
+}
+
+bool kap_logged_next_span(struct kap_logged_spans *spans, struct kap_logged_span *ret)
+{
+    if (spans->left == 0)
+        return false;
+    spans->left--;
+    *ret = kap_logged_get_span(spans->in, spans->base_ns);
+    spans->base_ns = spans->is_version_1 ? 0 : ret->oldest_ns;
+    return !spans->in->bad;
 }
 
 /* --- Blocks of names --- */
@@ -34,7 +53,7 @@ static uint32_t get_number(struct kap_reader *in, size_t count, const char *what
     return (uint32_t)number;
 }
 
-/* This function and the next two each read one entry and append it to the dictionary. */
+/* This function and the next three each read one entry and append it to the dictionary. */
 static void get_family(struct kap_logged_names *names, struct kap_reader *in)
 {
     struct kap_logged_family f = { 0 };
@@ -75,6 +94,20 @@ static void get_shape(struct kap_logged_names *names, struct kap_reader *in)
         names->shapes[names->nshapes++] = s;
 }
 
+static void get_baseline(struct kap_logged_names *names, struct kap_reader *in)
+{
+    struct kap_logged_baseline b = { .series = get_number(in, names->nseries, "series") };
+    b.shape = get_number(in, names->nshapes, "shape");
+    b.values = kap_get_str(in, names->arena, "baseline");
+    if (in->bad || names->shapes[b.shape].n > KAP_LOGGED_BASELINE_FIELDS ||
+        names->shapes[b.shape].family != names->series[b.series].family) {
+        kap_reader_fail(in, "baseline");
+        return;
+    }
+    KAP_GROW(names->baselines, names->baselines_cap, names->nbaselines + 1);
+    names->baselines[names->nbaselines++] = b;
+}
+
 bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block)
 {
     struct kap_reader in = { .in = block };
@@ -87,6 +120,7 @@ bool kap_logged_read_names(struct kap_logged_names *names, struct kap_str block)
         case 'f': get_family(names, &in); break;
         case 's': get_series(names, &in); break;
         case 't': get_shape(names, &in); break;
+        case 'b': get_baseline(names, &in); break;
         default: kap_reader_fail(&in, "name");
         }
     }
@@ -101,6 +135,7 @@ void kap_logged_names_done(struct kap_logged_names *names)
     kap_free(names->families);
     kap_free(names->series);
     kap_free(names->shapes);
+    kap_free(names->baselines);
     *names = (struct kap_logged_names){ .cache = names->cache };
 }
 
@@ -127,51 +162,33 @@ struct block_reader {
     struct kap_logged_names *names;
     struct kap_line_batch *out;
     struct kap_reader in;
-    /* The previous point's series number + 1. */
-    uint64_t next_series;
-    /* Shape and time of the previous point, which apply until a point has new ones. */
+    bool is_version_1;
+    /* The previous plain point's series number + 1, and the previous relative point's baseline number + 1. */
+    uint64_t next_series, next_baseline;
+    /* The shape of the previous plain point and the time of the previous point, which apply until there are new ones. */
     struct kap_logged_shape *shape;
     int64_t time_ns;
 };
 
-/* Reads a float in its full or shortened form, and returns its bits. */
-static inline uint64_t get_float(struct kap_reader *in)
-{
-    uint64_t bytes = 0;
-    size_t n = sizeof bytes;
-    if (in->in.n > 0 && (uint8_t)*in->in.p >= KAP_LOGGED_SHORT) {
-        n = (size_t)kap_get_byte(in, "value") - KAP_LOGGED_SHORT;
-        n += n == 7;
-    }
-    if (in->in.n < n) {
-        kap_reader_fail(in, "value");
-        return 0;
-    }
-    (void)kap_put_bytes((char *)&bytes, in->in.p, n);
-    in->in = kap_strn(in->in.p + n, in->in.n - n);
-    return __builtin_bswap64(bytes);
-}
-
-/* Reads one field value. A string is copied into the batch only if `is_wanted` is set. */
-static inline union kap_cell get_cell(struct block_reader *r, enum kap_type type, bool is_wanted)
+/* Reads one field value. A string is copied into the batch `b`, or skipped if that is NULL. */
+static inline union kap_cell get_cell(struct kap_reader *in, enum kap_type type, struct kap_line_batch *b)
 {
     switch (type) {
-    case KAP_FLOAT: return (union kap_cell){ .i = (int64_t)get_float(&r->in) };
-    case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(&r->in, "value") != 0 };
+    case KAP_FLOAT: return (union kap_cell){ .i = (int64_t)kap_logged_get_float(in) };
+    case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(in, "value") != 0 };
     case KAP_STRING: {
-        const struct kap_str s = kap_get_bytes(&r->in, "value");
-        return (union kap_cell){ .s = is_wanted ? kap_line_box_string(r->out, kap_line_copy_text(r->out, s)) : NULL };
+        const struct kap_str s = kap_get_bytes(in, "value");
+        return (union kap_cell){ .s = b ? kap_line_box_string(b, kap_line_copy_text(b, s)) : NULL };
     }
-    default: return (union kap_cell){ .i = kap_get_i64(&r->in, "value") };
+    default: return (union kap_cell){ .i = kap_get_i64(in, "value") };
     }
 }
 
-/* Returns the batch's copy of the current shape, and creates it on first use. A point with more than KAP_LINE_FIELDS
+/* Returns the batch's copy of a shape, and creates it on first use. A point with more than KAP_LINE_FIELDS
  * fields gets a copy of its own that also holds its values. Returns NULL if a field name exceeded the limit on
  * names. */
-static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
+static const struct kap_line_shape *get_batch_shape(struct block_reader *r, struct kap_logged_shape *s)
 {
-    struct kap_logged_shape *s = r->shape;
     if (s->batch == r->names->nbatches && s->n <= KAP_LINE_FIELDS)
         return s->copy;
     s->batch = r->names->nbatches;
@@ -187,31 +204,26 @@ static const struct kap_line_shape *get_batch_shape(struct block_reader *r)
     return s->copy;
 }
 
-/* Reads one point and appends it to the batch. The point is skipped if the caller has not selected its family by
- * setting `source`, or if the cache rejects its series or a name. */
-static void get_point(struct block_reader *r)
+/* Returns the series of a point, or NULL if the point is to be skipped: the caller has not selected its family by
+ * setting `source`, or the cache rejects the series. */
+static struct kap_series *find_wanted_series(struct kap_logged_names *names, const struct kap_logged_shape *shape,
+                                             size_t number)
 {
-    struct kap_logged_names *names = r->names;
+    return names->families[shape->family].source ? kap_logged_get_series(names, number) : NULL;
+}
+
+/* Returns the unused cells at the end of the batch, with space for `n` values. */
+static union kap_cell *reserve_cells(struct kap_line_batch *b, uint32_t n)
+{
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + n + 1); /* The + 1 allocates even for a point without fields. */
+    return b->cells + b->ncells;
+}
+
+/* Appends the point whose values are in the reserved cells, unless the cache has rejected the name of a field. */
+static void add_point(struct block_reader *r, struct kap_series *s, struct kap_logged_shape *logged)
+{
     struct kap_line_batch *b = r->out;
-    const uint64_t head = kap_get_u64(&r->in, "point"), distance = head >> KAP_LOGGED_SERIES_SHIFT;
-    const uint64_t number = distance % 2 ? r->next_series - (distance + 1) / 2 : r->next_series + distance / 2;
-    if (head & KAP_LOGGED_SHAPE) {
-        const uint32_t shape = get_number(&r->in, names->nshapes, "shape");
-        r->shape = r->in.bad ? NULL : &names->shapes[shape];
-    }
-    if (head & KAP_LOGGED_TIME)
-        r->time_ns = (int64_t)((uint64_t)r->time_ns + (uint64_t)kap_get_i64(&r->in, "time"));
-    if (number >= names->nseries || !r->shape || r->shape->family != names->series[number].family) {
-        kap_reader_fail(&r->in, "series");
-        return;
-    }
-    r->next_series = number + 1;
-    struct kap_series *s = names->families[r->shape->family].source ? kap_logged_get_series(names, number) : NULL;
-    /* The + 1 allocates `cells` even for a point without fields. */
-    KAP_GROW(b->cells, b->cap_cells, b->ncells + r->shape->n + 1);
-    for (uint32_t k = 0; k < r->shape->n; k++)
-        b->cells[b->ncells + k] = get_cell(r, r->shape->fields[k].v.type, s != NULL);
-    const struct kap_line_shape *shape = s ? get_batch_shape(r) : NULL;
+    const struct kap_line_shape *shape = get_batch_shape(r, logged);
     if (!shape)
         return;
     KAP_GROW(b->points, b->cap, b->n + 1);
@@ -219,13 +231,79 @@ static void get_point(struct block_reader *r)
     b->ncells += shape->has_values ? 0 : shape->n;
 }
 
+/* Reads the values of a plain point of the series with this number. */
+static void get_plain_point(struct block_reader *r, uint64_t number)
+{
+    if (number >= r->names->nseries || !r->shape || r->shape->family != r->names->series[number].family) {
+        kap_reader_fail(&r->in, "series");
+        return;
+    }
+    r->next_series = number + 1;
+    struct kap_series *s = find_wanted_series(r->names, r->shape, number);
+    union kap_cell *cells = reserve_cells(r->out, r->shape->n);
+    for (uint32_t k = 0; k < r->shape->n; k++)
+        cells[k] = get_cell(&r->in, r->shape->fields[k].v.type, s ? r->out : NULL);
+    if (s)
+        add_point(r, s, r->shape);
+}
+
+/* Reads the changes of a relative point, and applies them to the values of the baseline with this number. */
+static void get_relative_point(struct block_reader *r, uint64_t number)
+{
+    if (number >= r->names->nbaselines) {
+        kap_reader_fail(&r->in, "baseline");
+        return;
+    }
+    r->next_baseline = number + 1;
+    const struct kap_logged_baseline *baseline = &r->names->baselines[number];
+    struct kap_logged_shape *shape = &r->names->shapes[baseline->shape];
+    struct kap_series *s = find_wanted_series(r->names, shape, baseline->series);
+    struct kap_reader values = { .in = baseline->values };
+    union kap_cell *cells = reserve_cells(r->out, shape->n);
+    uint64_t mask = 0;
+    for (uint32_t k = 0; k < shape->n; k += 8)
+        mask |= (uint64_t)kap_get_byte(&r->in, "mask") << k;
+    for (uint32_t k = 0; k < shape->n; k++, mask >>= 1) {
+        const enum kap_type type = shape->fields[k].v.type;
+        cells[k] = s ? get_cell(&values, type, mask & 1 ? NULL : r->out) : (union kap_cell){ .i = 0 };
+        if (mask & 1 && type == KAP_INT)
+            cells[k].i = (int64_t)((uint64_t)cells[k].i + (uint64_t)kap_get_i64(&r->in, "value"));
+        else if (mask & 1)
+            cells[k] = get_cell(&r->in, type, s ? r->out : NULL);
+    }
+    if (values.bad)
+        kap_reader_fail(&r->in, "baseline");
+    else if (s)
+        add_point(r, s, shape);
+}
+
+/* Reads one point, and appends it to the batch if it is wanted. */
+static void get_point(struct block_reader *r)
+{
+    const uint64_t head = kap_get_u64(&r->in, "point");
+    if (head & KAP_LOGGED_SHAPE) {
+        const uint32_t shape = get_number(&r->in, r->names->nshapes, "shape");
+        r->shape = r->in.bad ? NULL : &r->names->shapes[shape];
+    }
+    if (head & KAP_LOGGED_TIME)
+        r->time_ns = (int64_t)((uint64_t)r->time_ns + (uint64_t)kap_get_i64(&r->in, "time"));
+    const uint64_t distance = kap_unzigzag(r->is_version_1 ? head >> VERSION_1_DISTANCE_SHIFT
+                                                           : head >> KAP_LOGGED_DISTANCE_SHIFT);
+    if (!r->is_version_1 && head & KAP_LOGGED_RELATIVE)
+        get_relative_point(r, r->next_baseline + distance);
+    else
+        get_plain_point(r, r->next_series + distance);
+}
+
 bool kap_logged_read_points(struct kap_logged_names *names, struct kap_str block, struct kap_line_batch *out)
 {
     struct block_reader r = { .names = names, .out = out, .in = { .in = block } };
     kap_line_batch_clear(out);
     names->nbatches++;
-    for (size_t n = kap_get_count(&r.in, "spans"); n > 0; n--)
-        (void)kap_logged_get_span(&r.in);
+    struct kap_logged_spans spans = kap_logged_begin_spans(&r.in);
+    for (struct kap_logged_span skipped; kap_logged_next_span(&spans, &skipped);)
+        continue;
+    r.is_version_1 = spans.is_version_1;
     while (r.in.in.n > 0)
         get_point(&r);
     if (r.in.bad)

@@ -5,14 +5,18 @@
  * The writer assigns a dictionary number to each family (a measurement in a database and retention policy), series and
  * shape (a list of field names and types), and emits its name when it first occurs. Each point begins with a head, a
  * varint that identifies its series and says whether a new shape or time follows. Points are written in runs, which are
- * consecutive points with the same family and shape. A tight loop handles the most common points. */
+ * consecutive points with the same family and shape. A tight loop handles the most common plain points.
+ *
+ * Points with strings or several fields are written relative to a baseline, which is the first point of their series and
+ * shape. The previous point would give slightly smaller differences, but readers could then skip no block. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
+#include "base/data/logged_float.h"
 
-/* A hash table that assigns consecutive numbers to families, series or shapes. These are identified by a 64-bit hash.
+/* A hash table that assigns consecutive numbers to the names of one kind. These are identified by a 64-bit hash.
  * Their addresses would not work, because series are evicted from the cache and shapes are freed with their batch. */
 struct numbering {
     /* The hash of each item, indexed by its number. */
@@ -31,7 +35,11 @@ struct family_span {
 };
 
 struct kap_logged_writer {
-    struct numbering families, series, shapes;
+    struct numbering families, series, shapes, baselines;
+    /* The encoded values of all baselines, and where each begins, indexed by its number. */
+    struct kap_buf baseline_values;
+    uint32_t *baseline_offsets;
+    size_t baselines_cap, most_baseline_bytes;
     /* Indexed by the number of a family. */
     struct family_span *family_spans;
     /* The spans of the current block. */
@@ -41,8 +49,8 @@ struct kap_logged_writer {
     uint64_t nblocks;
     /* The encoded output for the current batch. */
     struct kap_buf names, span_bytes, points;
-    /* The previous point's series number + 1. */
-    size_t next_series;
+    /* The previous plain point's series number + 1, and the previous relative point's baseline number + 1. */
+    size_t next_series, next_baseline;
     /* The previous point's time. */
     int64_t time_ns;
 };
@@ -51,7 +59,7 @@ struct kap_logged_writer {
 struct run {
     const struct kap_family *family;
     const struct kap_line_shape *shape;
-    uint64_t family_hash;
+    uint64_t family_hash, shape_hash;
     /* The numbers of the family and of the shape in the dictionary. */
     uint32_t family_number, shape_number;
     /* Index in the writer's `spans`. */
@@ -66,6 +74,15 @@ struct run {
 /* The most points for one call of put_usual_points(), the prefetch distance in items, the number of series from which
  * on they are prefetched, and the size of the cache of runs. */
 enum { USUAL_AT_A_TIME = 256, PREFETCH_AHEAD = 16, PREFETCH_MIN_SERIES = 8192, CACHED_RUNS = 16 };
+
+enum {
+    /* Fewer numbers than this save too little to be worth the memory of a baseline. */
+    BASELINE_MIN_FIELDS = 4,
+    /* A baseline has the empty string in place of one that is longer than this. */
+    BASELINE_STRING_BYTES = 256,
+    /* The memory for the hash, the slots and the offset of a baseline. */
+    BASELINE_INDEX_BYTES = 20,
+};
 
 /* A cache of the recent runs of a block. Agents alternate between their measurements, so most runs are like an earlier
  * one. */
@@ -168,6 +185,7 @@ static void register_shape(struct kap_logged_writer *w, const struct kap_line_sh
         run->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
         run->floats |= type == KAP_FLOAT && run->only_numbers ? UINT64_C(1) << k : 0;
     }
+    run->shape_hash = hash;
     run->shape_number = assign_number(&w->shapes, hash, &is_new);
     if (!is_new)
         return;
@@ -180,44 +198,26 @@ static void register_shape(struct kap_logged_writer *w, const struct kap_line_sh
     }
 }
 
-/* Looks up a series that is not the successor of the previous point's series, and adds it to the block of names if it
- * is new. Returns the point's head without flags. */
-static __attribute__((noinline)) uint64_t register_series(struct kap_logged_writer *w, const struct kap_series *s,
-                                                          uint64_t hash, uint32_t family)
+/* Returns the number of a series, and adds the series to the block of names if it is new. */
+static __attribute__((noinline)) size_t register_series(struct kap_logged_writer *w, const struct kap_series *s,
+                                                        const struct run *run)
 {
     bool is_new;
-    const size_t number = assign_number(&w->series, hash, &is_new), next = w->next_series;
+    const size_t number = assign_number(&w->series, run->family_hash + kap_series_tags(s)->hash, &is_new);
     if (is_new) {
         kap_buf_addc(&w->names, 's');
-        kap_add_u64(&w->names, family);
+        kap_add_u64(&w->names, run->family_number);
         kap_add_str(&w->names, kap_strn(s->key, s->nkey));
     }
-    w->next_series = number + 1;
-    return (number >= next ? 2 * (number - next) : 2 * (next - number) - 1) << KAP_LOGGED_SERIES_SHIFT;
+    return number;
 }
 
 /* --- Points --- */
 
-/* Writes a float, in the shortened form if its lowest two bytes are zero. It may overwrite up to 9 bytes, even if the
- * encoding is shorter. */
-static inline char *put_float(char *to, uint64_t bits)
-{
-    const uint64_t bytes = __builtin_bswap64(bits);
-    unsigned n = 8;
-    if ((uint16_t)bits == 0) {
-        n = bits ? 8 - (unsigned)__builtin_ctzll(bits) / 8 : 0;
-        *to++ = (char)(KAP_LOGGED_SHORT + n);
-    } else if (__builtin_expect((uint8_t)bytes >= KAP_LOGGED_SHORT, 0)) {
-        *to++ = (char)(KAP_LOGGED_SHORT + 7);
-    }
-    memcpy(to, &bytes, sizeof bytes);
-    return to + n;
-}
-
 static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
 {
     switch (type) {
-    case KAP_FLOAT: return put_float(to, (uint64_t)c.i);
+    case KAP_FLOAT: return kap_logged_put_float(to, (uint64_t)c.i);
     case KAP_STRING: return kap_put_str(to, *c.s);
     case KAP_BOOL: *to = (char)(c.i != 0); return to + 1;
     default: return kap_put_i64(to, c.i);
@@ -303,11 +303,19 @@ static __attribute__((noinline)) size_t put_usual_points(struct kap_logged_write
             prefetch_series(p[PREFETCH_AHEAD].series, p->series->tags_offset);
         *to++ = 0;
         for (uint64_t left = floats; values < end; values++, left >>= 1)
-            to = left & 1 ? put_float(to, (uint64_t)values->i) : kap_put_i64(to, values->i);
+            to = left & 1 ? kap_logged_put_float(to, (uint64_t)values->i) : kap_put_i64(to, values->i);
     }
     w->points.n = (size_t)(to - w->points.p);
     w->next_series += (size_t)(p - first);
     return (size_t)(p - first);
+}
+
+/* Returns the head, without flags, for the number of a series or baseline, and sets `*next` to the number after it. */
+static inline uint64_t make_head(size_t number, size_t *next)
+{
+    const uint64_t distance = kap_zigzag((uint64_t)number - *next);
+    *next = number + 1;
+    return distance << KAP_LOGGED_DISTANCE_SHIFT;
 }
 
 /* Returns the head of the i-th point without its flags, and advances `next_series`. */
@@ -322,12 +330,13 @@ static inline uint64_t make_series_head(struct kap_logged_writer *w, const struc
     }
     if (i + PREFETCH_AHEAD < b->n)
         prefetch_slot(&w->series, run->family_hash + kap_series_tags(p[PREFETCH_AHEAD].series)->hash);
-    return register_series(w, p->series, hash, run->family_number);
+    return make_head(register_series(w, p->series, run), &w->next_series);
 }
 
-/* Writes any point, and extends the time range of its span. */
-static inline void put_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
-                             const struct kap_line_point *p, const struct run *run, uint64_t head)
+/* Writes the head, shape and time of a point, and extends the time range of its span. Returns where its values belong,
+ * for which it reserves space. */
+static inline char *begin_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
+                                const struct kap_line_point *p, const struct run *run, uint64_t head)
 {
     const size_t max_bytes = ((size_t)p->shape->n + 3) * KAP_U64_BYTES +
                              (run->has_strings ? kap_line_string_bytes(b, p) : 0);
@@ -341,28 +350,140 @@ static inline void put_point(struct kap_logged_writer *w, const struct kap_line_
         to = kap_put_u64(to, run->shape_number);
     if (delta_ns)
         to = kap_put_i64(to, (int64_t)delta_ns);
-    w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
+    return to;
+}
+
+static inline void put_plain_point(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                                   const struct run *run, unsigned flags)
+{
+    char *to = begin_point(w, b, &b->points[i], run, make_series_head(w, b, i, run) | flags);
+    w->points.n = (size_t)(put_values(to, b, &b->points[i]) - w->points.p);
 }
 
 /* Writes the points from the i-th on that belong to the run. Returns the index after them. */
-static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i, const struct run *run)
+static size_t put_plain_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                            const struct run *run)
 {
     const size_t first = i;
     do {
         const struct kap_line_point *p = &b->points[i];
-        put_point(w, b, p, run, make_series_head(w, b, i, run) | (i == first ? KAP_LOGGED_SHAPE : 0));
+        put_plain_point(w, b, i, run, i == first ? KAP_LOGGED_SHAPE : 0);
         if (++i < b->n && p[1].shape == p->shape && p[1].time_ns == p->time_ns && run->only_numbers)
             i += put_usual_points(w, b, i, run);
     } while (i < b->n && is_in_run(&b->points[i], run));
-    w->spans[run->span].points += i - first;
     return i;
 }
 
-void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s)
+/* --- Relative points --- */
+
+/* Stores the point's values as the newest baseline, and adds that to the block of names. */
+static void add_baseline(struct kap_logged_writer *w, const struct kap_line_batch *b, const struct kap_line_point *p,
+                         const struct run *run)
+{
+    struct kap_buf *all = &w->baseline_values;
+    char *const values = kap_buf_reserve(all, (size_t)p->shape->n * (KAP_U64_BYTES + BASELINE_STRING_BYTES));
+    char *to = values;
+    for (uint32_t k = 0; k < p->shape->n; k++) {
+        const enum kap_type type = p->shape->fields[k].v.type;
+        const union kap_cell c = kap_line_cell(b, p, k);
+        to = type == KAP_STRING && c.s->n > BASELINE_STRING_BYTES ? kap_put_u64(to, 0) : put_cell(to, type, c);
+    }
+    KAP_GROW(w->baseline_offsets, w->baselines_cap, w->baselines.n);
+    w->baseline_offsets[w->baselines.n - 1] = (uint32_t)all->n;
+    all->n = (size_t)(to - all->p);
+    const size_t series = register_series(w, p->series, run);
+    kap_buf_addc(&w->names, 'b');
+    kap_add_u64(&w->names, series);
+    kap_add_u64(&w->names, run->shape_number);
+    kap_add_str(&w->names, kap_strn(values, (size_t)(to - values)));
+}
+
+/* Returns the number of the point's baseline, which is added if it is new. Returns SIZE_MAX if there is no memory left
+ * for that. */
+static size_t register_baseline(struct kap_logged_writer *w, const struct kap_line_batch *b,
+                                const struct kap_line_point *p, const struct run *run)
+{
+    struct numbering *all = &w->baselines;
+    const uint64_t hash = run->shape_hash + kap_series_tags(p->series)->hash;
+    if (w->next_baseline < all->n && all->hashes[w->next_baseline] == hash)
+        return w->next_baseline;
+    const bool is_full = w->baseline_values.n + all->n * BASELINE_INDEX_BYTES >= w->most_baseline_bytes;
+    if (is_full && (all->n == 0 || *find_slot(all, hash, false) == 0))
+        return SIZE_MAX;
+    bool is_new;
+    const size_t number = assign_number(all, hash, &is_new);
+    if (is_new)
+        add_baseline(w, b, p, run);
+    return number;
+}
+
+/* Reads the next value of the baseline, and writes the change if `c` differs from it. Floats are compared by their
+ * bits, which tells 0 from -0. */
+static inline char *put_change(char *to, enum kap_type type, union kap_cell c, struct kap_reader *baseline)
+{
+    switch (type) {
+    case KAP_FLOAT:
+        return kap_logged_get_float(baseline) == (uint64_t)c.i ? to : kap_logged_put_float(to, (uint64_t)c.i);
+    case KAP_STRING: return kap_str_eq(kap_get_bytes(baseline, "value"), *c.s) ? to : kap_put_str(to, *c.s);
+    case KAP_BOOL: return kap_get_byte(baseline, "value") == (c.i != 0) ? to : put_cell(to, KAP_BOOL, c);
+    default: {
+        const uint64_t difference = (uint64_t)c.i - (uint64_t)kap_get_i64(baseline, "value");
+        return difference ? kap_put_i64(to, (int64_t)difference) : to;
+    }
+    }
+}
+
+/* Inlining all calls keeps the reader of the baseline in registers. */
+static __attribute__((flatten)) void put_relative_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
+                                                        const struct kap_line_point *p, const struct run *run,
+                                                        size_t number)
+{
+    const uint32_t n = p->shape->n, mask_bytes = (n + 7) / 8, offset = w->baseline_offsets[number];
+    struct kap_reader baseline = { .in = kap_strn(w->baseline_values.p + offset, w->baseline_values.n - offset) };
+    char *const mask_at = begin_point(w, b, p, run, make_head(number, &w->next_baseline) | KAP_LOGGED_RELATIVE);
+    char *to = mask_at + mask_bytes;
+    uint64_t mask = 0;
+    for (uint32_t k = 0; k < n; k++) {
+        char *const end = put_change(to, p->shape->fields[k].v.type, kap_line_cell(b, p, k), &baseline);
+        mask |= (uint64_t)(end != to) << k;
+        to = end;
+    }
+    for (uint32_t k = 0; k < mask_bytes; k++)
+        mask_at[k] = (char)(mask >> 8 * k);
+    w->points.n = (size_t)(to - w->points.p);
+}
+
+/* Works like put_plain_run(), but uses baselines where it can. */
+static size_t put_relative_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                               const struct run *run)
+{
+    for (; i < b->n && is_in_run(&b->points[i], run); i++) {
+        const size_t number = register_baseline(w, b, &b->points[i], run);
+        if (number == SIZE_MAX)
+            put_plain_point(w, b, i, run, KAP_LOGGED_SHAPE);
+        else
+            put_relative_point(w, b, &b->points[i], run, number);
+    }
+    return i;
+}
+
+/* --- Blocks --- */
+
+/* Writes the run that begins with the i-th point in the form that suits its shape. Returns the index after it. */
+static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i, const struct run *run)
+{
+    const uint32_t n = run->shape->n;
+    const bool is_relative = (run->has_strings || n >= BASELINE_MIN_FIELDS) && n <= KAP_LOGGED_BASELINE_FIELDS;
+    const size_t end = is_relative ? put_relative_run(w, b, i, run) : put_plain_run(w, b, i, run);
+    w->spans[run->span].points += end - i;
+    return end;
+}
+
+void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s, int64_t base_ns)
 {
     kap_add_u64(out, s->family);
     kap_add_u64(out, s->points);
-    kap_add_i64(out, s->oldest_ns);
+    kap_add_i64(out, (int64_t)((uint64_t)s->oldest_ns - (uint64_t)base_ns));
     kap_add_u64(out, (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
 }
 
@@ -372,23 +493,26 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     kap_buf_reset(&w->span_bytes);
     kap_buf_reset(&w->points);
     w->nblocks++;
-    w->nspans = w->next_series = 0;
+    w->nspans = w->next_series = w->next_baseline = 0;
     w->time_ns = 0;
     struct run_cache cache; /* The array is not zeroed, as a block may have only one point. */
     cache.n = 0;
     for (size_t i = 0; i < b->n;)
         i = put_run(w, b, i, get_run(w, &cache, &b->points[i]));
+    kap_add_u64(&w->span_bytes, 0);
     kap_add_u64(&w->span_bytes, w->nspans);
     for (size_t i = 0; i < w->nspans; i++)
-        kap_logged_put_span(&w->span_bytes, &w->spans[i]);
+        kap_logged_put_span(&w->span_bytes, &w->spans[i], i ? w->spans[i - 1].oldest_ns : 0);
     return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };
 }
 
 /* --- Creation and destruction --- */
 
-struct kap_logged_writer *kap_logged_writer_new(void)
+struct kap_logged_writer *kap_logged_writer_new(uint32_t baseline_bytes)
 {
-    return KAP_NEW(struct kap_logged_writer);
+    struct kap_logged_writer *w = KAP_NEW(struct kap_logged_writer);
+    w->most_baseline_bytes = baseline_bytes;
+    return w;
 }
 
 void kap_logged_writer_free(struct kap_logged_writer *w)
@@ -398,6 +522,9 @@ void kap_logged_writer_free(struct kap_logged_writer *w)
     numbering_done(&w->families);
     numbering_done(&w->series);
     numbering_done(&w->shapes);
+    numbering_done(&w->baselines);
+    kap_buf_done(&w->baseline_values);
+    kap_free(w->baseline_offsets);
     kap_free(w->family_spans);
     kap_free(w->spans);
     kap_buf_done(&w->names);

@@ -47,6 +47,7 @@ const struct kap_segment_format kap_log_format = {
     .suffix = ".open",
     .sealed_suffix = ".log",
     .first_line = KAP_LOG_FIRST_LINE,
+    .former_first_line = "kapacitor log 1\n",
     .is_ordered = true,
     .record_head_bytes = KAP_ENTRY_HEAD_BYTES,
     .describe = describe_entry,
@@ -85,24 +86,30 @@ bool kap_entry_next(struct kap_segment_reader *from, struct kap_entry *ret)
 
 /* --- Summaries --- */
 
-/* Reads a list of spans, and merges them into the summary. A measurement number of `family_limit` or more counts as
+/* Merges a span that was read from `in` into the summary. A measurement number of `family_limit` or more counts as
  * damage. Callers pass a size or offset of the segment for it, because naming a measurement takes at least one byte. */
-static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t family_limit)
+static void add_span(struct kap_log_summary *s, struct kap_logged_span span, struct kap_reader *in,
+                     uint64_t family_limit)
 {
-    for (size_t n = kap_get_count(in, "spans"); n > 0; n--) {
-        const struct kap_logged_span span = kap_logged_get_span(in);
-        if (span.family >= family_limit)
-            kap_reader_fail(in, "family");
-        if (in->bad)
-            return;
-        KAP_GROW(s->spans, s->spans_cap, (size_t)span.family + 1);
-        for (; s->nspans <= span.family; s->nspans++)
-            s->spans[s->nspans] = (struct kap_logged_span){ .family = (uint32_t)s->nspans };
-        struct kap_logged_span *all = &s->spans[span.family];
-        all->oldest_ns = all->points ? KAP_MIN(all->oldest_ns, span.oldest_ns) : span.oldest_ns;
-        all->newest_ns = all->points ? KAP_MAX(all->newest_ns, span.newest_ns) : span.newest_ns;
-        all->points += span.points;
-    }
+    if (span.family >= family_limit)
+        kap_reader_fail(in, "family");
+    if (in->bad)
+        return;
+    KAP_GROW(s->spans, s->spans_cap, (size_t)span.family + 1);
+    for (; s->nspans <= span.family; s->nspans++)
+        s->spans[s->nspans] = (struct kap_logged_span){ .family = (uint32_t)s->nspans };
+    struct kap_logged_span *all = &s->spans[span.family];
+    all->oldest_ns = all->points ? KAP_MIN(all->oldest_ns, span.oldest_ns) : span.oldest_ns;
+    all->newest_ns = all->points ? KAP_MAX(all->newest_ns, span.newest_ns) : span.newest_ns;
+    all->points += span.points;
+}
+
+/* Merges all spans of a block of points into the summary. */
+static void add_spans(struct kap_log_summary *s, struct kap_reader *block, uint64_t family_limit)
+{
+    struct kap_logged_spans spans = kap_logged_begin_spans(block);
+    for (struct kap_logged_span span; kap_logged_next_span(&spans, &span);)
+        add_span(s, span, block, family_limit);
 }
 
 /* Records the file offset of a KAP_ENTRY_NAMES. */
@@ -164,7 +171,7 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     kap_add_u64(&body, (uint64_t)s->tick_ns);
     kap_add_u64(&body, s->nspans);
     for (size_t i = 0; i < s->nspans; i++)
-        kap_logged_put_span(&body, &s->spans[i]);
+        kap_logged_put_span(&body, &s->spans[i], 0);
     kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
         kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
@@ -204,7 +211,8 @@ bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summar
     ret->last_ns = (int64_t)kap_get_u64(&in, "time");
     ret->stop_ns = (int64_t)kap_get_u64(&in, "time");
     ret->tick_ns = (int64_t)kap_get_u64(&in, "time");
-    add_spans(ret, &in, from->bytes);
+    for (size_t n = kap_get_count(&in, "spans"); n > 0; n--)
+        add_span(ret, kap_logged_get_span(&in, 0), &in, from->bytes);
     for (size_t n = kap_get_count(&in, "names"); n > 0; n--)
         add_names_offset(ret, at += kap_get_u64(&in, "names"));
     kap_buf_add(&ret->unfinished_queries, in.in);

@@ -37,7 +37,9 @@ enum {
      * reach. */
     BYTES_PER_NAME_BYTE = 12,
     FEWEST_SEGMENTS = 8,
-    MOST_NAME_BYTES = 128 << 20,
+    MOST_NAME_BYTES = 176 << 20,
+    /* The most memory for the baselines of a segment (base/data/logged.h), which is enough for 15,000 Telegraf hosts. */
+    BASELINE_BYTES = 64 << 20,
     /* The term of all entries, as this log is not replicated. */
     FIRST_TERM = 1,
 };
@@ -142,7 +144,7 @@ static void begin_segment(struct kap_input_log *log, int64_t time_ns)
     log->noted_complete_ns = INT64_MAX;
     log->bookmarks.noted = 0;
     kap_logged_writer_free(log->writer);
-    log->writer = kap_logged_writer_new();
+    log->writer = kap_logged_writer_new(BASELINE_BYTES);
     log->bytes = log->name_bytes = 0;
     log->began_ns = time_ns;
     put_entry(log, KAP_ENTRY_BEGIN, time_ns, KAP_STR(""), KAP_STR(""));

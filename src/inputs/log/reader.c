@@ -87,11 +87,10 @@ static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logg
     struct kap_reader in = { .in = e->body };
     if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->until_ns && e->time_ns > q->until_ns))
         return false;
-    for (size_t n = kap_get_count(&in, "spans"); n > 0; n--) {
-        const struct kap_logged_span span = kap_logged_get_span(&in);
+    struct kap_logged_spans spans = kap_logged_begin_spans(&in);
+    for (struct kap_logged_span span; kap_logged_next_span(&spans, &span);)
         if (is_wanted(q, names, &span))
             return true;
-    }
     return false;
 }
 

@@ -190,7 +190,7 @@ static void check_changed_blocks(struct kap_random *r)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, names = { 0 }, points = { 0 };
     struct writer w = { .parser = kap_line_parser_new() };
-    struct kap_logged_writer *writer = kap_logged_writer_new();
+    struct kap_logged_writer *writer = kap_logged_writer_new(UINT32_MAX);
     kap_own_series_init(&w.series);
     for (int i = 0; i < 10; i++)
         random_line(r, &lines);
@@ -226,7 +226,7 @@ TEST_WITH(a_series_is_stored_once_in_a_segment, begin, drop_test_dir)
     add(&w, "measurement,host=a-long-name-of-a-host,region=a-long-name-of-a-region a_long_name_of_a_field=1 1");
     const uint64_t first = kap_input_log_stats(w.log).bytes;
     add(&w, "measurement,region=a-long-name-of-a-region,host=a-long-name-of-a-host a_long_name_of_a_field=2 2");
-    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 5 + 3 + 2);
+    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 6 + 3 + 2);
     close_log(&w);
 }
 
@@ -496,9 +496,22 @@ TEST_WITH(a_segment_of_another_format_stays_as_it_is, begin, drop_test_dir)
     off_t first, second;
     struct stat st;
     KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
-    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '2');
+    change_byte(path, KAP_LOG_FIRST_LINE_BYTES - 2, '3');
     assert_int_equal(goes_on_with("m v=3 3\n"), 0);
     assert_true(stat(path, &st) == 0 && st.st_size > second);
+}
+
+/* Release 0.4.0 wrote these lines twice: before a stop, which sealed the segment, and before a kill. */
+TEST_WITH(the_segments_of_0_4_0_are_read_and_continued, begin, drop_test_dir)
+{
+#define LINES \
+    "a,h=1 f=0.1,i=-7i,s=\"x y\",t=true 10\na,h=2 f=2,i=9i,s=\"\",t=false 10\nb v=1 20\n" \
+    "a,h=1 f=0.5,i=100000000000i,s=\"x y\",t=true 11\n"
+    KAP_AUTO_FREE char *copy = kap_asprintf("cp tests/vectors/input-log-0.4.0/* '%s'", test_dir);
+    assert_int_equal(system(copy), 0); /* NOLINT: a path of this test */
+    KAP_AUTO_FREE char *selected = read_lines("b", 20, 20);
+    assert_string_equal(selected, "b v=1 20\nb v=1 20\n");
+    assert_int_equal(goes_on_with(LINES LINES "m v=3 3\n"), 0);
 }
 
 TEST_WITH(the_oldest_segments_go_by_size, begin, drop_test_dir)

@@ -1,0 +1,140 @@
+/* The blocks of the input log: each can be read alone and gives back exactly its points, in few bytes. */
+#include "seeded.h"
+
+#include "base/data/cell.h"
+#include "base/data/logged.h"
+#include "base/mem.h"
+#include "inputs/log/own_series.h"
+
+struct codec {
+    struct kap_own_series series;
+    const struct kap_source *source;
+    struct kap_line_parser *parser;
+    struct kap_line_batch batch;
+    struct kap_logged_writer *writer;
+    struct kap_logged_names names;
+};
+
+static void open_codec(struct codec *c, uint32_t baseline_bytes)
+{
+    *c = (struct codec){ .parser = kap_line_parser_new(), .writer = kap_logged_writer_new(baseline_bytes) };
+    kap_own_series_init(&c->series);
+    c->source = kap_own_series_source(&c->series, KAP_STR("d"), KAP_STR("r"));
+    c->names.cache = c->series.cache;
+}
+
+static void close_codec(struct codec *c)
+{
+    kap_logged_names_done(&c->names);
+    kap_logged_writer_free(c->writer);
+    kap_line_batch_done(&c->batch);
+    kap_line_parser_free(c->parser);
+    kap_own_series_done(&c->series);
+}
+
+static struct kap_logged_blocks encode_lines(struct codec *c, const char *lines)
+{
+    struct kap_error err;
+    OK(kap_line_parse(c->parser, c->series.cache, c->source, kap_str(lines), &(struct kap_line_options){ .unit_ns = 1 },
+                      &c->batch, &err),
+       &err);
+    const struct kap_logged_blocks blocks = kap_logged_write(c->writer, &c->batch);
+    assert_true(kap_logged_read_names(&c->names, blocks.names));
+    return blocks;
+}
+
+/* Numbers are shown by their bits. */
+static void describe_points(const struct kap_line_batch *b, const char *skipped_measurement, struct kap_buf *out)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        const struct kap_line_point *p = &b->points[i];
+        if (kap_str_is(kap_sym_str(p->series->family->name), skipped_measurement))
+            continue;
+        kap_buf_addf(out, "\n%.*s %lld", (int)p->series->nkey, p->series->key, (long long)p->time_ns);
+        for (uint32_t k = 0; k < p->shape->n; k++) {
+            const struct kap_field *f = &p->shape->fields[k];
+            kap_buf_addf(out, " %.*s:%d=", KAP_STR_ARG(kap_sym_str(f->key)), (int)f->v.type);
+            if (f->v.type == KAP_STRING)
+                kap_buf_add(out, *kap_line_cell(b, p, k).s);
+            else
+                kap_buf_addf(out, "%llx", (unsigned long long)kap_line_cell(b, p, k).i);
+        }
+    }
+}
+
+/* Series, shapes and values are few, so that most points meet a baseline, and equal it in some fields. */
+static void add_random_line(struct kap_random *r, struct kap_buf *out)
+{
+    static const int widths[] = { 1, 3, 4, 8, 9, 64, 65 }, lengths[] = { 1, 2, 256, 257 };
+    const int n = widths[kap_random_below(r, KAP_COUNT(widths))], types = kap_random_below(r, 2) ? 2 : 5;
+    kap_buf_adds(out, ONE_OF(r, "a", "a,h=1", "a,h=2", "b,h=1"));
+    for (int k = 0; k < n; k++) {
+        kap_buf_addf(out, "%cf%d=", k ? ',' : ' ', k);
+        switch (k % types) {
+        case 0:
+            kap_buf_adds(out, ONE_OF(r, "0i", "-1i", "300i", "-9223372036854775808i", "9223372036854775807i"));
+            break;
+        case 1: kap_buf_adds(out, ONE_OF(r, "0", "-0", "7", "0.1", "-1e300", "68719476737")); break;
+        case 2: kap_buf_adds(out, ONE_OF(r, "\"\"", "\"x\"", "\"y\"")); break;
+        case 3: kap_buf_adds(out, ONE_OF(r, "t", "f")); break;
+        default: kap_buf_addf(out, "\"%0*d\"", lengths[kap_random_below(r, KAP_COUNT(lengths))], 0);
+        }
+    }
+    kap_buf_addf(out, " %s\n", ONE_OF(r, "0", "5", "5", "-9223372036854775806", "9223372036854775806"));
+}
+
+static void check_blocks(struct kap_random *r)
+{
+    enum { BLOCKS = 8 };
+    static const uint32_t limits[] = { 0, 3000, UINT32_MAX };
+    const char *skipped = ONE_OF(r, "", "a", "b");
+    struct kap_buf blocks[BLOCKS] = { 0 }, wanted[BLOCKS] = { 0 };
+    struct codec c;
+    open_codec(&c, limits[kap_random_below(r, KAP_COUNT(limits))]);
+    for (size_t i = 0; i < BLOCKS; i++) {
+        KAP_AUTO_BUF struct kap_buf lines = { 0 };
+        for (uint64_t n = 1 + kap_random_below(r, 60); n > 0; n--)
+            add_random_line(r, &lines);
+        const struct kap_logged_blocks encoded = encode_lines(&c, lines.p);
+        kap_buf_add(&blocks[i], encoded.spans);
+        kap_buf_add(&blocks[i], encoded.points);
+        describe_points(&c.batch, skipped, &wanted[i]);
+    }
+    for (size_t i = 0; i < c.names.nfamilies; i++)
+        c.names.families[i].source = kap_str_is(c.names.families[i].name, skipped) ? NULL : c.source;
+    for (size_t i = BLOCKS; i-- > 0;) {
+        KAP_AUTO_BUF struct kap_buf got = { 0 };
+        assert_true(kap_logged_read_points(&c.names, kap_buf_str(&blocks[i]), &c.batch));
+        describe_points(&c.batch, "", &got);
+        assert_string_equal(kap_buf_str(&got).p, kap_buf_str(&wanted[i]).p);
+        /* Damage to this block must not affect those that are read after it. */
+        blocks[i].p[kap_random_below(r, blocks[i].n)] ^= 0x55;
+        assert_true(kap_logged_read_points(&c.names, kap_buf_str(&blocks[i]), &c.batch) || c.batch.n == 0);
+        kap_buf_done(&blocks[i]);
+        kap_buf_done(&wanted[i]);
+    }
+    close_codec(&c);
+}
+
+TEST(random_blocks_are_read_in_reverse_order)
+{
+    for_seeds(100, check_blocks);
+}
+
+TEST(only_changes_are_stored_for_the_series_within_the_limit)
+{
+    struct codec c;
+    open_codec(&c, 1);
+    (void)encode_lines(&c, "m,h=a id=\"0123456789\",load=0.1,up=t,rx=100000000000i 0");
+    const struct kap_logged_blocks next = encode_lines(&c, "m,h=a id=\"0123456789\",load=0.1,up=t,rx=100000000003i 0");
+    assert_int_equal(next.names.n, 0);
+    STR_EQ(next.points, "\x04\x08\x06"); /* These are the head, the mask and the difference. */
+    (void)encode_lines(&c, "m,h=b id=\"0123456789\",load=0.1,up=t,rx=100000000003i 0");
+    assert_int_equal(c.names.nbaselines, 1);
+    close_codec(&c);
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
