@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "protocol/members/member.h"
 #include "protocol/replicated_log/impl.h"
+#include "net/rpc/compression.h"
 #include "net/rpc/rpc.h"
 #include <stdlib.h>
 
@@ -353,6 +354,9 @@ static void at_the_frames(struct kap_str bytes)
         if (n <= 0)
             break;
         expect((size_t)n <= bytes.n && frame.body.n <= (size_t)n);
+        KAP_AUTO_BUF struct kap_buf message = { 0 };
+        if (frame.type == KAP_RPC_COMPRESSED_MESSAGE && kap_rpc_decompress_message(frame.body, &message))
+            expect(message.n <= KAP_RPC_FRAME_BYTES);
         bytes = kap_strn(bytes.p + n, bytes.n - (size_t)n);
     }
 }

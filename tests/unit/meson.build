@@ -213,6 +213,7 @@ unit_tests = {
         'client',
     ],
     'net/rpc': [
+        'compression',
         'net',
     ],
     'oncall': [

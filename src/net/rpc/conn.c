@@ -79,6 +79,8 @@ void kap_rpc_net_unref(struct kap_rpc_net *net)
     }
     kap_free(net->peers);
     kap_map_free(net->inbound);
+    kap_rpc_compressor_done(&net->compressor);
+    kap_buf_done(&net->decompressed);
     kap_free(net);
 }
 

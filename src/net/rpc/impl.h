@@ -16,6 +16,7 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "net/rpc/compression.h"
 
 enum {
     /* Approximate size limit for a frame from a stranger. */
@@ -155,6 +156,9 @@ struct kap_rpc_net {
     struct call *calls;
     /* Maps our own number for each received request to its struct inbound. */
     struct kap_map *inbound;
+    struct kap_rpc_compressor compressor;
+    /* The latest message that arrived compressed. */
+    struct kap_buf decompressed;
     /* The latest ID of an outgoing call, and the latest number of a received request. */
     uint64_t last_call, last_inbound;
     bool is_closing;

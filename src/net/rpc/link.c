@@ -256,17 +256,27 @@ static bool is_member_conn(const struct conn *c)
     return c->linked_peer || (c->is_close_queued && c->welcome == KAP_WELCOME_MEMBER && !c->hello.is_one_call);
 }
 
-static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
+static void on_message(struct conn *c, const struct kap_rpc_frame *f)
 {
     struct kap_rpc_net *net = c->net;
+    const bool is_compressed = f->type == KAP_RPC_COMPRESSED_MESSAGE;
+    if (!is_member_conn(c) || f->channel == KAP_RPC_NONE || f->channel >= KAP_RPC_CHANNELS)
+        return; /* Dropping a message is safe, because senders repeat what is important. */
+    if (is_compressed && !kap_rpc_decompress_message(f->body, &net->decompressed)) {
+        kap_rpc_conn_reject(c, "a compressed message cannot be read");
+        return;
+    }
+    net->stats.messages_in++;
+    net->io.message(net->io.ctx, kap_str(c->hello.member_id), (enum kap_rpc_channel)f->channel,
+                    is_compressed ? kap_buf_str(&net->decompressed) : f->body);
+}
+
+static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
+{
     switch (f->type) {
     case KAP_RPC_HELLO: on_hello(c, f->body); break;
     case KAP_RPC_MESSAGE:
-        if (!is_member_conn(c) || f->channel == KAP_RPC_NONE || f->channel >= KAP_RPC_CHANNELS)
-            break; /* Dropping a message is safe, because senders repeat what is important. */
-        net->stats.messages_in++;
-        net->io.message(net->io.ctx, kap_str(c->hello.member_id), (enum kap_rpc_channel)f->channel, f->body);
-        break;
+    case KAP_RPC_COMPRESSED_MESSAGE: on_message(c, f); break;
     case KAP_RPC_REQUEST: on_request(c, f); break;
     case KAP_RPC_RESPONSE:
     case KAP_RPC_ERROR: on_response(c, f); break;

@@ -1,4 +1,5 @@
 sources += files(
+    'compression.c',
     'conn.c',
     'link.c',
     'net.c',

@@ -63,6 +63,8 @@ enum kap_rpc_type {
     KAP_RPC_PONG,
     /* The sender closes the connection. The body is a Failure message with the reason. */
     KAP_RPC_GOODBYE,
+    /* A one-way message in the form of compression.h. Since protocol 7. */
+    KAP_RPC_COMPRESSED_MESSAGE,
 };
 
 /* The subsystem that handles a message or request, and so the format of its body. */

@@ -658,6 +658,31 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
     kap_rpc_net_close(a.net);
 }
 
+TEST_WITH(test_only_the_log_is_compressed_and_not_for_0_4_0, set_up, tear_down)
+{
+    static struct node a;
+    static const char zeros[4000];
+    const struct {
+        uint32_t protocol;
+        enum kap_rpc_channel channel;
+        enum kap_rpc_type type;
+    } cases[] = { { 6, KAP_RPC_REPLOG, KAP_RPC_MESSAGE },
+                  { 7, KAP_RPC_CATALOG, KAP_RPC_MESSAGE },
+                  { 7, KAP_RPC_REPLOG, KAP_RPC_COMPRESSED_MESSAGE } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+        node_open_with(&a, 0, cluster, NULL);
+        kap_rpc_net_set_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), KAP_STR("no port"), KAP_STR("") }, 1);
+        const int s = dial_node(&a);
+        say_hello(s, 2, cases[i].protocol);
+        run_until(&a.linked);
+        assert_true(kap_rpc_net_send(a.net, kap_str(ids[1]), cases[i].channel, kap_strn(zeros, sizeof zeros)));
+        assert_int_equal(read_until(s, cases[i].type, &bytes).body.n == sizeof zeros, cases[i].type == KAP_RPC_MESSAGE);
+        close(s);
+        kap_rpc_net_close(a.net);
+    }
+}
+
 TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, set_up, tear_down)
 {
     static struct node a;

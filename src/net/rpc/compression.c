@@ -1,0 +1,62 @@
+/* Compresses and decompresses messages between members. compression.h describes the format. */
+#include "net/rpc/compression.h"
+
+#include "base/data/binary.h"
+#include "base/mem.h"
+#include "base/snappy.h"
+
+enum {
+    START_BYTES = 160,
+    /* A smaller message has little to gain, and a larger one would block the loop for milliseconds. */
+    MIN_BYTES = 1 << 10,
+    MAX_BYTES = 1 << 20,
+    /* Of data that hardly shrink, such as bulk writes of floats, about one part in this many is tried. */
+    SKIP_FACTOR = 8,
+};
+
+void kap_rpc_compressor_done(struct kap_rpc_compressor *c)
+{
+    kap_buf_done(&c->tail);
+    kap_buf_done(&c->compressed_tail);
+    kap_buf_done(&c->body);
+}
+
+/* Replaces the stored tail. Returns false, and stores none, unless compression saves a third. */
+static bool compress_tail(struct kap_rpc_compressor *c, struct kap_str tail)
+{
+    kap_buf_reset(&c->tail);
+    kap_buf_reset(&c->compressed_tail);
+    if (c->bytes_to_skip) {
+        c->bytes_to_skip -= KAP_MIN(c->bytes_to_skip, tail.n);
+        return false;
+    }
+    kap_snappy_compress(tail, &c->compressed_tail);
+    if (c->compressed_tail.n > tail.n - tail.n / 3) {
+        c->bytes_to_skip = SKIP_FACTOR * tail.n;
+        return false;
+    }
+    kap_buf_add(&c->tail, tail);
+    return true;
+}
+
+struct kap_str kap_rpc_compress_message(struct kap_rpc_compressor *c, struct kap_str message)
+{
+    if (message.n < MIN_BYTES || message.n > MAX_BYTES)
+        return KAP_STR("");
+    const bool has_same_tail = message.n <= c->tail.n + (size_t)2 * START_BYTES &&
+                               kap_str_has_suffix(message, kap_buf_str(&c->tail));
+    if (!has_same_tail && !compress_tail(c, kap_strn(message.p + START_BYTES, message.n - START_BYTES)))
+        return KAP_STR("");
+    kap_buf_reset(&c->body);
+    kap_add_str(&c->body, kap_strn(message.p, message.n - c->tail.n));
+    kap_buf_add(&c->body, kap_buf_str(&c->compressed_tail));
+    return kap_buf_str(&c->body);
+}
+
+bool kap_rpc_decompress_message(struct kap_str body, struct kap_buf *ret)
+{
+    struct kap_reader in = { .in = body };
+    kap_buf_reset(ret);
+    kap_buf_add(ret, kap_get_bytes(&in, "start"));
+    return !in.bad && kap_snappy_decompress(in.in, MAX_BYTES, ret);
+}
