@@ -282,9 +282,56 @@ static struct kap_series *get_series(struct reader *r, uint64_t number)
     return r->series[index];
 }
 
+/* The field names of the shapes that this thread has read lately. Each write of an agent defines the same shapes again,
+ * and looking up every name would take longer than reading the values. Interned names are never freed. */
+enum { RECENT_SHAPES = 64, RECENT_NAMES = 640 };
+static _Thread_local struct {
+    struct recent_shape {
+        /* The hash of the encoded fields, and their range in `names`. */
+        uint64_t hash;
+        uint32_t first, n;
+    } shapes[RECENT_SHAPES];
+    const struct kap_sym *names[RECENT_NAMES];
+    uint32_t nshapes, nnames;
+} recent;
+
+/* Returns the hash of the `n` encoded fields with which the input begins. */
+static uint64_t hash_fields(struct kap_str input, size_t n)
+{
+    struct kap_reader in = { .in = input };
+    for (size_t k = 0; k < n; k++) {
+        (void)kap_get_bytes(&in, "field");
+        (void)kap_get_byte(&in, "type");
+    }
+    return kap_str_hash(kap_strn(input.p, input.n - in.in.n));
+}
+
+/* Returns NULL if no recent shape has these fields. */
+static const struct kap_sym *const *find_recent_names(uint64_t hash, size_t n)
+{
+    for (const struct recent_shape *s = recent.shapes; s < recent.shapes + recent.nshapes; s++)
+        if (s->hash == hash && s->n == n)
+            return recent.names + s->first;
+    return NULL;
+}
+
+/* Adds a shape to the recent ones, which are all forgotten if there is no space for it. */
+static void remember_names(uint64_t hash, const struct kap_line_shape *shape)
+{
+    if (shape->n > RECENT_NAMES)
+        return;
+    if (recent.nshapes == RECENT_SHAPES || recent.nnames + shape->n > RECENT_NAMES)
+        recent.nshapes = recent.nnames = 0;
+    recent.shapes[recent.nshapes++] = (struct recent_shape){ hash, recent.nnames, shape->n };
+    for (uint32_t k = 0; k < shape->n; k++)
+        recent.names[recent.nnames++] = shape->fields[k].key;
+}
+
 static struct decoded_shape get_new_shape(struct reader *r)
 {
     const size_t n = kap_get_count(&r->in, "fields");
+    const uint64_t hash = hash_fields(r->in.in, n);
+    const struct kap_sym *const *known = find_recent_names(hash, n);
     struct decoded_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = n > 0 };
     for (size_t k = 0; k < n && !r->in.bad; k++) {
         const struct kap_str name = kap_get_bytes(&r->in, "field");
@@ -293,7 +340,7 @@ static struct decoded_shape get_new_shape(struct reader *r)
             kap_reader_fail(&r->in, "type");
         new.only_numbers &= type == KAP_FLOAT || type == KAP_INT;
         new.floats |= type == KAP_FLOAT &&k < 64 ? UINT64_C(1) << k : 0;
-        const struct kap_sym *key = r->in.bad ? NULL : kap_series_intern_name(r->lp->cache, name);
+        const struct kap_sym *key = r->in.bad ? NULL : known ? known[k] : kap_series_intern_name(r->lp->cache, name);
         new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
         if (!key && !r->in.bad && !new.is_refused) {
             struct kap_error why;
@@ -302,6 +349,8 @@ static struct decoded_shape get_new_shape(struct reader *r)
             new.is_refused = true;
         }
     }
+    if (!known && !r->in.bad && !new.is_refused)
+        remember_names(hash, new.shape);
     return new;
 }
 
