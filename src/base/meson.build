@@ -68,6 +68,7 @@ sources += files(
     'tz.c',
     'url.c',
     'uuid.c',
+    'wakeups.c',
     'yaml.c',
 )
 configure_file(input: 'version.h.in', output: 'version.h', configuration: {'version': meson.project_version()})

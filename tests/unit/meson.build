@@ -93,6 +93,7 @@ unit_tests = {
         'timer',
         'tz',
         'url',
+        'wakeups',
         'yaml',
     ],
     'base/data': [

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/problems.h"
 #include "base/thread.h"
+#include "base/wakeups.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -198,6 +199,8 @@ static void *run_event_loop(void *arg)
     struct kap_http_thread *t = current = arg;
     const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->is_stopping) {
+        if (t->pause_until_ns && count_connections(t) >= MANY_CONNECTIONS)
+            kap_wakeups_hold();
         kap_admission_begin_pass(t->admission);
         if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
             resume_accepting(t);
@@ -206,6 +209,7 @@ static void *run_event_loop(void *arg)
         kap_idle_buffers_release(&t->idle_buffers);
         if (t->watches)
             call_watches(t);
+        kap_wakeups_release();
         wait_for_work(t, library_fd, kap_admission_end_pass(t->admission));
     }
     return NULL;

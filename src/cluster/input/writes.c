@@ -14,6 +14,7 @@
 #include "base/lock_order.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
+#include "base/wakeups.h"
 #include "cluster/input/entries.h"
 
 #include <assert.h>
@@ -36,6 +37,8 @@ enum {
     EARLY_BYTES = 8 << 20,
     /* Once this many bytes of writes are pending, no more lines are accepted. */
     LINES_BYTES = 64 << 20,
+    /* Once this many bytes of writes are pending, they no longer wait for the end of their burst. */
+    GATHERED_BYTES = 256 << 10,
 };
 
 /* --- Queueing and completing writes --- */
@@ -139,7 +142,27 @@ void cluster_input_propose_all(void *cluster_input)
         kap_replog_driver_schedule_run(o->opts.replog_driver);
 }
 
-/* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`. */
+/* Makes the control loop propose the queued writes. The caller holds `lock`. */
+static void post_writes(struct kap_cluster_input *o)
+{
+    if (!o->writes || o->is_posted)
+        return;
+    kap_loop_post(o->opts.loop, cluster_input_propose_all, o);
+    o->is_posted = true;
+}
+
+static void post_gathered_writes(void *cluster_input)
+{
+    struct kap_cluster_input *o = cluster_input;
+    kap_lock(&o->lock);
+    post_writes(o);
+    kap_unlock(&o->lock);
+}
+
+/* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`.
+ *
+ * The clients' writes of one burst (base/wakeups.h) are proposed together, so that they share their messages, their
+ * acknowledgements and their commit. */
 static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     assert(kap_lock_is_held(&o->lock));
@@ -147,9 +170,9 @@ static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w
     *(o->writes ? &o->last_write->next : &o->writes) = w;
     o->last_write = w;
     o->write_bytes += w->bytes.n;
-    if (!o->is_posted)
-        kap_loop_post(o->opts.loop, cluster_input_propose_all, o);
-    o->is_posted = true;
+    const bool may_wait = w->client && w->points && o->write_bytes < GATHERED_BYTES;
+    if (!may_wait || !kap_wakeups_defer(post_gathered_writes, o))
+        post_writes(o);
 }
 
 /* Queues a committed write again, or refuses it. Its entry was skipped here, and the view that committed it may have
