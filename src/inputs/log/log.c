@@ -6,19 +6,26 @@
 
 #include "base/activity.h"
 #include "base/duration.h"
+#include "base/files.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/wakeups.h"
 #include "base/data/binary.h"
 #include "inputs/log/bookmarks.h"
 #include "inputs/log/files.h"
 #include "inputs/log/old_journal.h"
 
+#include <errno.h>
+#include <poll.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
 /* The rate limit is a token bucket that counts time. These are the cost of one point, and the bucket's capacity. */
 #define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_PER_SECOND)
 #define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
 #define PAUSE_NS (10 * KAP_S) /* After a burst that exceeds the bucket, points are logged again within this time. */
-#define GATHER_NS KAP_MS      /* The pause between two writes while entries keep arriving. */
+#define GATHER_NS KAP_MS      /* The longest time for which an entry waits for further ones. */
 #define RETRY_NS KAP_S /* Points are left out for this long after a failed write, or when the disk is too slow. */
 /* How long the warning lasts after points were left out. */
 #define WARNING_NS KAP_MINUTE
@@ -52,6 +59,9 @@ struct kap_input_log {
     int64_t age_ns;
     pthread_t thread;
     bool has_thread;
+    /* A timerfd that wakes the thread. Unlike a condition variable, it can be given a deadline while the thread sleeps. */
+    int timer;
+    _Atomic bool is_closing;
 
     /* Protects `retention` and `files`, except `files.log.waiting`. Take it before `lock`. */
     kap_mutex files_lock;
@@ -60,11 +70,10 @@ struct kap_input_log {
 
     /* Protects `files.log.waiting`, whose entries have no checksums yet, and all following fields. */
     kap_mutex lock;
-    /* `added` wakes the writing thread for new entries. `closed` ends its pause between two writes when the log is
-     * closed. */
-    pthread_cond_t added, closed;
-    /* `is_sleeping`: the writing thread waits for `added`. `is_closing`: the thread is to end. */
-    bool is_sleeping, is_closing;
+    /* The timer has been set for the queued entries. */
+    bool is_write_scheduled;
+    /* When it was last set, by the system's monotonic clock. */
+    int64_t scheduled_ns;
     /* Encodes points with the dictionary of the current segment. If NULL, the next entry begins a new segment. */
     struct kap_logged_writer *writer;
     /* Index of the latest entry. */
@@ -228,14 +237,38 @@ bool kap_input_log_is_accepting(struct kap_input_log *log)
     return until_ns == 0 || kap_clock_mono(log->clock) >= until_ns;
 }
 
-/* Releases `lock`, and wakes the writing thread if it sleeps and entries are queued. */
+/* Wakes the writing thread after a delay of less than a second. It needs no lock. */
+static void wake_writer(const struct kap_input_log *log, int64_t delay_ns)
+{
+    /* A value of 0 would stop the timer. */
+    (void)timerfd_settime(log->timer, 0, &(struct itimerspec){ .it_value.tv_nsec = (long)delay_ns + 1 }, NULL);
+}
+
+/* Has the queued entries written at once. It takes `lock` itself. */
+static void end_gathering(void *input_log)
+{
+    struct kap_input_log *log = input_log;
+    kap_lock(&log->lock);
+    const bool has_entries = log->files.log.waiting.n > 0;
+    kap_unlock(&log->lock);
+    if (has_entries)
+        wake_writer(log, 0);
+}
+
+/* Releases `lock`, and schedules the writing of the queued entries. A lone entry is written at once. Entries that keep
+ * arriving are gathered for GATHER_NS, or until the end of their burst (base/wakeups.h) if that is sooner. */
 static void unlock_and_wake(struct kap_input_log *log)
 {
-    const bool wakes = log->is_sleeping && log->files.log.waiting.n > 0;
-    log->is_sleeping = log->is_sleeping && !wakes;
+    if (log->is_write_scheduled || log->files.log.waiting.n == 0) {
+        kap_unlock(&log->lock);
+        return;
+    }
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    const bool should_gather = kap_wakeups_defer(end_gathering, log) || now_ns - log->scheduled_ns < 2 * GATHER_NS;
+    log->is_write_scheduled = true;
+    log->scheduled_ns = now_ns;
     kap_unlock(&log->lock);
-    if (wakes)
-        pthread_cond_signal(&log->added);
+    wake_writer(log, should_gather ? GATHER_NS : 0);
 }
 
 /* Returns true if a starting task can count on reading from the log what is added now. */
@@ -504,6 +537,7 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     const bool should_seal = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
     log->stats.written_bytes += log->files.log.waiting.n;
     kap_seglog_take_waiting(&log->files.log);
+    log->is_write_scheduled = false;
     log->waiting_points = 0;
     if (should_seal)
         kap_logged_writer_free(KAP_STEAL(log->writer));
@@ -545,24 +579,12 @@ static void *run_writer(void *arg)
 {
     struct kap_input_log *log = arg;
     const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->files.log.opts.span_ns, KAP_S), KAP_MINUTE) : KAP_MINUTE;
-    kap_lock(&log->lock);
-    for (int64_t written_ns = 0; !log->is_closing;) {
-        log->is_sleeping = log->files.log.waiting.n == 0;
-        if (log->is_sleeping)
-            (void)kap_cond_wait_for(&log->added, &log->lock, idle_ns);
-        const bool is_idle = log->files.log.waiting.n == 0;
-        log->is_sleeping = false;
-        kap_unlock(&log->lock);
-        /* Pause to gather entries only if they keep arriving. After a single entry, the pause would just wake this
-         * thread once more. */
-        const bool should_gather = kap_clock_mono(&kap_clock_system) - written_ns < 2 * GATHER_NS;
+    while (!log->is_closing) {
+        uint64_t expirations;
+        const bool is_idle = poll(&(struct pollfd){ log->timer, POLLIN, 0 }, 1, (int)(idle_ns / KAP_MS)) == 0;
+        (void)!read(log->timer, &expirations, sizeof expirations);
         write_waiting(log, is_idle);
-        written_ns = kap_clock_mono(&kap_clock_system);
-        kap_lock(&log->lock);
-        if (should_gather && !log->is_closing)
-            (void)kap_cond_wait_for(&log->closed, &log->lock, GATHER_NS);
     }
-    kap_unlock(&log->lock);
     return NULL;
 }
 
@@ -634,6 +656,9 @@ static enum kap_status start_log(struct kap_input_log *log, const struct kap_inp
     log->bookmarks.changes = log->bookmarks.noted = log->files.has_bookmarks;
     convert_old_journal(log);
     kap_input_log_flush(log);
+    log->timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK);
+    if (log->timer < 0)
+        return kap_fail(err, KAP_ELIMIT, "cannot create a timer: %s", strerror(errno));
     log->has_thread = kap_thread_start(&log->thread, "input log", run_writer, log) == 0;
     return log->has_thread ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start a thread");
 }
@@ -648,8 +673,7 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
     log->stats.complete_after_ns = INT64_MAX;
     kap_mutex_init(&log->files_lock, "log/log:files");
     kap_mutex_init(&log->lock, "log/log");
-    pthread_cond_init(&log->added, NULL);
-    pthread_cond_init(&log->closed, NULL);
+    log->timer = -1;
     const enum kap_status st = start_log(log, opts, err);
     if (st == KAP_OK)
         *ret = log;
@@ -662,19 +686,16 @@ void kap_input_log_close(struct kap_input_log *log)
 {
     if (!log)
         return;
-    kap_lock(&log->lock);
     log->is_closing = true;
-    pthread_cond_signal(&log->added);
-    pthread_cond_signal(&log->closed);
-    kap_unlock(&log->lock);
-    if (log->has_thread)
+    if (log->has_thread) {
+        wake_writer(log, 0);
         kap_thread_join(log->thread);
+    }
     kap_input_log_flush(log);
     kap_log_files_close(&log->files);
     kap_logged_writer_free(log->writer);
     kap_buf_done(&log->bookmarks.list);
-    pthread_cond_destroy(&log->closed);
-    pthread_cond_destroy(&log->added);
+    kap_close(&log->timer);
     kap_mutex_destroy(&log->lock);
     kap_mutex_destroy(&log->files_lock);
     kap_free(log);

@@ -3,6 +3,7 @@
 #include "storage/dir.h"
 
 #include "base/duration.h"
+#include "base/wakeups.h"
 #include "base/data/packed.h"
 #include "inputs/log/bookmarks.h"
 #include "inputs/log/entries.h"
@@ -227,6 +228,22 @@ TEST_WITH(a_series_is_stored_once_in_a_segment, begin, drop_test_dir)
     const uint64_t first = kap_input_log_stats(w.log).bytes;
     add(&w, "measurement,region=a-long-name-of-a-region,host=a-long-name-of-a-host a_long_name_of_a_field=2 2");
     assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 6 + 3 + 2);
+    close_log(&w);
+}
+
+TEST_WITH(entries_do_not_wait_for_the_end_of_a_long_burst, begin, drop_test_dir)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    parse(&w, "m v=1 1");
+    kap_wakeups_hold();
+    for (uint64_t n = 1; n <= 3; n++) {
+        kap_input_log_add(w.log, ++now_ns, &w.batch, true);
+        for (int i = 0; i < 3000 && kap_input_log_stats(w.log).points < n; i++)
+            usleep(10000);
+        assert_int_equal(kap_input_log_stats(w.log).points, n);
+    }
+    kap_wakeups_release();
     close_log(&w);
 }
 
