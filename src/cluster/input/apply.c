@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "base/thread.h"
+#include "base/wakeups.h"
 #include "cluster/input/entries.h"
 #include "inputs/log/log.h"
 #include "stream/engine/messages.h"
@@ -77,6 +78,11 @@ static void report_full(void *cluster_input)
     kap_replog_driver_schedule_run(o->opts.replog_driver);
 }
 
+static void wake_apply_thread(void *cluster_input)
+{
+    pthread_cond_signal(&((struct kap_cluster_input *)cluster_input)->has_items);
+}
+
 void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item)
 {
     kap_lock(&o->lock);
@@ -89,7 +95,8 @@ void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_
     if (was_full != (o->item_bytes >= FULL_BYTES))
         kap_loop_post(o->opts.loop, report_full, o);
     kap_unlock(&o->lock);
-    pthread_cond_signal(&o->has_items);
+    if (!kap_wakeups_defer(wake_apply_thread, o))
+        wake_apply_thread(o);
     if (is_stuck)
         kap_log_often(KAP_LOG_ERROR, "cluster",
                       "the tasks of this member do not keep up with those of the others, and miss points");

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
+#include "base/wakeups.h"
 #include "protocol/replicated_log/health.h"
 #include "storage/stall.h"
 
@@ -119,8 +120,10 @@ static void run_due_work(void *driver)
         return;
     const int64_t now_ns = kap_clock_mono(d->opts.clock);
     const bool is_tick_due = kap_replog_deadline(d->replog) <= now_ns;
+    kap_wakeups_hold();
     if (is_tick_due)
         kap_replog_tick(d->replog);
+    kap_wakeups_release();
     const int64_t client_deadline_ns = d->hooks.after_run(d->hooks.ctx, now_ns, is_tick_due);
     publish_view(d);
     exchange_health(d, now_ns);
@@ -156,7 +159,9 @@ void kap_replog_driver_set_members(struct kap_replog_driver *d, const struct kap
 void kap_replog_driver_receive_message(struct kap_replog_driver *d, struct kap_str member, struct kap_str bytes)
 {
     d->hooks.before_message(d->hooks.ctx);
+    kap_wakeups_hold();
     kap_replog_receive(d->replog, member, bytes);
+    kap_wakeups_release();
     kap_replog_driver_schedule_run(d);
 }
 
