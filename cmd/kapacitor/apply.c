@@ -479,7 +479,8 @@ static const struct definition *find_template_user(const struct definitions *wan
     return NULL;
 }
 
-/* Returns true, and reports a failure, if `d` is a template that -prune-all would remove although a task file needs it. */
+/* Returns true, and reports a failure, if `d` is a template that -prune-all would remove although a task file needs
+ * it. */
 static bool refuse_used_template(const struct definitions *wanted, const struct definitions *current,
                                  const struct definition *d, struct apply_run *r)
 {

@@ -432,8 +432,8 @@ static void add_shift_change(const json_t *preview, const char *key, const char 
     kap_buf_addc(out, '\n');
 }
 
-/* Appends who is on call before and after a schedule is replaced. A failure appends nothing: servers up to 0.4.0 have no
- * preview, and an invalid schedule is reported when it is validated or stored. */
+/* Appends who is on call before and after a schedule is replaced. A failure appends nothing: servers up to 0.4.0 have
+ * no preview, and an invalid schedule is reported when it is validated or stored. */
 static void add_preview(struct kap_client *c, const json_t *schedule, struct kap_buf *out)
 {
     json_t *preview = NULL;

@@ -1,5 +1,5 @@
-/* The part of `kapacitor export` for "services": the elements of the configuration, such as a Slack workspace or the mail
- * server, that have options which were set in the console or through the API. Each becomes a file in config/. */
+/* The part of `kapacitor export` for "services": the elements of the configuration, such as a Slack workspace or the
+ * mail server, that have options which were set in the console or through the API. Each becomes a file in config/. */
 #ifndef KAP_CMD_KAPACITOR_EXPORT_SERVICES_H
 #define KAP_CMD_KAPACITOR_EXPORT_SERVICES_H
 

@@ -1,7 +1,7 @@
 /* The entry point of `kapacitor`, the command-line client of the server's HTTP API. It parses the global flags, finds
- * the command by the forms in syntax.c, creates the HTTP client and runs the command. It also implements the kap_command
- * functions of commands.h that print a usage error, or a command's output as text or JSON. Those that return an int
- * return the program's exit code. */
+ * the command by the forms in syntax.c, creates the HTTP client and runs the command. It also implements the
+ * kap_command functions of commands.h that print a usage error, or a command's output as text or JSON. Those that
+ * return an int return the program's exit code. */
 #include "base/files.h"
 #include "base/gotime.h"
 #include "base/mem.h"

@@ -1,7 +1,7 @@
 /* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
  * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
- * ends them. `retire` removes hosts from all rules. `why` explains who was notified of an alert, and `route` who would be. `end-links` revokes all links in
- * notifications that acknowledge or silence an alert without a login.
+ * ends them. `retire` removes hosts from all rules. `why` explains who was notified of an alert, and `route` who would
+ * be. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
  * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
@@ -131,7 +131,8 @@ static int retire_hosts(struct kap_client *c, char **names, size_t n)
     return out.n ? kap_command_print(&out) : 0;
 }
 
-/* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID: REASON". */
+/* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID:
+ * REASON". */
 static void add_decision(const json_t *response, struct kap_buf *out)
 {
     KAP_AUTO_FREE char *prefix = kap_asprintf("%s: ", kap_json_get_cstr(response, "id"));

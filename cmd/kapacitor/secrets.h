@@ -18,11 +18,12 @@ enum kap_status secrets_insert_placeholders(struct definition *d, struct kap_err
 /* Reads the secrets of all references into the bodies. A definition whose secret cannot be read gets an error. */
 void secrets_resolve_all(struct definitions *all);
 /* Returns true if the file's definition `wanted` is equivalent to the server's `current`. Otherwise appends the
- * differences to `diff`, like definition_is_same(). That text hides, on both sides, the secret options, the keys in URLs, and the values for which the file has references. */
+ * differences to `diff`, like definition_is_same(). That text hides, on both sides, the secret options, the keys in
+ * URLs, and the values for which the file has references. */
 bool secrets_compare_definitions(const struct definition *wanted, const struct definition *current, const char *margin,
                                  struct kap_buf *diff);
-/* Appends "CURRENT -> WANTED" for the member `key` of a person, a schedule, a user or a configuration section. The secret
- * options of contacts, the URL of a calendar and the keys in other URLs are hidden. Either value may be NULL. */
+/* Appends "CURRENT -> WANTED" for the member `key` of a person, a schedule, a user or a configuration section. The
+ * secret options of contacts, the URL of a calendar and the keys in other URLs are hidden. Either value may be NULL. */
 void secrets_describe_change(const char *key, const json_t *wanted, const json_t *current, struct kap_buf *out);
 /* Returns a new copy of the body in which a fixed text, the "mask", replaces each secret: the options that handlers and
  * nodes declare secret, and the URL of a calendar. */

@@ -1,5 +1,5 @@
-/* The command `kapacitord init` (init.h). It creates a new folder with the cluster's secrets, and in it one folder for each
- * member, whose files belong into /etc/kapacitor. All files are first prepared in memory, so that a mistake in the
+/* The command `kapacitord init` (init.h). It creates a new folder with the cluster's secrets, and in it one folder for
+ * each member, whose files belong into /etc/kapacitor. All files are first prepared in memory, so that a mistake in the
  * arguments leaves nothing behind. The server needs nothing special for them: it creates the admin and joins the other
  * members as its configuration says. */
 #include "init.h"

@@ -23,7 +23,8 @@
  * title     The headline of a notification. {subject} and {host} stand for the subject and, with the scope MEMBER, the
  *           member. Of "[is/was]", an open problem has the first form and a recovery the second.
  * meaning   What has happened, in Markdown. Only the manual has it, because a notification has the problem's own text.
- * advice    What to do, in Markdown. Notifications, `kapacitor-ctl status` and the console have it without the links. */
+ * advice    What to do, in Markdown. Notifications, `kapacitor-ctl status` and the console have it without the
+ * links. */
 
 /* clang-format off */
 /*   constant, name, tag, scope, severity, show, alert, lasts, title, meaning, advice */

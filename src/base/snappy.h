@@ -1,5 +1,5 @@
-/* Compression with Snappy, for data that the server itself reads again. It saves less than gzip, but takes a fraction of
- * the time. The functions are thread-safe, and their output buffers must have no size limit. */
+/* Compression with Snappy, for data that the server itself reads again. It saves less than gzip, but takes a fraction
+ * of the time. The functions are thread-safe, and their output buffers must have no size limit. */
 #ifndef KAP_BASE_SNAPPY_H
 #define KAP_BASE_SNAPPY_H
 

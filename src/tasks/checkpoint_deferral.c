@@ -21,7 +21,8 @@ enum {
     MIN_TOTAL_BYTES = 4 << 20,
     /* A checkpoint is postponed for at most this many rounds. */
     MAX_POSTPONED_ROUNDS = 30,
-    /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf hosts. */
+    /* It is postponed for fewer rounds once there are this many points to replay: 10 minutes of 1,000 Telegraf
+     * hosts. */
     LONG_REPLAY_POINTS = 3000000,
     LONG_REPLAY_ROUNDS = 10,
     /* Most points to replay: 5 minutes of 10,000 Telegraf hosts. */

@@ -42,8 +42,8 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
     return KAP_OK;
 }
 
-/* Explains a JSON body without quotes, which YAML reads as a map or a list. Returns KAP_ENOTFOUND for all other options,
- * which `props` then reads. */
+/* Explains a JSON body without quotes, which YAML reads as a map or a list. Returns KAP_ENOTFOUND for all other
+ * options, which `props` then reads. */
 static enum kap_status refuse_unquoted_body(void *options, struct kap_arena *arena, const char *key,
                                             const json_t *value, struct kap_error *err)
 {

@@ -29,7 +29,8 @@ static struct kap_str read_subject(const struct kap_problem_type *type, const st
     return first;
 }
 
-/* Turns "at HOST: TEXT" into "TEXT (reported by HOST)", so that the reporting member is not taken for the faulty one. */
+/* Turns "at HOST: TEXT" into "TEXT (reported by HOST)", so that the reporting member is not taken for the faulty
+ * one. */
 static struct kap_str describe_cause(struct kap_str message, struct kap_arena *arena)
 {
     const struct kap_str prefix = KAP_STR("at ");

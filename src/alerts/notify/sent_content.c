@@ -1,6 +1,6 @@
 /* Hides secrets in the texts and URLs of sent notifications, and in the errors about them (see sent_content.h). Known
- * secrets are searched for (base/redact.h). Others are recognised by the name before them, or by their look in the path of a
- * URL. */
+ * secrets are searched for (base/redact.h). Others are recognised by the name before them, or by their look in the path
+ * of a URL. */
 #include "alerts/notify/sent_content.h"
 
 #include "alerts/notify/action_link.h"
@@ -124,7 +124,8 @@ static bool is_part_of_word(char c)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-/* This handles forms such as "token": "..", token=.. and Token: .. . With `is_prose`, a colon counts only before a quoted value, so that "invalid token: expired" stays readable. */
+/* This handles forms such as "token": "..", token=.. and Token: .. . With `is_prose`, a colon counts only before a
+ * quoted value, so that "invalid token: expired" stays readable. */
 static void hide_named(struct kap_buf *out, struct kap_str s, const char *separators, bool is_prose)
 {
     size_t from = 0;

@@ -95,7 +95,8 @@ struct kap_nflog_entry {
     enum kap_send_result result : 3;
     /* Result that the list of alerts shows: that of the first notification since the row's level changed. */
     enum kap_send_result listed_result : 3;
-    /* Applies if `listed_result` is REFUSED: the service had accepted the call or SMS, but could not reach the person. */
+    /* Applies if `listed_result` is REFUSED: the service had accepted the call or SMS, but could not reach the
+     * person. */
     bool is_unanswered : 1;
     /* The destination was sent the open alert, but not yet its recovery. */
     bool is_open : 1;

@@ -268,7 +268,8 @@ void kap_command_take_over(const struct kap_alert_lookup *who, struct kap_former
     add_time(out, former.last_ns);
 }
 
-/* Moves the rows that the group has taken over from another task's anonymous topic to its own, which has the handlers now. */
+/* Moves the rows that the group has taken over from another task's anonymous topic to its own, which has the handlers
+ * now. */
 static void move_inherited_rows(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_effects *effects)
 {
     const struct rows rows = find_group_rows(ts, kap_alert_source_make_key(who->task, who->group));

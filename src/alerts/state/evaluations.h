@@ -22,13 +22,15 @@ void kap_evaluations_renew(struct kap_str task, int64_t valid_ns);
 /* Forgets a task that no longer runs on this member. Does nothing for an unknown one. */
 void kap_evaluations_forget(struct kap_str task);
 
-/* Tells the leader which of the tasks with alerts have an expired evaluation on this member, if any has. Call it once a second, without the lock of the topics. */
+/* Tells the leader which of the tasks with alerts have an expired evaluation on this member, if any has. Call it once a
+ * second, without the lock of the topics. */
 void kap_evaluations_report_expired(struct kap_topics *ts);
 /* Adds a task to the command of that report, and begins the command if `out` is empty. */
 void kap_command_add_unevaluated(struct kap_str task, struct kap_buf *out);
 /* Records on the leader that a member has reported the task. The lock of the topics must be held. */
 void kap_evaluations_note_report(struct kap_topics *ts, struct kap_str task);
-/* Returns whether only rules with expired evaluations keep the alert open. `ev` is an event of the alert. Reports count only for rules that do not run on this member. The lock of the topics must be held. */
+/* Returns whether only rules with expired evaluations keep the alert open. `ev` is an event of the alert. Reports count
+ * only for rules that do not run on this member. The lock of the topics must be held. */
 bool kap_evaluations_have_expired(const struct kap_topics *ts, const struct kap_active_alert *o,
                                   const struct kap_event *ev);
 

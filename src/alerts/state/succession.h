@@ -28,12 +28,14 @@ void kap_command_take_over(const struct kap_alert_lookup *who, struct kap_former
 /* Executes that command on the leader, which holds the lock of the topics. */
 void kap_sources_take_over(struct kap_topics *ts, const struct kap_alert_lookup *who, struct kap_former_group former,
                            struct kap_effects *effects);
-/* Calls `fn`, without the lock, with the latest event of each open alert that the node of `who` may take over. Any thread may call it.
+/* Calls `fn`, without the lock, with the latest event of each open alert that the node of `who` may take over. Any
+ * thread may call it.
  * - With an event ID, these are alerts with that ID of other groups, from before the task's selection was edited.
  * - Without one, they are the alerts that an equal deadman raised before this run, in this task or a deleted one. */
 void kap_topics_each_inheritable(struct kap_topics *ts, const struct kap_alert_lookup *who,
                                  void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
-/* Returns whether the task's anonymous topics have open alerts that a renamed deadman may take over. The caller must not hold the lock. */
+/* Returns whether the task's anonymous topics have open alerts that a renamed deadman may take over. The caller must
+ * not hold the lock. */
 bool kap_topics_has_inheritable(struct kap_topics *ts, struct kap_str task);
 
 #endif

@@ -158,7 +158,8 @@ static void write_delayed_end(struct response *a)
         kap_json_member_str(&a->j, "end-held-by", kap_buf_str(&reason));
 }
 
-/* Responds with the explanation of a listed alert. Only a member that runs the task knows why an open one does not end. */
+/* Responds with the explanation of a listed alert. Only a member that runs the task knows why an open one does not
+ * end. */
 static void reply_explanation(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
                               int64_t now_ns)
 {

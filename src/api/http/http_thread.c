@@ -102,8 +102,8 @@ void kap_http_thread_note_shortage(void)
     kap_problem_raise(KAP_PROBLEM_CONNECTIONS_WAIT, KAP_STR(""), "%s", text);
 }
 
-/* After a shortage, the library accepts nothing until one of its connections closes, and agents keep theirs open for ever.
- * So this function gives it a connection whose other end is already closed. */
+/* After a shortage, the library accepts nothing until one of its connections closes, and agents keep theirs open for
+ * ever. So this function gives it a connection whose other end is already closed. */
 static void resume_accepting(struct kap_http_thread *t)
 {
     const struct sockaddr_in nobody = { .sin_family = AF_INET };
@@ -131,8 +131,8 @@ void kap_http_thread_offer_buffer(struct kap_idle_buffer *buffer, int64_t idle_n
         kap_idle_buffer_schedule(buffer, &current->idle_buffers);
 }
 
-/* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes, and
- * during a shortage without connections, in which the library would call accept() in a busy loop. */
+/* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes,
+ * and during a shortage without connections, in which the library would call accept() in a busy loop. */
 static int compute_pause_ms(const struct kap_http_thread *t)
 {
     if (t->resume_at_ns && count_connections(t) == 0)
@@ -199,7 +199,7 @@ static void *run_event_loop(void *arg)
     struct kap_http_thread *t = current = arg;
     const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->is_stopping) {
-        if (t->pause_until_ns && count_connections(t) >= MANY_CONNECTIONS)
+        if (t->pause_until_ns && t->has_many_connections)
             kap_wakeups_hold();
         kap_admission_begin_pass(t->admission);
         if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)

@@ -23,7 +23,8 @@ struct kap_idle_buffer {
     bool is_located, is_released;
     /* When the connection's latest request began, by the monotonic clock. */
     int64_t used_ns;
-    /* Links in a list of buffers to release. `at` is the pointer that points to this one, or NULL if it is in no list. */
+    /* Links in a list of buffers to release. `at` is the pointer that points to this one, or NULL if it is in no
+     * list. */
     struct kap_idle_buffer *next, **at;
 };
 

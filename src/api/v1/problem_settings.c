@@ -134,13 +134,13 @@ static bool report_missing_service(const struct comparison *c, const char *servi
         add_to_list(get_service(c->members[i].theirs, service) ? &having : &lacking, c->members[i].address);
     if (lacking.n)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                          "%s is enabled on %s, but not on %s: give all members the same settings",
-                          service, kap_buf_str(&having).p, lacking.p);
+                          "%s is enabled on %s, but not on %s: give all members the same settings", service,
+                          kap_buf_str(&having).p, lacking.p);
     return lacking.n > 0;
 }
 
-/* Returns whether `theirs` has another digest for the entry at an iterator of our digests. A missing one does not count,
- * as that member may have another release. */
+/* Returns whether `theirs` has another digest for the entry at an iterator of our digests. A missing one does not
+ * count, as that member may have another release. */
 static bool is_different(void *at, const json_t *theirs)
 {
     const json_t *digest = json_object_get(theirs, json_object_iter_key(at));

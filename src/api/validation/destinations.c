@@ -1,6 +1,6 @@
-/* Checks that a handler or a contact has a destination, such as a mail address or a chat, either in its own options or as
- * the default of its service. This is a part of the validation of definitions (internal.h). The warnings never quote a
- * destination, because users who may only read get them too. */
+/* Checks that a handler or a contact has a destination, such as a mail address or a chat, either in its own options or
+ * as the default of its service. This is a part of the validation of definitions (internal.h). The warnings never quote
+ * a destination, because users who may only read get them too. */
 #include "api/validation/internal.h"
 
 #include "alerts/handlers/mail.h"

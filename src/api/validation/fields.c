@@ -1,5 +1,5 @@
-/* Finds lambda expressions that read a field which an earlier node has replaced, such as "idle" below mean('idle'). Such a
- * task starts, but fails for every point. This is a part of the validation of definitions (internal.h).
+/* Finds lambda expressions that read a field which an earlier node has replaced, such as "idle" below mean('idle').
+ * Such a task starts, but fails for every point. This is a part of the validation of definitions (internal.h).
  *
  * For each name, it walks up from the node that reads it. It says nothing if it meets a node that may set any field. */
 #include "api/validation/internal.h"

@@ -136,7 +136,8 @@ void validation_check_fields(struct validation *v, const struct kap_graph_node *
 
 /* Adds a name to `used_topics` or `used_schedules`. This and the next function are in unused.c. */
 void validation_mark_used(json_t *used, struct kap_str name);
-/* Warns of proposed handlers and schedules that no alert will reach. Call it after validation_compare_stored_tasks(). */
+/* Warns of proposed handlers and schedules that no alert will reach. Call it after
+ * validation_compare_stored_tasks(). */
 void validation_check_unused(struct validation *v);
 
 #endif

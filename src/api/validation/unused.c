@@ -1,6 +1,6 @@
 /* Finds proposed definitions that no alert will reach: a handler of a mistyped topic, and a schedule that nothing uses.
- * This is a part of the validation of definitions (internal.h). It runs only in a server, because a directory may be one
- * of several. */
+ * This is a part of the validation of definitions (internal.h). It runs only in a server, because a directory may be
+ * one of several. */
 #include "api/validation/internal.h"
 
 #include "base/json_member.h"
@@ -12,8 +12,9 @@
 
 /* --- Topics --- */
 
-/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short, or
- * that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on purpose. */
+/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short,
+ * or that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on
+ * purpose. */
 static bool is_misspelling(const char *a, const char *b)
 {
     size_t i = 0;

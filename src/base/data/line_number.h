@@ -246,9 +246,9 @@ KAP_WITH_AVX2 bool kap_line_are_plain_fields(const char *p, uint64_t ends, unsig
 }
 #endif
 
-/* Computes the double that is nearest to m / 10^`places`, for m > 0 and at most 19 places. Returns false in the few cases
- * that it cannot decide. The product with a truncated reciprocal bounds the quotient from both sides, and if both bounds
- * round to the same double, so does the quotient. */
+/* Computes the double that is nearest to m / 10^`places`, for m > 0 and at most 19 places. Returns false in the few
+ * cases that it cannot decide. The product with a truncated reciprocal bounds the quotient from both sides, and if both
+ * bounds round to the same double, so does the quotient. */
 static inline bool kap_divide_by_power_of_ten(uint64_t m, size_t places, double *ret)
 {
 #ifdef __SIZEOF_INT128__

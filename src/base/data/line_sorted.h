@@ -22,14 +22,14 @@ struct kap_line_raw_field {
 void kap_line_note_order(const struct kap_family *family, const struct kap_field *fields, size_t n);
 /* Sorts fields by name. */
 void kap_line_sort_fields(struct kap_field *fields, size_t n);
-/* Returns the family's shared shape for `n` fields (at most KAP_LINE_FIELDS), and stores their values at `ret` in the order
- * of that shape. Returns NULL if the family has no shape with exactly these names and types. `end` is the end of the
- * text that has the names. */
+/* Returns the family's shared shape for `n` fields (at most KAP_LINE_FIELDS), and stores their values at `ret` in the
+ * order of that shape. Returns NULL if the family has no shape with exactly these names and types. `end` is the end of
+ * the text that has the names. */
 const struct kap_line_shape *kap_line_store_known(const struct kap_family *family,
                                                   const struct kap_line_raw_field *fields, uint32_t n, const char *end,
                                                   union kap_cell *ret);
-/* Like kap_line_store_known(), but creates the shape. `keys` has the interned names of the fields. A family shares at most
- * 16 shapes, and any further one is allocated in the batch `b`. Returns NULL if a name occurs twice. */
+/* Like kap_line_store_known(), but creates the shape. `keys` has the interned names of the fields. A family shares at
+ * most 16 shapes, and any further one is allocated in the batch `b`. Returns NULL if a name occurs twice. */
 const struct kap_line_shape *kap_line_store_new(struct kap_line_batch *b, const struct kap_family *family,
                                                 const struct kap_line_raw_field *fields,
                                                 const struct kap_sym *const *keys, uint32_t n, union kap_cell *ret);

@@ -2,10 +2,10 @@
  * functions and describes the format.
  *
  * kap_logged_read_names() adds a block of names to a dictionary. That numbers the families (measurements in a database
- * and retention policy), the series, the shapes (lists of field names and types) and the baselines. kap_logged_read_points() decodes
- * a block of points, which refer to these numbers, into a batch. The block begins with spans, each of which has the
- * number and time range of one family's points. A series is looked up in the series cache only when a point needs
- * it. */
+ * and retention policy), the series, the shapes (lists of field names and types) and the baselines.
+ * kap_logged_read_points() decodes a block of points, which refer to these numbers, into a batch. The block begins with
+ * spans, each of which has the number and time range of one family's points. A series is looked up in the series cache
+ * only when a point needs it. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"
@@ -165,7 +165,8 @@ struct block_reader {
     bool is_version_1;
     /* The previous plain point's series number + 1, and the previous relative point's baseline number + 1. */
     uint64_t next_series, next_baseline;
-    /* The shape of the previous plain point and the time of the previous point, which apply until there are new ones. */
+    /* The shape of the previous plain point and the time of the previous point, which apply until there are new
+     * ones. */
     struct kap_logged_shape *shape;
     int64_t time_ns;
 };

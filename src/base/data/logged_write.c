@@ -7,8 +7,8 @@
  * varint that identifies its series and says whether a new shape or time follows. Points are written in runs, which are
  * consecutive points with the same family and shape. A tight loop handles the most common plain points.
  *
- * Points with strings or several fields are written relative to a baseline, which is the first point of their series and
- * shape. The previous point would give slightly smaller differences, but readers could then skip no block. */
+ * Points with strings or several fields are written relative to a baseline, which is the first point of their series
+ * and shape. The previous point would give slightly smaller differences, but readers could then skip no block. */
 #include "base/data/logged.h"
 
 #include "base/mem.h"

@@ -45,7 +45,8 @@ enum {
     BYTES_PER_NAME_BYTE = 12,
     FEWEST_SEGMENTS = 8,
     MOST_NAME_BYTES = 176 << 20,
-    /* The most memory for the baselines of a segment (base/data/logged.h), which is enough for 15,000 Telegraf hosts. */
+    /* The most memory for the baselines of a segment (base/data/logged.h), which is enough for 15,000 Telegraf
+     * hosts. */
     BASELINE_BYTES = 64 << 20,
     /* The term of all entries, as this log is not replicated. */
     FIRST_TERM = 1,
@@ -59,7 +60,8 @@ struct kap_input_log {
     int64_t age_ns;
     pthread_t thread;
     bool has_thread;
-    /* A timerfd that wakes the thread. Unlike a condition variable, it can be given a deadline while the thread sleeps. */
+    /* A timerfd that wakes the thread. Unlike a condition variable, it can be given a deadline while the thread
+     * sleeps. */
     int timer;
     _Atomic bool is_closing;
 

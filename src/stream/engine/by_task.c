@@ -48,7 +48,8 @@ static void pin_entry(const struct kap_worker *w, uint32_t index)
     kap_pin_entry(at->clock_ns, at->is_resubmitted);
 }
 
-/* Advances the task to the time of the entry with this index. Timers that its points of this batch have set fire between the same entries as if these were processed one by one. */
+/* Advances the task to the time of the entry with this index. Timers that its points of this batch have set fire
+ * between the same entries as if these were processed one by one. */
 static void advance_task(struct kap_worker *w, struct kap_task *t, uint32_t index)
 {
     while (t->timer_index != SIZE_MAX && t->reached_write < index)

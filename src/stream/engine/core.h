@@ -540,7 +540,8 @@ void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *a
 /* Fires the task's earliest timer, which must be due at `clock_ns`. If the task fails, its `instance` may become
  * NULL. */
 void kap_worker_fire_timer(struct kap_worker *w, struct kap_task *t, int64_t clock_ns);
-/* Fires all timers of a task that are due at `clock_ns`, in the middle of a batch. The caller ends the task if it fails. */
+/* Fires all timers of a task that are due at `clock_ns`, in the middle of a batch. The caller ends the task if it
+ * fails. */
 void kap_worker_fire_in_batch(struct kap_worker *w, struct kap_task *t, int64_t clock_ns);
 /* Drops the route of a series that has left the series cache, so that its ID can be reused. */
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
@@ -548,7 +549,8 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b);
 
 /* --- Joining small writes (gathered_writes.c), on the worker --- */
-/* Fills `w->gathered` with `first` and the writes that may follow it, which it removes from `w->taken`. Returns a batch with all their points, which is valid until one of them is released. */
+/* Fills `w->gathered` with `first` and the writes that may follow it, which it removes from `w->taken`. Returns a batch
+ * with all their points, which is valid until one of them is released. */
 const struct kap_line_batch *kap_gathered_writes_take(struct kap_worker *w, struct kap_input *first);
 void kap_gathered_writes_done(struct kap_gathered_writes *g);
 
@@ -588,8 +590,8 @@ void kap_backfill_overlap_expire(struct kap_worker *w, int64_t now_ns);
 /* Returns true if the branch's task already has point `i` of the worker's batch from InfluxDB. */
 bool kap_backfill_overlap_has(const struct kap_worker *w, const struct kap_branch *b, size_t i);
 
-/* Counts and sweeps the silent groups of the worker's tasks if that is due (silent_groups.c). Must be called on the worker,
- * between two messages. Returns the nanoseconds until the next call is needed. */
+/* Counts and sweeps the silent groups of the worker's tasks if that is due (silent_groups.c). Must be called on the
+ * worker, between two messages. Returns the nanoseconds until the next call is needed. */
 int64_t kap_worker_check_groups(struct kap_worker *w);
 
 /* --- Callbacks by which nodes look up control entries (control_entries.c) --- */

@@ -1,6 +1,8 @@
-/* Joins small writes that follow each other in a worker's queue into one batch. One host's write has only a point or two for each task, and loading a task into the processor's caches costs more than processing these.
+/* Joins small writes that follow each other in a worker's queue into one batch. One host's write has only a point or
+ * two for each task, and loading a task into the processor's caches costs more than processing these.
  *
- * Which writes are joined depends on timing, so it must not change any result. In a cluster, each write is an entry with its own time, and by_task.c lets each task pass through these times. core.h has the declarations. */
+ * Which writes are joined depends on timing, so it must not change any result. In a cluster, each write is an entry
+ * with its own time, and by_task.c lets each task pass through these times. core.h has the declarations. */
 #include "stream/engine/core.h"
 
 #include "base/duration.h"

@@ -1,4 +1,7 @@
-/* Prefetches what a task needs for its points of gathered writes. Each host writes only every few seconds, so the states of its groups have left the processor's caches, and waiting for them one by one takes longer than processing the points. Each loop here follows one pointer for all points, so that their cache misses overlap. core.h declares the function. */
+/* Prefetches what a task needs for its points of gathered writes. Each host writes only every few seconds, so the
+ * states of its groups have left the processor's caches, and waiting for them one by one takes longer than processing
+ * the points. Each loop here follows one pointer for all points, so that their cache misses overlap. core.h declares
+ * the function. */
 #include "stream/engine/core.h"
 
 #include "base/mem.h"

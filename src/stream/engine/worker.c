@@ -10,8 +10,8 @@
  * advances the time, so that all replicas of a task agree. When a timer is due, the worker requests a *tick*, which is
  * an entry without points.
  *
- * A worker with many tasks gathers small writes and processes them as one batch (gathered_writes.c), which delays a point by up to 0.1 s
- * (GATHER_NS). */
+ * A worker with many tasks gathers small writes and processes them as one batch (gathered_writes.c), which delays a
+ * point by up to 0.1 s (GATHER_NS). */
 #include "stream/engine/catch_up.h"
 
 #include "base/activity.h"

@@ -169,7 +169,8 @@ struct state {
     struct other_ids other_ids;
     struct period_warmup period_warmup;
     struct count_warmup count_warmup;
-    /* Maps the ID of a group to the event ID under which it continues an alert of a renamed task. The values are owned, and the map may be NULL. */
+    /* Maps the ID of a group to the event ID under which it continues an alert of a renamed task. The values are owned,
+     * and the map may be NULL. */
     struct kap_map *adopted_ids;
     /* The set of the alerts from earlier runs that a group has taken over, so that no second one does. May be NULL. */
     struct kap_map *inherited;
@@ -317,14 +318,16 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
  * state owns. */
 void alert_state_open(struct kap_node *n, const struct state *s, struct group *g);
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *a);
-/* Returns the description by which the alert table finds the alert of this node, group and event ID. `kg` may be NULL. */
+/* Returns the description by which the alert table finds the alert of this node, group and event ID. `kg` may be
+ * NULL. */
 struct kap_alert_lookup alert_make_lookup(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                                           struct kap_str event_id);
 /* Updates the state as if the node had raised `ev`, an event of another group or task, itself. */
 void alert_inherit_event(struct kap_node *n, const struct state *s, struct group *g, const struct kap_event *ev);
 /* Returns the time of the latest event among the group's open alerts, or INT64_MIN if none is open. */
 int64_t alert_find_last_open(struct state *s, struct group *g, struct kap_group *kg);
-/* Returns true if the topic has a recovery that the node has not noticed, because the group has had no message since. */
+/* Returns true if the topic has a recovery that the node has not noticed, because the group has had no message
+ * since. */
 bool alert_has_ended_in_topic(struct kap_node *n, struct state *s, const struct group *g, struct kap_group *kg);
 /* Removes the events of a group that is gone from the cache of sent events, so that it starts afresh if it returns. */
 void alert_forget_latest(struct state *s, const struct group *g, const struct kap_group *kg);
@@ -374,7 +377,8 @@ void alert_adopt_alerts(struct kap_node *n, void *state, struct kap_node *stats)
 /* Lets a new group continue the alert that its series had under the grouping of an earlier script. */
 void alert_inherit_regrouped(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                              struct kap_str id);
-/* Returns true if a level above OK must be ignored, because the group is retired, or because the group that it may replace has reported that level already. */
+/* Returns true if a level above OK must be ignored, because the group is retired, or because the group that it may
+ * replace has reported that level already. */
 bool alert_is_withheld(const struct kap_node *n, const struct group *g, const struct kap_group *kg,
                        enum kap_level level);
 

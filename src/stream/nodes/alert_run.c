@@ -64,7 +64,8 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because of the life cycle of its group. */
+/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because of the life
+ * cycle of its group. */
 static bool is_verdict_ignored(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
                                const struct kap_alert_verdict *v, int64_t end_ns)
 {

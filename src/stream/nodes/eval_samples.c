@@ -248,7 +248,8 @@ static struct kap_eval_samples_series *add_series(struct kap_eval_samples_store 
     return *r->task ? kap_eval_samples_continue(r, s) : s;
 }
 
-/* Stores the i-th field of the alert's input as that of the latest point, and returns its value for the row. `v` may be NULL. */
+/* Stores the i-th field of the alert's input as that of the latest point, and returns its value for the row. `v` may be
+ * NULL. */
 static float put_input(struct kap_eval_samples_store *r, struct kap_eval_samples_series *s, size_t i,
                        const struct kap_value *v)
 {

@@ -41,13 +41,15 @@ static inline bool kap_eval_samples_is_due(const struct kap_eval_samples *sample
 /* Returns true if the runtime should record the causes of the next points: the outputs of the nodes above that lead to
  * them. That is so only for the first points of each minute, as the nodes then have to process points one by one. */
 bool kap_eval_samples_needs_causes(const struct kap_eval_samples *samples);
-/* Returns true if a point of the group would begin a series. Only then does kap_eval_samples_add_point() need its event ID. */
+/* Returns true if a point of the group would begin a series. Only then does kap_eval_samples_add_point() need its event
+ * ID. */
 bool kap_eval_samples_needs_id(const struct kap_eval_samples *samples, const struct kap_group *g);
 /* Records a point with the level that the alert node has given it. `cause` lists the outputs of the nodes above that
  * led to the point, and is NULL if they are unknown. Without an ID, `id.p` is NULL. */
 void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct kap_point *p, struct kap_str id,
                                 enum kap_level level, const struct kap_message_cause *cause);
-/* Records the rows that are due, with the levels at their positions. Stops at the first row that needs its event ID or its causes, and returns the number of rows before it. */
+/* Records the rows that are due, with the levels at their positions. Stops at the first row that needs its event ID or
+ * its causes, and returns the number of rows before it. */
 uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struct kap_rows *rows,
                                    const uint8_t *levels);
 /* Prefetches the series of the group with this index, if points are being sampled. */

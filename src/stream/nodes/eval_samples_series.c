@@ -1,9 +1,11 @@
-/* Stores the evaluation samples (eval_samples.h) of one series. A large site has a hundred thousand series, and few of them are ever read. So each is packed into one allocation, in which the usual sample takes five bytes:
+/* Stores the evaluation samples (eval_samples.h) of one series. A large site has a hundred thousand series, and few of
+ * them are ever read. So each is packed into one allocation, in which the usual sample takes five bytes:
  *
  *    series   struct, fields of the latest point, event ID, entry...
  *    entry    width << 3 | HAS_GAP | level, the time since the previous sample unless it is a minute, `width` floats
  *
- * The entries are the samples, oldest first, and then the latest point if that is not a sample. The format exists only in memory. */
+ * The entries are the samples, oldest first, and then the latest point if that is not a sample. The format exists only
+ * in memory. */
 #include "stream/nodes/eval_samples_impl.h"
 
 #include "base/data/binary.h"
@@ -16,7 +18,8 @@
 
 /* The least time between two samples with the same level, with which they cover two hours. */
 #define SAMPLE_GAP_NS (2 * KAP_HOUR / KAP_EVAL_SAMPLES_MAX)
-/* Each series may have LEAST_SAMPLES whatever the memory use. A series that is not OK may grow until ALERTING_FACTOR times the memory limit is used. */
+/* Each series may have LEAST_SAMPLES whatever the memory use. A series that is not OK may grow until ALERTING_FACTOR
+ * times the memory limit is used. */
 enum { LEAST_SAMPLES = 8, ALERTING_FACTOR = 3 };
 enum { LEVEL_MASK = 3, HAS_GAP = 4, WIDTH_SHIFT = 3 };
 enum { ENTRY_BYTES = 1 + KAP_U64_BYTES + KAP_EVAL_SAMPLES_COLUMNS * sizeof(float) };
@@ -97,7 +100,8 @@ static void drop_oldest_sample(struct kap_eval_samples_series *s)
     s->n--;
 }
 
-/* Returns true if the series may have another sample. A few are always allowed, because the many series of a large site would use up the memory with their first samples. */
+/* Returns true if the series may have another sample. A few are always allowed, because the many series of a large site
+ * would use up the memory with their first samples. */
 static bool may_grow(const struct kap_eval_samples_series *s, enum kap_level level)
 {
     const size_t most_bytes = (size_t)KAP_EVAL_SAMPLES_BYTES * (level == KAP_LEVEL_OK ? 1 : ALERTING_FACTOR);

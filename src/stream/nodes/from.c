@@ -200,7 +200,8 @@ static enum kap_wanted evaluate_for_series(struct kap_node *n, struct state *s, 
     return pass ? KAP_WANTED : KAP_UNWANTED;
 }
 
-/* Like find_group(), but a new group shares the tag set of `similar` if that has the same dimensions. `similar` is a group of the same series, or NULL. */
+/* Like find_group(), but a new group shares the tag set of `similar` if that has the same dimensions. `similar` is a
+ * group of the same series, or NULL. */
 static struct kap_group *find_group_like(struct kap_node *n, struct state *s, const struct kap_point *series,
                                          const struct kap_group *similar)
 {

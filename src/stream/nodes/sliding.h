@@ -41,8 +41,8 @@ struct kap_sliding {
     struct kap_sliding_cache *cache; /* Is NULL until the window is long enough to need it. */
 };
 
-/* Returns the aggregate of a column, which must not be empty, and updates the cache. All calls for `sliding` must pass the
- * same `ops` and the same window. */
+/* Returns the aggregate of a column, which must not be empty, and updates the cache. All calls for `sliding` must pass
+ * the same `ops` and the same window. */
 struct kap_sliding_part kap_sliding_aggregate(struct kap_sliding *sliding, const struct kap_part_ops *ops,
                                               const struct kap_reduce_column *col);
 /* Converts the position `at` of a point to its index in the column. */

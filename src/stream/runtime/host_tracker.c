@@ -1,4 +1,5 @@
-/* Implements host_tracker.h, which finds the groups of a host that were replaced or have vanished. All times in this file are timestamps of the data. */
+/* Implements host_tracker.h, which finds the groups of a host that were replaced or have vanished. All times in this
+ * file are timestamps of the data. */
 #include "stream/runtime/host_tracker.h"
 
 #include "alerts/state/retirements.h"
@@ -204,7 +205,8 @@ static struct record *find_predecessor(const struct tracker *t, const struct rec
     return best;
 }
 
-/* Cancels the succession of a group that reports again. If it has skipped reports, the change of the tag may have been taken back, so the two groups swap roles. */
+/* Cancels the succession of a group that reports again. If it has skipped reports, the change of the tag may have been
+ * taken back, so the two groups swap roles. */
 static void cancel_succession(struct kap_node *n, struct record *r, int64_t time_ns)
 {
     const struct tracker *t = n->state;
@@ -253,7 +255,9 @@ bool kap_host_tracker_has_successor(const struct kap_instance *s, const struct k
 
 /* --- Vanished groups --- */
 
-/* Returns the time from which a point of the host makes the group overdue, or lets an overdue one vanish. The second step is for a host that returns from an outage: all its groups are overdue, and need time to report. The result is a whole minute, which limits how often the groups of a host are searched. */
+/* Returns the time from which a point of the host makes the group overdue, or lets an overdue one vanish. The second
+ * step is for a host that returns from an outage: all its groups are overdue, and need time to report. The result is a
+ * whole minute, which limits how often the groups of a host are searched. */
 static int64_t get_due_time(const struct tracker *t, const struct record *r)
 {
     if (r->is_exempt || t->has_rare_data)
@@ -263,9 +267,11 @@ static int64_t get_due_time(const struct tracker *t, const struct record *r)
     return (due_ns + KAP_MINUTE - 1) / KAP_MINUTE * KAP_MINUTE;
 }
 
-/* Takes the next step for a group that is due at the latest point of `witness`. Returns true if its record is no longer needed.
+/* Takes the next step for a group that is due at the latest point of `witness`. Returns true if its record is no longer
+ * needed.
  *
- * A group with a single point may be a daily job. It vanishes only to end its alert, and keeps its record, so that its interval is known from the next point on. */
+ * A group with a single point may be a daily job. It vanishes only to end its alert, and keeps its record, so that its
+ * interval is known from the next point on. */
 static bool advance_silent_group(struct kap_node *n, struct record *r, const struct record *witness)
 {
     struct kap_instance *s = n->instance;
@@ -382,7 +388,8 @@ static void save_record(struct kap_node *n, void *state, void *gs, struct kap_gr
     save_link(&w, r->successor);
 }
 
-/* Loads a record, unless its source is no longer in the script. A merged snapshot may have a second one for the group, which knows less of the past. */
+/* Loads a record, unless its source is no longer in the script. A merged snapshot may have a second one for the group,
+ * which knows less of the past. */
 static enum kap_status load_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                    struct kap_error *err)
 {
@@ -458,7 +465,8 @@ static void close_tracker(struct kap_node *n, void *state)
     kap_table_done(&t->by_identity);
 }
 
-/* Returns the shortest silence after which a group vanishes. A cron schedule has no fixed period, so only the observed intervals count for it. */
+/* Returns the shortest silence after which a group vanishes. A cron schedule has no fixed period, so only the observed
+ * intervals count for it. */
 static int64_t compute_silence(const struct kap_graph *g)
 {
     const int64_t period_ns = kap_lifecycle_find_longest_period(g);

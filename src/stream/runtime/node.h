@@ -281,11 +281,13 @@ struct kap_node_run {
      *
      * route() returns whether the node reads the points of `series`. If it can determine their group, it stores a new
      * reference in `*group`. The points then arrive with `p->group` set; otherwise that is NULL, and point() looks the
-     * group up. They arrive with `p->is_selected` set if the result was KAP_WANTED. On entry `*group` is NULL, or borrows a group of the series from another node, whose tag set may be shared. route() must overwrite it. */
+     * group up. They arrive with `p->is_selected` set if the result was KAP_WANTED. On entry `*group` is NULL, or
+     * borrows a group of the series from another node, whose tag set may be shared. route() must overwrite it. */
     void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
     enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
 
-    /* Prefetches further memory that a point of the group with this index will need. `gs` is the group's state, or NULL if the node keeps none. */
+    /* Prefetches further memory that a point of the group with this index will need. `gs` is the group's state, or NULL
+     * if the node keeps none. */
     void (*prefetch)(const void *state, const void *gs, uint32_t group_index);
 
     /* Returns the callbacks that run this particular node. It lets a rarely used option have its own, so that other

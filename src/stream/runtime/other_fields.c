@@ -1,7 +1,10 @@
 /* Implements other_fields.h, which stores the remaining fields of those points of a window that a selector such as
  * max() can still pick.
  *
- * The points of a series have the same fields, with similar values. So the fields of one point are stored as the *base*, and a row with the same names and types has only its changes from that. The rows form a queue of bytes. If the selector ranks its points, each row has a tail, so that the queue can be shortened from either side. The format exists only in memory:
+ * The points of a series have the same fields, with similar values. So the fields of one point are stored as the
+ * *base*, and a row with the same names and types has only its changes from that. The rows form a queue of bytes. If
+ * the selector ranks its points, each row has a tail, so that the queue can be shortened from either side. The format
+ * exists only in memory:
  *
  *    row      size of the body, body, tail
  *    body     number of the point << 1 | HAS_CHANGES, and then either changes or field...
@@ -119,7 +122,8 @@ static void read_change(struct kap_reader *in, struct kap_value *v)
     }
 }
 
-/* Encodes the other fields of `p` as changes at `to`. Returns the end of the encoding, or NULL if they do not fit the base. */
+/* Encodes the other fields of `p` as changes at `to`. Returns the end of the encoding, or NULL if they do not fit the
+ * base. */
 static char *put_changes(char *to, const struct kap_other_fields *o, const struct kap_point *p,
                          const struct kap_sym *selected)
 {
@@ -239,7 +243,8 @@ struct kap_other_fields *kap_other_fields_push(struct kap_other_fields *o, size_
     return o;
 }
 
-/* Advances the offset `*at` to the first row whose number is not below `number`. Returns the body of the row with exactly that number, or an empty string if there is no such row. */
+/* Advances the offset `*at` to the first row whose number is not below `number`. Returns the body of the row with
+ * exactly that number, or an empty string if there is no such row. */
 static struct kap_str find_row(const struct kap_other_fields *o, uint64_t number, size_t *at)
 {
     while (*at < o->to) {

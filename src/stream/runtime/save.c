@@ -95,8 +95,8 @@ static struct kap_group *get_group(struct kap_instance *s, struct kap_reader *d)
 /* --- Saving --- */
 
 /* The groups that are saved because they change can add up to much data, so the output is kept in pieces of about
- * PIECE_BYTES, which are never copied into one growing buffer. While groups are small or skipped, the clock is read only once
- * for each GROUPS_PER_CLOCK_CHECK of them. */
+ * PIECE_BYTES, which are never copied into one growing buffer. While groups are small or skipped, the clock is read
+ * only once for each GROUPS_PER_CLOCK_CHECK of them. */
 enum { PIECE_BYTES = 256 << 10, GROUPS_PER_CLOCK_CHECK = 32, SMALL_BLOB_BYTES = 1024 };
 
 /* A snapshot in progress. */
@@ -667,7 +667,8 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     return kept;
 }
 
-/* Returns whether a merged snapshot gets the record. A `stats` node with another source, and the host tracker, get the groups of both snapshots, because past points do not show the hosts that have been silent for long. */
+/* Returns whether a merged snapshot gets the record. A `stats` node with another source, and the host tracker, get the
+ * groups of both snapshots, because past points do not show the hosts that have been silent for long. */
 static bool is_merged(const struct kap_graph *g, const bool *kept, const struct record *r, bool is_of_kept)
 {
     if (r->number >= g->n)

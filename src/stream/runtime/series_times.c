@@ -62,8 +62,8 @@ static inline struct entry *find_entry(const struct table *t, uint64_t key)
     return found ? &t->v[found - 1] : NULL;
 }
 
-/* Returns the entry with this key, or NULL. It first tries the entry with the group's index, which is right if each group has one series, and then the one that the group `g` has used last. `g` may be
- * NULL. */
+/* Returns the entry with this key, or NULL. It first tries the entry with the group's index, which is right if each
+ * group has one series, and then the one that the group `g` has used last. `g` may be NULL. */
 static inline struct entry *find_in_group(const struct table *t, const struct kap_group *g, uint64_t key)
 {
     if (!g || t->n == 0)

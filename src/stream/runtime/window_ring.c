@@ -17,7 +17,8 @@ enum {
     CHUNK = KAP_RING_CHUNK,
     /* compact_only_chunk() moves the points only if that frees at least this many slots. */
     COMPACT_MIN_SLOTS = CHUNK / 4,
-    /* In a ring with fewer than SHORT_POINTS points that are SLOW_STEP_S or more apart, much of the last chunk would be empty for minutes. So its first column grows by GROWTH_SLOTS at a time. */
+    /* In a ring with fewer than SHORT_POINTS points that are SLOW_STEP_S or more apart, much of the last chunk would be
+     * empty for minutes. So its first column grows by GROWTH_SLOTS at a time. */
     SLOW_STEP_S = 5,
     SHORT_POINTS = 8 * CHUNK,
     GROWTH_SLOTS = CHUNK / 4,
