@@ -96,7 +96,7 @@ class Host:
                 self.end() if ' stop ' in line else self.start()
             elif line.startswith('make install'):
                 continue
-            elif line.startswith('kapacitor-ctl status'):
+            elif line.startswith('kapacitor status'):
                 self.is_well()
             else:
                 done = self.run(line)
@@ -107,9 +107,9 @@ class Host:
 
     def is_well(self):
         try:
-            wait_for(f'{self.name} says that all is well', lambda: self.run('kapacitor-ctl status').returncode == 0, 25)
+            wait_for(f'{self.name} says that all is well', lambda: self.run('kapacitor status').returncode == 0, 25)
         except Failed as failure:
-            raise Failed(f"{failure}\n{self.run('kapacitor-ctl status').stdout}") from None
+            raise Failed(f"{failure}\n{self.run('kapacitor status').stdout}") from None
 
     def remove(self):
         self.end('kill')
@@ -158,7 +158,7 @@ class Repair(unittest.TestCase):
             host.start()
         a.types(['kapacitor-ctl member add serverB:9091', 'kapacitor-ctl member add serverC:9091'])
         (a.folder / 'cpu.tick').write_text(TASK)
-        a.types(['kapacitor define cpu -tick cpu.tick', 'kapacitor enable cpu', 'kapacitor-ctl status'])
+        a.types(['kapacitor define cpu -tick cpu.tick', 'kapacitor enable cpu', 'kapacitor status'])
 
         self.dead_member(a, c, d)
         self.keys(a, b)
@@ -178,12 +178,12 @@ class Repair(unittest.TestCase):
         wait_for('the old one knows that it was removed',
                  lambda: 'uninitialized' in c.run('kapacitor-ctl member list').stdout)
         self.has_task(c, 'disabled')
-        a.types([in_text('kapacitor-ctl member add serverC')])
+        a.types([in_text('kapacitor member add serverC')])
         self.has_task(c)
         a.is_well()
 
     def keys(self, a, b):
-        a.types([in_text('kapacitor-ctl gossip-key')])
+        a.types([in_text('kapacitor gossip-key')])
         a.is_well()
         remove, renew, add = commands('Keys')
         a.types(remove, self.ids(a)['serverB'])
@@ -203,7 +203,7 @@ class Repair(unittest.TestCase):
             (host.etc / 'hosts').write_text('127.0.0.1 localhost\n')     # the names lead nowhere
             host.start()
         (add,) = commands('Changing addresses')
-        a.types([line for line in add if 'status' not in line] + ['kapacitor-ctl member add 10.0.0.74:9091', 'kapacitor-ctl status'])
+        a.types([line for line in add if 'status' not in line] + ['kapacitor-ctl member add 10.0.0.74:9091', 'kapacitor status'])
         for host in others:
             host.is_well()
 
