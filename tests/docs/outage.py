@@ -80,7 +80,7 @@ def raise_alerts(member):
               ('ReplicationLag', 'pg-3:9187', 'db', 'warning', 'The replica is 94 s behind'),
               ('CertificateExpires', 'shop.example.org', 'web', 'info', 'The certificate expires in 12 days')]
     member.request('POST', '/api/v2/alerts', [{
-        'labels': {'alertname': name, 'instance': instance, 'team': team, 'severity': severity, 'topic': 'ops'},
+        'labels': {'alertname': name, 'env': 'prod', 'instance': instance, 'team': team, 'severity': severity, 'topic': 'ops'},
         'annotations': {'summary': summary, 'description': f'{instance} has been outside its objective for 10 minutes.',
                         'runbook_url': f'https://wiki.example.org/{name}'},
         'endsAt': '2100-01-01T00:00:00Z'} for name, instance, team, severity, summary in posted])

@@ -51,10 +51,11 @@ class Outage(Page):
     def test_prometheus_alerts_have_names_runbooks_and_plain_descriptions(self):
         text = '{job="a"}: Pod <none> has online=0. <a href="https://other.example/">graph</a>'
         self.member.request('POST', '/api/v2/alerts', [{
-            'labels': {'alertname': 'Slow', 'job': 'api', 'instance': instance}, 'endsAt': '2100-01-01T00:00:00Z',
+            'labels': {'alertname': 'Slow', 'env': 'prod', 'job': 'api', 'instance': instance}, 'endsAt': '2100-01-01T00:00:00Z',
             'annotations': {'summary': 'It is slow', 'description': text, 'runbook_url': 'https://wiki.example/slow'},
         } for instance in ('api-1', 'api-2')])
         wait_for('both are open', lambda: self.member.get('/alerts/events')['total'] == 2)
+        self.assertEqual(sorted(i['name'] for i in self.member.get('/alerts/incidents')['incidents']), ['api-1: Slow', 'api-2: Slow'])
         self.open('/', '2 critical alerts', 'Slow on api-', '{job="a"}: Pod <none> has online=0. <a href="')
         self.assertEqual(sorted(self.read_texts('.row .id bdi')), ['Slow', 'Slow', 'api-1', 'api-2'])
         self.assertEqual(self.read_texts("a[href='https://wiki.example/slow']"), ['Runbook'])

@@ -328,24 +328,48 @@ static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap
     p->info.by_ns = by_ns;
 }
 
-/* Finds what an alert is about: the tag "host", or else the first tag whose value occurs in the event ID. Returns the
- * tag, and sets `ret` to its value. Without such a tag, returns the empty symbol and sets `ret` to the event ID. */
+/* Returns whether the event ID lists all labels of the alert, as in DiskFull{env="prod"} (alerts/state/labels.h). */
+static bool has_labels_in_id(const struct kap_listed_alert *a)
+{
+    return kap_str_has_suffix(a->id, KAP_STR("\"}")) && memmem(a->id.p, a->id.n, "=\"", 2);
+}
+
+/* Returns how well a tag names what the alert is about. Higher is better, and 0 means not at all. */
+static size_t rate_host_tag(const struct kap_listed_alert *a, const struct kap_tag *tag)
+{
+    /* The best comes last. Beside a node or a pod, `instance` is often an exporter that reports on many of them. */
+    static const char *const labels[] = { "instance", "pod", "node", "hostname" };
+    const struct kap_str key = kap_sym_str(tag->key);
+    if (tag->val.n == 0)
+        return 0;
+    if (kap_str_is(key, "host"))
+        return SIZE_MAX;
+    if (!has_labels_in_id(a))
+        return memmem(a->id.p, a->id.n, tag->val.p, tag->val.n) != NULL;
+    /* The server's own alerts have no labels but their subject, severity and topic. */
+    if (a->ntopics && kap_str_is(kap_sym_str(a->topics[0]), "kapacitor"))
+        return !kap_str_is(key, "severity") && !kap_str_is(key, "topic");
+    for (size_t i = 0; i < KAP_COUNT(labels); i++)
+        if (kap_str_is(key, labels[i]))
+            return i + 1;
+    return 0;
+}
+
+/* Finds what an alert is about. Returns the first of the tags that name it best, and sets `ret` to its value. Without
+ * such a tag, returns the empty symbol and sets `ret` to the event ID. */
 static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct kap_str *ret)
 {
-    static const struct kap_sym *host;
-    host = host ? host : kap_sym_c("host");
-    const struct kap_str *value = kap_tags_get(a->tags, host);
-    if (value && value->n) {
-        *ret = *value;
-        return host;
-    }
+    struct kap_tag best = { kap_sym_empty, a->id };
+    size_t best_rating = 0;
     for (uint32_t i = 0; i < a->tags->n; i++) {
-        *ret = a->tags->v[i].val;
-        if (ret->n && memmem(a->id.p, a->id.n, ret->p, ret->n))
-            return a->tags->v[i].key;
+        const size_t rating = rate_host_tag(a, &a->tags->v[i]);
+        if (rating > best_rating) {
+            best = a->tags->v[i];
+            best_rating = rating;
+        }
     }
-    *ret = a->id;
-    return kap_sym_empty;
+    *ret = best.val;
+    return best.key;
 }
 
 static struct alert_key make_alert_key(const struct kap_listed_alert *a)

@@ -34,7 +34,8 @@ struct kap_incident_alert {
     /* The event ID. */
     struct kap_str id;
     /* What the alert is about, as a tag and its value. This is the tag "host", or else the first tag whose value occurs
-     * in the event ID. Without such a tag, `host_tag` is empty and `host` is the event ID. */
+     * in the event ID; for a Prometheus alert, a label such as "instance". Without such a tag, `host_tag` is empty and
+     * `host` is the event ID. */
     const struct kap_sym *host_tag;
     struct kap_str host;
     /* The highest level that the episode has reached. */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/random.h"
 #include "alerts/incidents/incidents.h"
+#include "alerts/state/labels.h"
 
 #include <stdio.h>
 
@@ -176,6 +177,30 @@ TEST(without_a_place_they_are_about_a_host)
     kap_incidents_unlock(x);
     assert_int_equal(n, 22);
     kap_incidents_free(x);
+}
+
+TEST(a_shared_label_is_not_a_host)
+{
+    static const char *const cases[][6] = {
+        { "ops", "env", "prod", "instance", "a:80", "a:80: Slow" },
+        { "ops", "instance", "exporter", "pod", "api-1", "api-1: Slow" },
+        { "ops", "host", "a", "node", "b", "a: Slow" },
+        { "ops", "env", "prod", "team", "db", "Slow{env=\"prod\",team=\"db\"}: Slow" },
+        { "kapacitor", "severity", "critical", "task", "cpu", "cpu: Slow" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        const char *const *c = cases[i];
+        const struct kap_tag labels[] = { { kap_sym_c(c[1]), kap_str(c[2]) }, { kap_sym_c(c[3]), kap_str(c[4]) } };
+        const struct kap_tags *tags = kap_tags_new(labels, KAP_COUNT(labels));
+        KAP_AUTO_BUF struct kap_buf id = { 0 };
+        kap_labels_write_id(KAP_STR("Slow"), tags, kap_str(c[0]), &id);
+        struct kap_listed_alert a = alert_of("Slow", id.p, 0, tags);
+        a.topics[0] = kap_sym_c(c[0]);
+        struct kap_incidents *x = kap_incidents_new();
+        assert_true(kap_incidents_note(x, &a));
+        expect(x, c[5]);
+        kap_tags_unref(tags);
+    }
 }
 
 TEST(an_alert_that_comes_back_continues_its_incident)
