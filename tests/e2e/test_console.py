@@ -402,7 +402,7 @@ class Console(unittest.TestCase):
         address = b.eval('location.pathname + location.search')
         self.world.used['web-0'] = self.world.used['web-1'] = 50.0
         wait_for('two are over', lambda: self.a.get('/alerts/events?filter=web&state=ended')['total'] == 2)
-        self.open(address, '2 of 4 alerts are open.', member=self.b)
+        self.open(address, '2 of 4 alerts are open.', '2 alerts, 2 ended', member=self.b)
 
     def taken(self):
         events = self.a.get('/alerts/events?state=taken')['events']

@@ -73,6 +73,7 @@ function Row({ e, values, search, selected, marked, plot }: ListOptions & { e: A
         {incident ? (
           <>
             <span class="badge">Incident</span> {describeShare(incident) || count(incident.open || e.count, 'alert')}
+            {incident.open > 0 && incident.open < incident.alerts && `, ${incident.alerts - incident.open} ended`}
           </>
         ) : (
           summarize(e)

@@ -113,7 +113,9 @@ void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, st
 /* Appends a sentence that says why the incident's episodes belong together. Appends nothing if it has only one. */
 void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out);
 /* Appends the names of the incidents that the events belong to. Returns true if some events are not OK, and all of
- * those belong to one incident. Call it without the lock. */
-bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out);
+ * those belong to one incident. With `counts_recovered`, a name may end in " (2 recovered)". Call it without the
+ * lock. */
+bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, bool counts_recovered,
+                           struct kap_buf *out);
 
 #endif

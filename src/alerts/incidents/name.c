@@ -136,7 +136,26 @@ void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, 
     kap_buf_addf(out, " had an alert of the task %s.", r.v[0].name->s);
 }
 
-bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out)
+/* Appends " (2 recovered)" if some, but not all, of the hosts that the incident's name counts are OK again. */
+static void add_recovered(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
+{
+    struct rules r;
+    size_t nopen = 0;
+    collect_rules(x, (const struct incident *)(const void *)i, &r);
+    x->visit_stamp++;
+    for (const struct kap_incident_alert *s = i->first; s; s = s->next) {
+        const struct episode *p = (const struct episode *)(const void *)s;
+        if (s->ended_ns || get_episode_rule(s) != r.v[0].name)
+            continue;
+        nopen += p->task_host->visit_stamp != x->visit_stamp;
+        p->task_host->visit_stamp = x->visit_stamp;
+    }
+    if (nopen > 0 && nopen < r.v[0].hosts)
+        kap_buf_addf(out, " (%zu recovered)", r.v[0].hosts - nopen);
+}
+
+bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, bool counts_recovered,
+                           struct kap_buf *out)
 {
     const struct kap_incident *named[NAMED_MAX] = { NULL }, *open = NULL;
     size_t nnamed = 0, nothers = 0;
@@ -159,6 +178,8 @@ bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *eve
         }
         kap_buf_adds(out, nnamed ? "; " : "");
         kap_incident_name(x, in, out);
+        if (counts_recovered)
+            add_recovered(x, in, out);
         named[nnamed++] = in;
     }
     kap_incidents_unlock(x);

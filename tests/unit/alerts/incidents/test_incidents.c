@@ -179,6 +179,27 @@ TEST(without_a_place_they_are_about_a_host)
     kap_incidents_free(x);
 }
 
+static void expect_title(struct kap_incidents *x, bool counts_recovered, const char *wanted)
+{
+    KAP_AUTO_BUF struct kap_buf title = { 0 };
+    struct kap_event ev = { .id = KAP_STR("a001"), .level = KAP_LEVEL_CRITICAL, .time_ns = NOON_S * KAP_S };
+    assert_true(kap_incidents_name_of(x, (struct kap_event *[]){ &ev }, 1, counts_recovered, &title));
+    assert_string_equal(title.p, wanted);
+}
+
+TEST(a_title_counts_the_hosts_that_have_recovered)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    for (int h = 0; h < 22; h++)
+        begin(x, 0, "disk", h);
+    note(x, "disk", "a000", 0, 10);
+    expect_title(x, true, "disk: 22 of 24 hosts in ams (1 recovered)");
+    expect_title(x, false, "disk: 22 of 24 hosts in ams");
+    begin(x, 20, "disk", 0);
+    expect_title(x, true, "disk: 22 of 24 hosts in ams");
+    kap_incidents_free(x);
+}
+
 TEST(a_shared_label_is_not_a_host)
 {
     static const char *const cases[][6] = {
