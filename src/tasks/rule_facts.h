@@ -6,11 +6,17 @@
 
 #include "alerts/notify/report.h"
 
+struct kap_map;
 struct kap_tasks;
 
 /* Fills *ret with what the script of the event's task says about the event. New strings are allocated in `arena`. *ret
- * is left unchanged if the task does not exist or its script cannot be evaluated. */
-void kap_tasks_find_rule_facts(struct kap_tasks *t, const struct kap_event *ev, struct kap_arena *arena,
-                               struct kap_rule_facts *ret);
+ * is left unchanged if the task does not exist or its script cannot be evaluated.
+ *
+ * `cache` is NULL, or an initially empty map that keeps each evaluated script for further calls on the same thread. It
+ * does not notice changes of tasks, so use it for one request only. */
+void kap_tasks_find_rule_facts(struct kap_tasks *t, struct kap_map *cache, const struct kap_event *ev,
+                               struct kap_arena *arena, struct kap_rule_facts *ret);
+/* Frees such a map with its contents. */
+void kap_tasks_free_rule_cache(struct kap_map *cache);
 
 #endif

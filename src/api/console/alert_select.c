@@ -4,9 +4,11 @@
 
 #include "alerts/silences/matcher.h"
 #include "alerts/state/topics.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
+#include "tasks/rule_facts.h"
 #include "tasks/task.h"
 
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic)
@@ -185,6 +187,7 @@ enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_q
     struct alert_selection s = { .api = api, .arena = arena, .now_ns = kap_clock_wall(api->clock) };
     if (q)
         KAP_TRY(read_query(q, &s, err));
+    s.rule_cache = kap_map_new();
     s.listing = kap_listing_new(api->topics);
     if (q)
         kap_listing_each(s.listing, select_if_matching, &s);
@@ -202,6 +205,7 @@ void alert_unlock_incidents(struct alert_selection *s)
 void alert_select_done(struct alert_selection *s)
 {
     alert_unlock_incidents(s);
+    kap_tasks_free_rule_cache(s->rule_cache);
     kap_listing_free(s->listing);
     kap_alert_filter_free(s->filter);
     kap_free(s->items);

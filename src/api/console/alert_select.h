@@ -16,6 +16,8 @@ struct alert_selection {
     struct kap_arena *arena;
     /* All listed alerts, including those that the query did not select. */
     struct kap_listing *listing;
+    /* The scripts that were evaluated to describe the alerts (tasks/rule_facts.h). */
+    struct kap_map *rule_cache;
     /* Wall-clock time when the selection was made. */
     int64_t now_ns;
     /* The selected alerts, in no order. */

@@ -54,7 +54,7 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
     } else if (s->api->tasks && !kap_event_is_posted(&ev) && looks_like_default_message(a)) {
         struct kap_rule_facts rule = { 0 };
         ev.group = join_tags(a->tags, s->arena);
-        kap_tasks_find_rule_facts(s->api->tasks, &ev, s->arena, &rule);
+        kap_tasks_find_rule_facts(s->api->tasks, s->rule_cache, &ev, s->arena, &rule);
         texts.title = copy_text(s->arena, rule.headline);
         if (!rule.has_message)
             texts.summary = copy_text(s->arena, rule.value);

@@ -64,7 +64,7 @@ void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_ar
         return;
     kap_lock(&a->scripts.lock);
     if (a->scripts.tasks)
-        kap_tasks_find_rule_facts(a->scripts.tasks, ev, arena, ret);
+        kap_tasks_find_rule_facts(a->scripts.tasks, NULL, ev, arena, ret);
     kap_unlock(&a->scripts.lock);
 }
 
