@@ -183,7 +183,9 @@ static bool read_arguments(const struct kap_command *self, char **args, size_t n
         return false;
     }
     if (n > 1) {
-        KAP_AUTO_FREE char *what = kap_asprintf("Unexpected argument \"%s\".", args[1]);
+        const bool is_script = kap_str_has_suffix(kap_str(args[1]), KAP_STR(".tick"));
+        KAP_AUTO_FREE char *what = kap_asprintf("Unexpected argument \"%s\".%s", args[1],
+                                                is_script ? " Put -tick before it." : "");
         *code = kap_command_usage_error(what);
         return false;
     }

@@ -35,6 +35,17 @@ static const struct kap_flag flags[] = {
     { 0 },
 };
 
+/* Warns of a term such as level=critcal, because an empty list would suggest that nothing is wrong. */
+static void warn_of_unknown_level(const char *term)
+{
+    enum kap_level level;
+    if (!kap_str_has_prefix(kap_str(term), KAP_STR("level=")))
+        return;
+    const char *value = term + strlen("level=");
+    if (!strpbrk(value, "~*?[\"', ") && !kap_level_parse(kap_str(value), &level))
+        fprintf(stderr, "warning: there is no level \"%s\"; use info, warning or critical\n", value);
+}
+
 /* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
 static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
 {
@@ -51,6 +62,8 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
     if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
         return kap_program_report_error(&err);
+    for (i = 0; i < n && total == 0; i++)
+        warn_of_unknown_level(words[i]);
     if (kap_command_json)
         return kap_command_print_json(all);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
@@ -89,6 +102,8 @@ static int post_action(struct kap_client *c, const char *path, const char *key, 
         json_object_set_new(body, "note", json_string(note));
     const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
     json_decref(body);
+    if (st != KAP_OK && strstr(err.msg, "\"by\" is missing"))
+        (void)kap_fail(&err, st, "\"by\" is missing: add -by NAME to say who acknowledges");
     return st == KAP_OK ? 0 : kap_program_report_error(&err);
 }
 

@@ -9,7 +9,7 @@
 static bool is_host_of(const char *name, const char *address)
 {
     const struct kap_address a = kap_address_split(kap_str(address));
-    return a.has_port && kap_str_is(a.host, name);
+    return a.has_port && kap_str_is_nocase(a.host, name);
 }
 
 /* Returns true if `name` is the member's ID, one of its addresses, or the host of one of them. */

@@ -104,6 +104,13 @@ bool kap_names_suggest(struct kap_client *c, struct kap_str kind, const char *to
 {
     if (!name || strpbrk(name, "*?[") || !kap_str_has_suffix(kind, KAP_STR(">")))
         return false;
+    const char *slash = strrchr(name, '/');
+    KAP_AUTO_FREE char *named_topic = NULL;
+    if (slash && kap_str_is(kind, "<topics>")) { /* TOPIC/ID names a handler. */
+        topic = named_topic = kap_asprintf("%.*s", (int)(slash - name), name);
+        kind = KAP_STR("<handlers>");
+        name = slash + 1;
+    }
     json_t *names = kap_names_fetch(c, kind, topic);
     const char *meant = json_object_get(names, name) ? NULL : kap_names_find_closest(names, name);
     KAP_AUTO_FREE char *after_topic = kap_asprintf("/%s", name); /* An alert may be named without its topic. */

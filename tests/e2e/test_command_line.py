@@ -102,7 +102,7 @@ class Spellings(WithServer):
         self.run_client('silence', 'add', '-id', 'deploy', 'host=x', '1h')
         for line, code, meant in (('show disk_ful', 3, 'disk_full'), ('task delete disk_ful', 0, 'disk_full'),
                                   ('topic show storge', 3, 'storage'), ('handler show storage fille', 3, 'file'),
-                                  ('alert route storge', 3, 'storage'),
+                                  ('alert route storge', 3, 'storage'), ('handler show storage/fille', 3, 'file'),
                                   ('silence delete deplyo', 3, 'deploy'), ('record stream -duration 1s -task disk_ful', 3, 'disk_full')):
             self.assertIn(f'Did you mean "{meant}"?', self.run_client(*line.split(), code=code))
         self.a.write('disk,host=db1 v=99')
@@ -113,6 +113,16 @@ class Spellings(WithServer):
             program = line.split()[0]
             script = f'. <({program} completion bash); COMP_WORDS=({line}); COMP_CWORD={line.count(" ")}; _{program}; echo ${{COMPREPLY[@]}}'
             self.assertEqual(subprocess.check_output(['bash', '-c', script], env=env, text=True, timeout=60), offered + '\n')
+
+    def test_a_mistake_says_what_to_write(self):
+        self.a.write('disk,host=db1 v=99')
+        wait_for('the alert is open', lambda: self.list_alerts('unacknowledged'))
+        handler = self.write_files({'h.json': {'topic': 'storage', 'id': 'h', 'match': 'team=db', **LOG}}) / 'h.json'
+        for line, code, said in (('alert retire -for 10 db1', 3, 'with a unit, such as "10m"'), ('alert ack db1:/disk', 3, 'add -by NAME'),
+                                 ('alert list level=critcal', 0, 'there is no level "critcal"'), ('task define a a.tick', 2, 'Put -tick'),
+                                 (f'handler define {handler}', 3, '"team" == \'db\''), ('member remove SERVERA', 3, 'is alone')):
+            self.assertIn(said, self.run_client(*line.split(), code=code))
+        self.assertNotIn('warning', self.run_client('alert', 'list', 'level=Info', 'level=w*'))
 
     def test_control_characters_are_escaped_only_on_a_terminal(self):
         text = 'a\x1b[2J\x07\x9b\N{DEGREE SIGN}b'

@@ -148,8 +148,12 @@ const char *kap_match_get_type_error(const struct kap_match *m)
 static enum kap_status compile(struct kap_match *m, struct kap_str text, struct kap_error *err)
 {
     struct kap_tick_lambda *parsed;
-    if (kap_tick_lambda_parse(text, &parsed, err) != KAP_OK)
-        return kap_wrap(err, "invalid match expression");
+    struct kap_error why;
+    if (kap_tick_lambda_parse(text, &parsed, &why) != KAP_OK) {
+        const bool is_filter = strstr(why.msg, "unexpected = ") != NULL;
+        return kap_fail(err, why.status, "invalid match expression: %s%s", why.msg,
+                        is_filter ? "; compare a tag like this: \"team\" == 'db'" : "");
+    }
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_expr *e = kap_expr_copy(arena, kap_tick_lambda_expr(parsed));
     enum kap_status status = rewrite_expr(m, e, NULL, arena, err);

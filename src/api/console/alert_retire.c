@@ -133,7 +133,8 @@ static enum kap_status retire_hosts(const struct kap_api *api, struct kap_reques
     if (json_object_get(body, "for") &&
         (kap_duration_parse_influx(kap_json_get_str(body, "for"), &for_ns, NULL) != KAP_OK || for_ns < 0 ||
          for_ns > SHUTDOWN_MAX_NS))
-        return kap_fail(err, KAP_EINVAL, "\"for\" must be a duration from \"0s\" to \"24h\"");
+        return kap_fail(err, KAP_EINVAL,
+                        "\"for\" must be a duration with a unit, such as \"10m\", and at most \"24h\"");
     KAP_TRY(check_members(api, err));
     struct kap_listing *listing = kap_listing_new(api->topics);
     kap_listing_each(listing, end_if_stateless, &(struct stateless_search){ .api = api, .hosts = hosts, .by = by });
