@@ -739,7 +739,7 @@ class Login(unittest.TestCase):
         b.press('Tab')
         b.type('wrong')
         b.press('Enter')
-        b.sees('(401)')
+        b.sees('the name or the password is wrong')
         b.click('input[type=password]')
         b.press('Control+a')
         b.type('secret')
@@ -775,7 +775,7 @@ class Login(unittest.TestCase):
         b.press('Tab')
         b.type('feed')
         b.press('Enter')
-        b.sees('feed is not allowed to see this')
+        b.sees('feed is not allowed to see this', 'read_api')
         # Who may only look sees all and finds nothing to change it with.
         member.request('POST', '/kapacitor/v1/users', {'name': 'eve', 'password': 'eve', 'type': 'normal', 'permissions': ['read_api']},
                        {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()})

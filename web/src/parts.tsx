@@ -146,7 +146,7 @@ export const Refusal = ({ error, what }: { error: Refused | undefined; what?: st
       <span>
         {what && <b>{what} </b>}
         {error.message}
-        {(error.status === 401 || error.status >= 500) && ` (${error.status})`}
+        {error.status >= 500 && ` (${error.status})`}
       </span>
       {error.status === 403 && me.value?.authentication && <Button label="Sign in as another user" act={() => signIn.set(true)} />}
     </p>

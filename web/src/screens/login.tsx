@@ -29,7 +29,7 @@ export function Login({ first }: { first: boolean }) {
         <p class="muted">
           {may
             ? refused.value || 'With your name and password for Kapacitor.'
-            : `${me.value?.name} is not allowed to see this: the permission “api” is missing.`}
+            : `${me.value?.name} is not allowed to see this: the permission “read_api” is missing.`}
         </p>
         <label>
           Name
