@@ -355,7 +355,7 @@ class Receivers(Page):
         self.click('Save')
         self.b.sees('is on call', 'times in Asia/Tokyo', 'after 5 min', '09:00')
         self.click('Test ben’s contacts')
-        self.b.sees('post: accepted the test message')
+        self.b.sees('Webhook: accepted the test message')
         self.shown('oncall')
         self.open('/new?form=limit', 'who is on call (schedule ops)')
         self.assertIn(".onCall('ops')", self.save('cpu_limit')['script'])
@@ -492,7 +492,7 @@ class Receivers(Page):
         self.submit('again every 4h', url=chat.url, hours='00:00-24:00', repeat='4h')
         self.shown('teams-handlers')
         self.click('On call')
-        self.click('[aria-label="Change eva/post"]')
+        self.click('[aria-label="Change eva/post: Webhook"]')
         self.fill('url', phone.url)
         self.shown('teams-contact')
         self.submit('eva is saved')
@@ -570,7 +570,7 @@ class Receivers(Page):
         self.shown('phone-contact')
         self.submit('Test ann’s contacts', to='+1 (202) 555-0111')
         self.click('Test ann’s contacts')
-        self.b.sees('twilio: accepted the test message')
+        self.b.sees('(Twilio): accepted the test message')
         self.assertEqual([(sent.kind, sent.to) for sent in twilio.sent], [('Call', '+12025550111')])
 
     def test_a_form_keeps_what_it_does_not_show_and_what_others_use(self):

@@ -1,4 +1,5 @@
 /* The signed-in user's permissions, password and tokens. */
+import { Empty } from '../empty'
 import { Refusal, Section, say, useAction, useTitle } from '../parts'
 import { call, me, Refused } from '../server'
 import { Tokens } from './tokens'
@@ -56,7 +57,10 @@ export function Account() {
   if (!who?.['signed-in'])
     return (
       <main>
-        <p class="part">Nobody is signed in: this server does not ask for a login.</p>
+        <div class="verdict">
+          <h1>This server needs no login</h1>
+        </div>
+        <Empty icon="On call">To have users and tokens, set auth-enabled = true in the section [http] of the configuration.</Empty>
       </main>
     )
   return (

@@ -27,7 +27,7 @@ export function KindField({ kinds, kind, set }: { kinds: HandlerKind[]; kind: Ha
       <Labelled
         name="kind"
         label="Kind"
-        about={common.includes(kind) ? `This list has ${others.length} more.` : `${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}
+        about={common.includes(kind) ? 'Open the list for other services.' : `${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}
       >
         {(props) => (
           <select {...props} name="kind" value={kind.kind} onChange={(e) => set(e.currentTarget.value)}>

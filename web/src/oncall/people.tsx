@@ -1,6 +1,7 @@
 /* The list of people with their contacts, and a test of each. */
 import { useState } from 'preact/hooks'
 import { confirm } from '../ask'
+import { nameProduct } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceivers } from '../handlers/service'
 import { Button, Refusal, Section, say, useAction } from '../parts'
@@ -29,11 +30,11 @@ function OnePerson({ p, contacts, edit }: { p: Person; contacts: Receiver[]; edi
         {p.contacts.map((id, index) => {
           const result = tested?.find((t) => t.contact === id)
           const r = contacts.find((c) => c.handler === id)
-          const name = id.slice(p.id.length + 1)
+          const name = id.slice(p.id.length + 1).replace(/^\w+/, (word) => (word === r?.kind ? nameProduct(word) : word))
           return (
             <p key={id} class={result?.success === false ? 'bad' : ''}>
               {mayChange() ? (
-                <button type="button" class="text" aria-label={`Change ${id}`} onClick={() => edit({ person: p.id, index, id })}>
+                <button type="button" class="text" aria-label={`Change ${id}: ${name}`} onClick={() => edit({ person: p.id, index, id })}>
                   {name}
                 </button>
               ) : (

@@ -1,5 +1,6 @@
 /* Who changed a rule, when and why; and the way back. */
 import { useState } from 'preact/hooks'
+import { Empty } from '../empty'
 import { clock, count, now, since } from '../format'
 import { useKeys } from '../keys'
 import { Button, focusSelectedRow, Refusal, say, useAction, useTitle } from '../parts'
@@ -111,7 +112,8 @@ export function Versions({ id }: { id: string }) {
                   {v.note ? <b>{v.note}</b> : <span>no reason given</span>}
                   <time dateTime={v.time}>{clock(v.time)}</time>
                   <span class="muted">
-                    Version {v.version}, {whoOf(v)}
+                    Version {v.version}
+                    {(v.user || v.program) && `, ${whoOf(v)}`}
                     {i === 0 && `, in use for ${since(v.time)}`}
                     {i < COUNTED && <Rate task={id} from={v.time} to={versions[i - 1]?.time} />}
                   </span>
@@ -124,7 +126,7 @@ export function Versions({ id }: { id: string }) {
         {to.value && latest ? (
           <Back key={to.value.version} id={id} to={to.value} latest={latest} />
         ) : (
-          versions.length > 1 && <p class="pad muted">Select a version to see what was different, and to use it again.</p>
+          <Empty icon="Timeline">Each change of the rule makes a version. Select an earlier one to compare or restore it.</Empty>
         )}
       </div>
     </main>

@@ -171,7 +171,7 @@ export function Cluster() {
             <h2>Problems</h2>
             {[...problems].map(([key, { text, advice, reporters }]) => (
               <p key={key} class="look">
-                <Mark level="WARNING" plain /> <strong>{text}</strong>
+                <strong>{text}</strong>
                 <span class="line">{advice}</span>
                 <span class="muted">Reported by {list(reporters)}</span>
               </p>

@@ -301,7 +301,7 @@ export function NewSilence() {
               )}
             </Section>
           )}
-          {p && <Section name="Not touched" more={`${count(p.others, 'open alert')} elsewhere`} />}
+          {p && <Section name="Not touched" more={`${count(p.others, 'alert')} elsewhere, including silenced ones`} />}
         </div>
       </section>
       <section class="pane" aria-label="The silence">
@@ -490,6 +490,7 @@ export function Silences() {
                   {until(s)}
                   {s.state === 'pending' && <span class="muted"> (not active now)</span>}
                   {s.expires && Date.parse(s.expires) - now() < HOUR / 4 && <b> ends in {span(Date.parse(s.expires) - now())}</b>}
+                  <p class="phone muted">{[s.author, s.comment].filter(Boolean).join(': ')}</p>
                 </td>
                 <td class="desk msg">{s.comment}</td>
                 <td class="desk msg">
