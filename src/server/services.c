@@ -187,11 +187,13 @@ struct shared_request {
 };
 
 /* Sends the request when it is this replica's turn, and stores the result for the others in `ret`, unless that is NULL.
- * Returns false if the request was cancelled, so that another replica makes it. */
+ * Returns false if the request was cancelled or withheld, so that another replica makes it. After a partition, the
+ * losing side may come to a request first, and its failure must not become the result for the winning side. */
 static bool make_request(void *ctx, struct kap_shared_call_result *ret)
 {
     struct shared_request *r = ctx;
-    if (!r->standby || kap_standby_service_admit_request(r->standby, r->req)) {
+    const bool is_admitted = !r->standby || kap_standby_service_admit_request(r->standby, r->req);
+    if (is_admitted) {
         kap_http_client_request(r->req, r->reply, r->arena);
     } else {
         const bool is_cancelled = r->req->cancel && *r->req->cancel;
@@ -207,7 +209,7 @@ static bool make_request(void *ctx, struct kap_shared_call_result *ret)
         ret->code = r->digest | (r->reply->status & STATUS_MASK);
         ret->is_unreached = r->reply->is_unreached;
     }
-    return !r->reply->is_cancelled;
+    return is_admitted && !r->reply->is_cancelled;
 }
 
 static enum kap_shared_call_outcome run_shared_call(void *ctx, const struct kap_shared_call_spec *spec,
