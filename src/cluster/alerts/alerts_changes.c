@@ -193,6 +193,6 @@ void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
 bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     const struct kap_alerts *a = ctx;
-    const bool is_classic = a->overrides && kap_str_is(kap_overrides_get_default_texts(a->overrides), "classic");
-    return kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, !is_classic, out);
+    const bool has_reports = !a->overrides || kap_str_is(kap_overrides_get_default_texts(a->overrides), "report");
+    return kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, has_reports, out);
 }
