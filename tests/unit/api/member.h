@@ -92,6 +92,7 @@ static void open_member(struct test_member *m)
     OK(kap_identity_open(m->data_dir, &m->identity, &err), &err);
     m->certificates.config = m->config;
     *a = (struct kap_api){ .hostname = KAP_STR("127.0.0.1"),
+                           .handler_types = kap_handler_types,
                            .clock = clock,
                            .config = m->config,
                            .certificates = &m->certificates,
