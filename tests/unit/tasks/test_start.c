@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
+#include "stream/engine/recovery.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/stats.h"
@@ -231,6 +232,7 @@ TEST(it_may_fail_with_the_input_that_was_held)
     write_point(s);
     sem_post(&s->answers);
     wait_for_starts(s);
+    assert_true(kap_engine_await_task(s->engine, KAP_STR("a_slow"), WAITED_S * KAP_S));
     assert_false(kap_engine_is_executing(s->engine, KAP_STR("a_slow")));
     assert_true(shows(s, "a_slow", "more than twice its memory budget"));
     finish(s);
