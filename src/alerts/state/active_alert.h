@@ -179,7 +179,7 @@ struct kap_active_alert {
     struct kap_alert_timestamps timestamps;
     /* The sources, `nsources` in all. */
     struct kap_alert_source *sources;
-    uint32_t nsources;
+    uint32_t nsources : 28;
     /* Level of the row, which is the highest level of its sources. */
     enum kap_level level : 2;
     /* Level before the latest change, and highest level of the episode. */
