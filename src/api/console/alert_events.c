@@ -1,7 +1,6 @@
 /* The routes that show alerts. GET /alerts/events lists the alerts of all topics, with filters and paging (alert_list.h
  * does the work). GET /alerts/events/TOPIC/EVENT shows one alert with its details. Both run in the `http call` pool. */
 #include "api/console/alert_select.h"
-#include "api/console/alert_texts.h"
 #include "api/v1/resource.h"
 
 #include "alerts/state/topics.h"
@@ -82,8 +81,7 @@ static void show_event(void *ctx, struct kap_request *rq)
         struct kap_json j;
         kap_reply_json(rq, &j);
         const struct alert_row row = { .items = &it, .n = 1 };
-        const struct alert_texts texts = alert_make_texts(&s, &row);
-        alert_write_row(&s, &row, &texts, ev, &j);
+        alert_write_row(&s, &row, ev, &j);
         alert_select_done(&s);
         kap_reply_body(rq, 200, NULL);
     } else {

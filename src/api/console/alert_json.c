@@ -260,8 +260,8 @@ static void write_incident(const struct alert_selection *s, const struct alert_r
     kap_json_object_end(j);
 }
 
-void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct alert_texts *texts,
-                     const struct kap_event *latest, struct kap_json *j)
+void alert_begin_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_event *latest,
+                     struct kap_json *j)
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_item *it = &row->items[0];
@@ -282,7 +282,6 @@ void alert_write_row(const struct alert_selection *s, const struct alert_row *ro
         kap_json_member_str(j, "was", kap_str(kap_level_name(a->worst)));
     kap_json_member_str(j, "name", a->name);
     kap_json_member_str(j, "message", a->message);
-    alert_write_texts(texts, j);
     if (latest) {
         kap_json_member_str(j, "details", kap_event_get_details(latest, s->arena));
         kap_json_member_cstr(j, "details-format", kap_event_has_labels(latest) ? "text" : "html");
@@ -305,5 +304,13 @@ void alert_write_row(const struct alert_selection *s, const struct alert_row *ro
         write_fold(s, row, j);
     else
         write_tags(j, a->tags);
+}
+
+void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_event *latest,
+                     struct kap_json *j)
+{
+    const struct alert_texts texts = alert_make_texts(s, row);
+    alert_begin_row(s, row, latest, j);
+    alert_write_texts(&texts, j);
     kap_json_object_end(j);
 }

@@ -73,9 +73,8 @@ static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_s
 
 /* --- Describing rows and counts --- */
 
-/* Returns the public form of a row. Its texts stay valid after alert_select_done(). */
-static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row,
-                                         const struct alert_texts *texts)
+/* Returns the public form of a row, without its title and summary. Its texts stay valid after alert_select_done(). */
+static struct kap_alert_row describe_row(const struct alert_selection *s, const struct alert_row *row)
 {
     const struct alert_item *it = &row->items[0];
     const struct kap_listed_alert *a = it->alert;
@@ -96,8 +95,6 @@ static struct kap_alert_row describe_row(const struct alert_selection *s, const 
                                .count = row->n,
                                .incident = KAP_STR(""),
                                .incident_name = KAP_STR("") };
-    r.title = texts->title.n ? texts->title : r.id;
-    r.summary = texts->summary.n ? texts->summary : r.message;
     for (size_t i = 0; i < a->nresults; i++) {
         if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.notified_ns)
             continue;
@@ -128,18 +125,48 @@ static void write_counts(const struct alert_selection *s, struct kap_json *j)
 
 /* --- The response --- */
 
-/* Writes the response with `n` rows. The JSON object is left open, so that the curve can be added. */
-static void write_response(const struct alert_selection *s, const struct alert_row *rows,
-                           const struct alert_texts *texts, size_t n, size_t total, struct kap_json *j)
+/* The JSON object of a row while it is still open. */
+struct open_row {
+    struct kap_buf text;
+    struct kap_json j;
+};
+
+/* Writes the first `list->n` rows into an array, and fills `list->rows`. The first pass reads the incidents. The second
+ * adds the texts for people, for which the lock of the incidents has to be released. */
+static void write_rows(struct alert_selection *s, const struct alert_row *rows, struct kap_alert_list *list,
+                       struct kap_json *j)
+{
+    KAP_AUTO_FREE struct open_row *open = KAP_ARRAY(struct open_row, list->n + 1);
+    for (size_t i = 0; i < list->n; i++) {
+        list->rows[i] = describe_row(s, &rows[i]);
+        kap_json_init(&open[i].j, &open[i].text, false);
+        alert_begin_row(s, &rows[i], NULL, &open[i].j);
+    }
+    alert_unlock_incidents(s);
+    for (size_t i = 0; i < list->n; i++) {
+        struct kap_alert_row *r = &list->rows[i];
+        const struct alert_texts texts = list->n <= DESCRIBED_ROWS_MAX ? alert_make_texts(s, &rows[i])
+                                                                       : (struct alert_texts){ 0 };
+        r->title = texts.title.n ? texts.title : r->id;
+        r->summary = texts.summary.n ? texts.summary : r->message;
+        alert_write_texts(&texts, &open[i].j);
+        kap_json_object_end(&open[i].j);
+        kap_json_raw(j, kap_buf_str(&open[i].text));
+        kap_buf_done(&open[i].text);
+    }
+}
+
+/* Writes the response. The JSON object is left open, so that the curve can be added. */
+static void write_response(struct alert_selection *s, const struct alert_row *rows, struct kap_alert_list *list,
+                           struct kap_json *j)
 {
     kap_json_object(j);
     kap_json_link(j, "link", "self", KAP_HTTP_BASE "/alerts/events");
     kap_json_member_time(j, "time", s->now_ns);
     write_counts(s, j);
-    kap_json_member_u64(j, "total", total);
+    kap_json_member_u64(j, "total", list->total);
     kap_json_member_array(j, "events");
-    for (size_t i = 0; i < n; i++)
-        alert_write_row(s, &rows[i], &texts[i], NULL, j);
+    write_rows(s, rows, list, j);
     kap_json_array_end(j);
 }
 
@@ -163,12 +190,7 @@ enum kap_status kap_alert_list(const struct kap_api *api, const struct kap_alert
                                         .total = total };
         memcpy(ret->counts, s.counts, sizeof ret->counts);
         ret->rows = KAP_ARENA_ARRAY(arena, struct kap_alert_row, ret->n + 1);
-        struct alert_texts *texts = KAP_ARENA_ARRAY(arena, struct alert_texts, ret->n + 1);
-        for (size_t i = 0; i < ret->n; i++) {
-            texts[i] = ret->n <= DESCRIBED_ROWS_MAX ? alert_make_texts(&s, &rows[from + i]) : (struct alert_texts){ 0 };
-            ret->rows[i] = describe_row(&s, &rows[from + i], &texts[i]);
-        }
-        write_response(&s, &rows[from], texts, ret->n, total, &j);
+        write_response(&s, &rows[from], ret, &j);
     }
     alert_select_done(&s);
     if (has_curve)

@@ -56,12 +56,13 @@ struct alert_item alert_make_item(const struct alert_selection *s, const struct 
  * borrows from the alert. */
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
-struct alert_texts;
-
 /* Writes a row as a JSON object. `latest` is the event of a single alert whose details are wanted, or NULL. This
- * function and the next are in alert_json.c. */
-void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct alert_texts *texts,
-                     const struct kap_event *latest, struct kap_json *j);
+ * function and the next two are in alert_json.c. */
+void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_event *latest,
+                     struct kap_json *j);
+/* Does the same without the texts of alert_texts.h, and leaves the object open. */
+void alert_begin_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_event *latest,
+                     struct kap_json *j);
 /* Writes the members "tags" and "fields" of an alert into the current JSON object. */
 void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j);
 

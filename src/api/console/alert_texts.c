@@ -51,7 +51,8 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
         texts.summary = a->level == KAP_LEVEL_OK ? KAP_STR("The problem has ended.")
                                                  : copy_text(s->arena, problem.cause);
         texts.advice = copy_text(s->arena, problem.advice);
-    } else if (s->api->tasks && !kap_event_is_posted(&ev) && looks_like_default_message(a)) {
+    } else if (s->api->tasks && !s->holds_incidents_lock && !kap_event_is_posted(&ev) &&
+               looks_like_default_message(a)) {
         struct kap_rule_facts rule = { 0 };
         ev.group = join_tags(a->tags, s->arena);
         kap_tasks_find_rule_facts(s->api->tasks, s->rule_cache, &ev, s->arena, &rule);

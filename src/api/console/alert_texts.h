@@ -14,7 +14,8 @@ struct alert_texts {
 };
 
 /* Returns the texts of a row, which are allocated in the selection's arena. A row of several alerts has none. For an
- * alert with the default message, this evaluates the script of its task, once for each selection. */
+ * alert with the default message, this evaluates the script of its task, once for each selection. That is left out
+ * while the selection holds the lock of the incidents, which comes after that of the tasks. */
 struct alert_texts alert_make_texts(const struct alert_selection *s, const struct alert_row *row);
 /* Writes the texts that are not empty as members of the current JSON object. */
 void alert_write_texts(const struct alert_texts *texts, struct kap_json *j);

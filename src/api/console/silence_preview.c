@@ -4,7 +4,6 @@
  * the history of all members. */
 #include "api/console/silence_preview.h"
 
-#include "api/console/alert_texts.h"
 #include "api/v1/fan_out.h"
 #include "api/v1/merged_list.h"
 #include "api/v1/resource.h"
@@ -107,8 +106,7 @@ static void write_rows(const struct kap_silence *s, struct alert_selection *open
             continue;
         if (n++ < OPEN_SHOWN_MAX) {
             const struct alert_row row = { .items = &open->items[i], .n = 1 };
-            const struct alert_texts texts = alert_make_texts(open, &row);
-            alert_write_row(open, &row, &texts, NULL, j);
+            alert_write_row(open, &row, NULL, j);
         }
     }
     kap_json_array_end(j);
