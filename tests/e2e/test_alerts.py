@@ -329,6 +329,7 @@ class Endpoints(Alerts):
             delays.append(time.monotonic() - start)
             wait_for('the other one hangs', hangs.is_set)
         self.assertEqual(len(slow.deliveries), 0)
+        self.assertIn("it is waiting in the handler's queue", self.member.client('kapacitor', 'alert', 'why', 'mem/h39')[1])
         if SOAK:
             self.assertLess(sorted(delays)[-2], 0.25)
 
