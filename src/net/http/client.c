@@ -56,7 +56,6 @@ void kap_http_set_body(CURL *h, struct kap_str body)
 
 void kap_http_set_login(CURL *h, const char *username, const char *password)
 {
-    curl_easy_setopt(h, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
     curl_easy_setopt(h, CURLOPT_USERNAME, username);
     curl_easy_setopt(h, CURLOPT_PASSWORD, password);
 }
