@@ -311,12 +311,13 @@ void kap_oncall_write_preview(struct kap_oncall *o, struct kap_schedule *propose
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
     kap_lock(&o->lock);
     const struct plan *stored = kap_map_get(o->schedules, proposed->id);
-    const bool keeps_calendar = stored && kap_str_eq(stored->schedule->calendar, proposed->calendar);
-    const struct plan changed = { .owner = o,
-                                  .schedule = proposed,
-                                  .calendar = keeps_calendar ? stored->calendar : NULL };
-    if (stored)
+    struct plan changed = { .owner = o, .schedule = proposed };
+    bool keeps_calendar = false;
+    if (stored) {
+        keeps_calendar = kap_str_eq(stored->schedule->calendar, proposed->calendar);
+        changed.calendar = keeps_calendar ? stored->calendar : NULL;
         write_preview_side("before", stored, now_ns, j);
+    }
     if (keeps_calendar || proposed->calendar.n == 0)
         write_preview_side("after", &changed, now_ns, j);
     kap_unlock(&o->lock);

@@ -125,6 +125,7 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_row *row = incident_find_row(v, in);
     const bool is_open = row && incident_is_open(v, in);
+    const enum kap_alert_state row_state = row ? row->items[0].state : KAP_ALERT_ENDED;
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct people people;
     const struct alert_row empty = { .n = 0 };
@@ -139,7 +140,7 @@ void incident_write_summary(const struct incident_view *v, const struct kap_inci
             kap_json_member_str(j, "title", texts.title);
     }
     kap_json_member_str(j, "level", kap_str(kap_level_name(in->level)));
-    kap_json_member_str(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
+    kap_json_member_str(j, "state", kap_str(states[is_open ? row_state : KAP_ALERT_ENDED]));
     write_optional_time(j, "begun", in->begun_ns);
     write_optional_time(j, "ended", is_open ? 0 : in->ended_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);

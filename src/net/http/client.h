@@ -30,7 +30,7 @@ void kap_http_pool_done(struct kap_http_pool *pool);
 
 /* Makes the request a POST of `body`, which is borrowed until the call has ended. */
 void kap_http_set_body(CURL *h, struct kap_str body);
-/* Sets the credentials for basic authentication. */
+/* Sets the credentials for basic authentication, or for another scheme that the caller has chosen. */
 void kap_http_set_login(CURL *h, const char *username, const char *password);
 
 /* --- Calls --- */
