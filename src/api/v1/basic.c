@@ -25,7 +25,7 @@ bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf
         if (for_data)
             kap_cluster_note_refused_data(api->cluster);
         kap_buf_adds(why, condition == KAP_MEMBER_STARVED
-                              ? "this member is much slower than the others"
+                              ? "this member is much slower than the others: try another one"
                               : "this member stands back: it has no working RPC connection to the others");
         return true;
     }
