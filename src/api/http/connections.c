@@ -2,7 +2,6 @@
  * through an epoll instance of its own, and periodically checks each connection against the timeout of its stage. */
 #include "api/http/connections.h"
 
-#include "api/http/idle_buffer.h"
 #include "api/http/request.h"
 #include "base/clock.h"
 #include "base/duration.h"
@@ -28,7 +27,6 @@
 struct kap_connection {
     struct kap_connections *watchdog;
     int fd;
-    struct kap_idle_buffer buffer;
     /* Time spent in the listen queue, until kap_connection_take_accept_delay() clears it. */
     int64_t accept_delay_ns;
     /* When the stage began or the last piece of the body arrived, by the monotonic clock. */
@@ -290,11 +288,6 @@ void kap_connection_close(struct kap_connection *c)
     w->n--;
     kap_unlock(&w->lock);
     kap_free(c);
-}
-
-struct kap_idle_buffer *kap_connection_get_buffer(struct kap_connection *c)
-{
-    return &c->buffer;
 }
 
 void kap_connection_refuse(struct kap_connection *c, const char *bytes)

@@ -19,7 +19,6 @@
 
 struct kap_connections;
 struct kap_connection;
-struct kap_idle_buffer;
 struct kap_request;
 
 /* What the server is waiting for on a connection. */
@@ -57,8 +56,6 @@ int64_t kap_connection_get_stage_age(const struct kap_connection *c);
 /* Returns the nanoseconds that the connection has waited in the kernel's listen queue, and 0 on all later calls. Call
  * it on the connection's thread. */
 int64_t kap_connection_take_accept_delay(struct kap_connection *c);
-/* Returns the record of the library's buffer for the connection. Use it only on the connection's thread. */
-struct kap_idle_buffer *kap_connection_get_buffer(struct kap_connection *c);
 /* Sends the string `bytes`, unless it is NULL, and shuts the socket down before the library can respond. */
 void kap_connection_refuse(struct kap_connection *c, const char *bytes);
 /* Sets the stage and restarts its timeout. Call it for every piece of a body too. For KAP_CONNECTION_STREAM, `rq` is

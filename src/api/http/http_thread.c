@@ -3,7 +3,6 @@
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
-#include "api/http/idle_buffer.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
@@ -53,8 +52,6 @@ struct kap_http_thread {
      * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
     struct kap_admission *admission;
-    /* The buffers to release after the current pass. */
-    struct kap_idle_buffer *idle_buffers;
     /* The monotonic time at which to try accepting again after a shortage of descriptors, or 0 if there is none. */
     int64_t resume_at_ns;
     /* Until this monotonic time the library runs even without events, as it needs several passes to resume. */
@@ -123,12 +120,6 @@ static void resume_accepting(struct kap_http_thread *t)
 static unsigned count_connections(const struct kap_http_thread *t)
 {
     return MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
-}
-
-void kap_http_thread_offer_buffer(struct kap_idle_buffer *buffer, int64_t idle_ns)
-{
-    if (idle_ns >= AGENT_IDLE_NS && current->has_many_connections)
-        kap_idle_buffer_schedule(buffer, &current->idle_buffers);
 }
 
 /* Returns for how many more milliseconds the thread should leave its sockets unread, or 0. It does so to gather writes,
@@ -206,7 +197,6 @@ static void *run_event_loop(void *arg)
             resume_accepting(t);
         MHD_run(t->daemon);
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
-        kap_idle_buffers_release(&t->idle_buffers);
         if (t->watches)
             call_watches(t);
         kap_wakeups_release();

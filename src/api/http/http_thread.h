@@ -12,7 +12,6 @@
 #include <microhttpd.h>
 
 struct kap_http_thread;
-struct kap_idle_buffer;
 
 /* Starts a thread for `daemon`, which must use epoll and have no thread of its own. Takes ownership of `daemon`, even
  * on failure (KAP_EIO). */
@@ -29,12 +28,8 @@ struct kap_http_thread *kap_http_thread_current(void);
  * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(int64_t idle_ns);
 
-/* Reports that a request has completed whose client had been idle for `idle_ns` before. If the thread has many
- * connections and that time was long, it releases the buffer after this pass. Call it on the connection thread. */
-void kap_http_thread_offer_buffer(struct kap_idle_buffer *buffer, int64_t idle_ns);
-
-/* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a
- * problem, and accepts connections again when the shortage is over. Call it on the connection thread. */
+/* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a problem,
+ * and accepts connections again when the shortage is over. Call it on the connection thread. */
 void kap_http_thread_note_shortage(void);
 
 /* Resumes a suspended connection of `t`, and wakes the thread. Any thread may call it. */

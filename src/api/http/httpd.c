@@ -8,7 +8,6 @@
 #include "api/http/httpd.h"
 
 #include "api/http/certificate.h"
-#include "api/http/idle_buffer.h"
 #include "api/http/origin.h"
 #include "api/http/request.h"
 #include "base/activity.h"
@@ -33,8 +32,12 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The library reads a body into as much of its buffer as possible, which saves system calls. */
-#define READ_AT_ONCE_BYTES KAP_CONNECTION_BUFFER_BYTES
+/* The library's buffer for each connection, which also limits the request line and headers. The library touches all of
+ * it, so 10,000 connections cost 10,000 times this size. Above 32 KiB it uses mmap(), so that the memory returns to the
+ * system. */
+#define CONNECTION_MEMORY_BYTES 36864
+/* The library reads a body into as much of that buffer as possible, which saves system calls. */
+#define READ_AT_ONCE_BYTES CONNECTION_MEMORY_BYTES
 #define IDLE_SECONDS 300
 
 #define MAX_URI_BYTES 16384
@@ -386,10 +389,8 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
 {
     struct kap_httpd *h = ctx;
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-        if (*socket_ctx) {
-            kap_idle_buffer_cancel(kap_connection_get_buffer(*socket_ctx));
+        if (*socket_ctx)
             kap_connection_close(*socket_ctx);
-        }
         *socket_ctx = NULL;
         return;
     }
@@ -417,11 +418,7 @@ static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection 
     rq->thread = kap_http_thread_current();
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     rq->connection = info ? info->socket_context : NULL;
-    if (rq->connection) {
-        rq->idle_ns = kap_connection_get_stage_age(rq->connection);
-        kap_idle_buffer_use(kap_connection_get_buffer(rq->connection), rq->start_mono);
-    }
-    kap_http_thread_note_client(rq->idle_ns);
+    kap_http_thread_note_client(rq->connection ? kap_connection_get_stage_age(rq->connection) : 0);
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_HEAD, rq);
     if (rq->connection && is_too_long(uri))
         kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_response);
@@ -460,17 +457,6 @@ void kap_request_report_overload(const struct kap_request *rq)
         h->on_overload(h->overload_ctx, database);
 }
 
-/* Offers the buffer of a completed request for release. A new client counts as one that has been idle for long. */
-static void offer_buffer(const struct kap_request *rq)
-{
-    struct kap_idle_buffer *buffer = kap_connection_get_buffer(rq->connection);
-    const bool is_new = !buffer->is_located;
-    if (is_new)
-        kap_idle_buffer_locate(buffer, MHD_get_connection_info(rq->conn, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
-                               rq->first_line, rq->received_bytes);
-    kap_http_thread_offer_buffer(buffer, is_new ? INT64_MAX : rq->idle_ns);
-}
-
 static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
 {
     struct kap_httpd *h = ctx;
@@ -479,8 +465,6 @@ static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cl
         return;
     *con_cls = NULL;
     kap_admission_end_request(rq);
-    if (rq->connection && why == MHD_REQUEST_TERMINATED_COMPLETED_OK)
-        offer_buffer(rq);
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_IDLE, NULL);
     if (h->options.log_requests && rq->status != 0 && !(h->options.omits_accepted_writes && is_accepted_write(rq)))
         kap_request_log(rq);
@@ -631,7 +615,6 @@ static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *u
                                            const char *protocol)
 {
     rq->seen_headers = true;
-    rq->first_line = method;
     rq->server->stats.requests++;
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
     kap_request_parse(rq, url, method, protocol);
@@ -702,7 +685,7 @@ static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, co
         if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
         kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
-        if (rq->received_bytes > KAP_CONNECTION_BUFFER_BYTES)
+        if (rq->received_bytes > CONNECTION_MEMORY_BYTES)
             kap_http_thread_note_client(0);
         const bool go_on = kap_request_add_body_piece(rq, data, *n);
         *n = 0;
@@ -844,7 +827,7 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
     return MHD_start_daemon(
         flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER, log_library_message, h,
         MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT, share, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t)KAP_CONNECTION_BUFFER_BYTES, MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
+        (size_t)CONNECTION_MEMORY_BYTES, MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h,
         MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection_change, h,
         MHD_OPTION_ARRAY, tls, MHD_OPTION_END);

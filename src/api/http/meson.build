@@ -8,7 +8,6 @@ sources += files(
     'first_admin.c',
     'http_thread.c',
     'httpd.c',
-    'idle_buffer.c',
     'jwt.c',
     'origin.c',
     'password_checks.c',

@@ -36,10 +36,6 @@ struct kap_request {
     void *route_ctx;
     struct kap_arena *arena;
     const char *method, *uri, *protocol;
-    /* Where the request begins in the library's buffer, or NULL before its headers are complete. */
-    const char *first_line;
-    /* For how long the connection had been idle before the request. */
-    int64_t idle_ns;
     /* The decoded path, and the part of it that follows the route's pattern. */
     struct kap_str path, tail;
     struct kap_query_pair *query;

@@ -11,7 +11,6 @@
 #include <dlfcn.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <sys/mman.h>
 #include <zlib.h>
 
 static void echo(void *ctx, struct kap_request *rq)
@@ -120,15 +119,6 @@ static void stream(void *ctx, struct kap_request *rq)
     kap_reply_stream(rq, 200, &(struct kap_stream){ .size = 3, .content_type = "text/plain", .read = countdown });
 }
 
-/* An address in the library's buffer for the latest connection that has called /buffer. */
-static _Atomic uintptr_t buffer_address;
-
-static void note_buffer(void *ctx, struct kap_request *rq)
-{
-    buffer_address = (uintptr_t)kap_request_header(rq, "Host");
-    kap_reply(rq, 204);
-}
-
 static const struct kap_route routes[] = {
     { "GET", "/ping", ping, KAP_ROUTE_INLINE, 0 },
     { "HEAD", "/ping", ping, KAP_ROUTE_INLINE, 0 },
@@ -141,7 +131,6 @@ static const struct kap_route routes[] = {
     { "GET", "/later", later, KAP_ROUTE_INLINE, 0 },
     { "GET", "/slow", hold, 0, 0 },
     { "GET", "/hold", hold, KAP_ROUTE_INLINE, 0 },
-    { "GET", "/buffer", note_buffer, KAP_ROUTE_INLINE, 0 },
     { "GET", "/silent", silent, 0, 0 },
     { "GET", "/stream", stream, 0, 0 },
     { 0 },
@@ -452,63 +441,14 @@ TEST(a_full_batch_of_requests_is_answered_at_once)
     kap_httpd_free(alone);
 }
 
-#define BUFFER_REQUEST "GET /kapacitor/v1/buffer HTTP/1.1\r\nHost: x\r\n"
-
-static void ping_over(int fd)
+TEST(headers_may_be_as_large_as_those_of_single_sign_on)
 {
-    client_send(fd, KAP_STR("GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\n\r\n"));
-    expect_status(fd, 204);
-}
-
-/* Sends the first request of a new connection, and returns that. The pass has ended once `other` gets two responses. */
-static int open_with(const struct kap_httpd *server, int other, struct kap_str request)
-{
-    const int fd = client_connect(kap_httpd_port(server));
-    client_send(fd, request);
-    expect_status(fd, 204);
-    ping_over(other);
-    ping_over(other);
-    return fd;
-}
-
-TEST(an_idle_connection_among_many_returns_its_buffer_and_loses_nothing)
-{
-    struct kap_httpd *alone = kap_httpd_new(
-        &(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0"), .threads = 1 });
-    kap_httpd_add(alone, routes, NULL);
-    struct kap_error err;
-    OK(kap_httpd_start(alone, &err), &err);
-    int others[40];
-    for (size_t i = 0; i < KAP_COUNT(others); i++)
-        ping_over(others[i] = client_connect(kap_httpd_port(alone)));
-
-    int fd = open_with(alone, others[0], KAP_STR(BUFFER_REQUEST "\r\n"));
-    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    unsigned char resident;
-    assert_int_equal(mincore((void *)(buffer_address / page * page), page, &resident), 0);
-    assert_int_equal(resident & 1, page > 32768);
-    KAP_AUTO_BUF struct kap_buf large = { 0 };
-    kap_buf_addf(&large, BUFFER_REQUEST "X-Token: %032000d\r\n\r\n", 0);
-    client_send(fd, kap_buf_str(&large));
+    KAP_AUTO_BUF struct kap_buf request = { 0 };
+    kap_buf_addf(&request, "GET /kapacitor/v1/ping HTTP/1.1\r\nHost: x\r\nX-Token: %032000d\r\n\r\n", 0);
+    const int fd = client_connect(port);
+    client_send(fd, kap_buf_str(&request));
     expect_status(fd, 204);
     close(fd);
-
-    /* The buffer holds the beginning of the next request. */
-    fd = open_with(alone, others[0], KAP_STR(BUFFER_REQUEST "\r\nGET /kapacitor/"));
-    client_send(fd, KAP_STR("v1/ping HTTP/1.1\r\nHost: x\r\n\r\n"));
-    expect_status(fd, 204);
-    close(fd);
-
-    /* The library frees the buffer in the same pass. */
-    close(open_with(alone, others[0], KAP_STR(BUFFER_REQUEST "Connection: close\r\n\r\n")));
-
-    /* The request does not begin at the start of the buffer. */
-    fd = open_with(alone, others[0], KAP_STR("\r\n" BUFFER_REQUEST "\r\n"));
-    ping_over(fd);
-    close(fd);
-    for (size_t i = 0; i < KAP_COUNT(others); i++)
-        close(others[i]);
-    kap_httpd_free(alone);
 }
 
 TEST(a_client_that_goes_away_harms_nothing)
