@@ -398,6 +398,7 @@ class Failures(unittest.TestCase):
         self.wait_all()
         slow = next(m for m in self.cluster.members if m.hostname != self.sink.all()[-1].member)
         others = [m for m in self.cluster.members if m is not slow]
+        slow.repeats_refused_writes = True  # On a busy machine its pauses are so long that it counts as starved.
         self.addCleanup(slow.process.send_signal, signal.SIGCONT)
         times = iter(range(10, 60))
         for _ in range(4):
