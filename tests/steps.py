@@ -201,9 +201,10 @@ def soak(b: Builds, seed: int) -> list[Step]:
               'night.calls': f'{seed}..{seed + 4} --calls',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member
-              # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition; that side comes
-              # to a request of httpPost first.
-              'twin.failed': '26210008 26210009 26210029 31002 32004 62002'}
+              # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition.
+              'twin.failed': '26210008 26210009 26210029 31002 32004',
+              # The losing side may come to a request of httpPost before the winning side.
+              'twin.short-cut': "plain --members 2 --steps '42.6 split second; 47.2 heal' --fill 0 --data 62002"}
     return [make_release_step(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),
