@@ -435,7 +435,7 @@ static void problems_on_loop(void *arg)
         raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
                       "this member does not gossip: it has no key, or no address that others reach ('%s')",
                       c->gossip_address.p);
-    else if (kap_catalog_stats(c->catalog).unstored && !kap_problem_is_open(KAP_PROBLEM_DISK_FAILS, KAP_STR("")))
+    else if (kap_catalog_stats(c->catalog).failed_stores && !kap_problem_is_open(KAP_PROBLEM_DISK_FAILS, KAP_STR("")))
         raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, self, true,
                       "definitions cannot be stored here: is the disk full?");
 }

@@ -852,7 +852,7 @@ struct kap_catalog_stats kap_catalog_stats(const struct kap_catalog *c)
 {
     struct kap_catalog_stats s = c->stats;
     s.entries -= s.tombstones;
-    s.unstored = c->failed_stores;
+    s.unstored = s.failed_stores = c->failed_stores;
     for (size_t i = 0; i < c->nstores; i++)
         s.unstored += !c->stores[i].is_retry;
     s.digest = c->digest;

@@ -28,6 +28,21 @@ TEST(a_definition_reaches_all_at_once)
     rig_free(r);
 }
 
+TEST(a_store_in_progress_has_not_failed)
+{
+    struct rig *r = three();
+    r->m[1].disk_fails = true;
+    rig_put(r, 0, "cpu", "v1");
+    assert_int_equal(kap_catalog_stats(r->m[0].catalog).unstored, 1);
+    assert_int_equal(kap_catalog_stats(r->m[0].catalog).failed_stores, 0);
+    rig_pump(r);
+    assert_int_equal(kap_catalog_stats(r->m[1].catalog).failed_stores, 1);
+    r->m[1].disk_fails = false;
+    rig_run(r, 20 * KAP_S);
+    assert_int_equal(kap_catalog_stats(r->m[1].catalog).failed_stores, 0);
+    rig_free(r);
+}
+
 TEST(the_last_writer_wins_everywhere)
 {
     struct rig *r = three();
