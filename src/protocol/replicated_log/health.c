@@ -22,8 +22,10 @@
  * below the second share. */
 #define SLOW_SHARE 0.5
 #define PROMPT_SHARE 0.15
-/* Beyond this share, a member beside a prompt leader also refuses data. */
+/* Beyond this share, a member beside a prompt leader also refuses data, once it has not been prompt for this time. A
+ * member that recovers sooner accepts all writes. */
 #define STARVED_SHARE 0.7
+#define STARVED_NS (8 * KAP_S)
 /* A follower must be healthier for this long, so that a fault which all members find, or lose, at slightly different
  * times moves nothing. A slow leader does not wait, as its lateness is an average already. */
 #define HEALTHIER_NS (4 * KAP_S)
@@ -118,7 +120,8 @@ static const struct peer *find_prompt_leader(const struct kap_replog *d)
 /* Decides whether this member turns its clients away, which would otherwise wait for it until their timeouts. */
 static void update_starvation(struct kap_replog *d)
 {
-    const bool is_late = d->health.late_share > (d->health.is_starved ? SLOW_SHARE : STARVED_SHARE);
+    const bool is_late = d->health.late_share > (d->health.is_starved ? SLOW_SHARE : STARVED_SHARE) &&
+                         d->now - d->health.prompt_at >= STARVED_NS;
     const struct peer *leader = is_late ? find_prompt_leader(d) : NULL;
     d->health.is_starved = leader != NULL;
     d->health.is_needed &= d->health.is_slow;
