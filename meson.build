@@ -55,7 +55,8 @@ deps = [
     dependency('threads'), cc.find_library('m'), cc.find_library('crypt'), cc.find_library('resolv'), cc.find_library('snappy', has_headers: 'snappy-c.h'),
     dependency('libuv'), dependency('libmicrohttpd'), dependency('gnutls'), dependency('libcurl'), dependency('sqlite3'),
     dependency('jansson'), dependency('yaml-0.1'), dependency('openssl'), dependency('libpcre2-8'), dependency('re2'),
-    dependency('libprotobuf-c'), dependency('libxxhash'), dependency('zlib'), dependency('libzip'), dependency('libisal'), dependency('expat'), dependency('icu-i18n'), dependency('icu-uc'),
+    dependency('libprotobuf-c'), dependency('libxxhash'), dependency('zlib'), dependency('libzip'), dependency('libisal'),
+    dependency('libdeflate'), dependency('liblz4'), dependency('expat'), dependency('icu-i18n'), dependency('icu-uc'),
     cc.find_library('backtrace'),
 ]
 foreach optional : [['kafka', 'rdkafka'], ['snmp', 'netsnmp']]
