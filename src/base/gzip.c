@@ -1,11 +1,14 @@
 /* Implements the gzip streams of base/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip headers that
- * have optional fields or arrive in parts. */
+ * have optional fields or arrive in parts. libdeflate has no streams, but it is faster for a small text that is
+ * complete, because it builds smaller decoding tables. */
 #include "base/gzip.h"
 
 #include "base/mem.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <isa-l.h>
+#include <libdeflate.h>
 #include <zlib.h>
 
 #define GZIP_WINDOW_BITS (15 + 16) /* zlib's windowBits: the largest window, and a gzip header. */
@@ -98,13 +101,18 @@ void kap_unpacker_free(struct kap_unpacker *u)
     kap_free(u);
 }
 
+static bool has_plain_header(struct kap_str member)
+{
+    return member.n >= PLAIN_HEADER_BYTES && memcmp(member.p, "\x1f\x8b\x08\x00", 4) == 0;
+}
+
 /* Starts a gzip member (one of several concatenated streams). Skips a complete plain header, and prepares zlib for any
  * other. */
 static void begin_member(struct kap_unpacker *u, struct kap_str *from)
 {
     isal_inflate_init(&u->z);
     u->z.crc_flag = ISAL_GZIP_NO_HDR_VER;
-    if (from->n >= PLAIN_HEADER_BYTES && memcmp(from->p, "\x1f\x8b\x08\x00", 4) == 0) {
+    if (has_plain_header(*from)) {
         *from = kap_strn(from->p + PLAIN_HEADER_BYTES, from->n - PLAIN_HEADER_BYTES);
         return;
     }
@@ -168,6 +176,22 @@ const char *kap_unpacker_get_error(const struct kap_unpacker *u)
 bool kap_unpacker_is_complete(const struct kap_unpacker *u)
 {
     return !u->error && u->z.block_state == ISAL_BLOCK_FINISH;
+}
+
+size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity)
+{
+    uint32_t stated_bytes;       /* A member ends with the size of its text. */
+    if (!has_plain_header(from)) /* libdeflate does not verify the optional checksum of a header. */
+        return 0;
+    memcpy(&stated_bytes, from.p + from.n - sizeof stated_bytes, sizeof stated_bytes);
+    struct libdeflate_decompressor *d = le32toh(stated_bytes) <= capacity ? libdeflate_alloc_decompressor() : NULL;
+    if (!d)
+        return 0;
+    size_t consumed = 0, written = 0;
+    const enum libdeflate_result result = libdeflate_gzip_decompress_ex(d, from.p, from.n, to, capacity, &consumed,
+                                                                        &written);
+    libdeflate_free_decompressor(d);
+    return result == LIBDEFLATE_SUCCESS && consumed == from.n ? written : 0;
 }
 
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)

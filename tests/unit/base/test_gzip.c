@@ -110,6 +110,30 @@ TEST(members_of_zlib_are_read_in_any_parts)
     }
 }
 
+TEST(one_call_reads_only_a_whole_member_that_fits)
+{
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    KAP_AUTO_FREE char *got = kap_alloc(MOST);
+    struct kap_random random;
+    kap_random_seed(&random, 13);
+    make_text(&random, &all);
+    for (int round = 0; round < 5 * ROUNDS; round++) {
+        KAP_AUTO_BUF struct kap_buf packed = { 0 };
+        const struct kap_str text = kap_strn(all.p, 1 + (all.n >> (3 + kap_random_below(&random, 16))));
+        add_zlib_member(&random, text, &packed);
+        const size_t n = packed.n, wanted = packed.p[3] ? 0 : text.n; /* That byte announces optional fields. */
+        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n), wanted);
+        assert_memory_equal(got, text.p, wanted);
+        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n - 1), 0);
+        assert_int_equal(kap_gunzip_member(kap_strn(packed.p, kap_random_below(&random, n)), got, MOST), 0);
+        add_zlib_member(&random, text, &packed);
+        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, MOST), 0);
+        packed.p[kap_random_below(&random, n)] ^= 4;
+        const size_t size = kap_gunzip_member(kap_strn(packed.p, n), got, MOST);
+        assert_true(size == 0 || kap_str_eq(kap_strn(got, size), text));
+    }
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
