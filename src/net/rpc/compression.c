@@ -3,7 +3,8 @@
 
 #include "base/data/binary.h"
 #include "base/mem.h"
-#include "base/snappy.h"
+
+#include <lz4.h>
 
 enum {
     START_BYTES = 160,
@@ -12,6 +13,8 @@ enum {
     MAX_BYTES = 1 << 20,
     /* Of data that hardly shrink, such as bulk writes of floats, about one part in this many is tried. */
     SKIP_FACTOR = 8,
+    /* LZ4 then passes over numbers quickly, and still finds the repeated names. */
+    ACCELERATION = 4,
 };
 
 void kap_rpc_compressor_done(struct kap_rpc_compressor *c)
@@ -30,7 +33,9 @@ static bool compress_tail(struct kap_rpc_compressor *c, struct kap_str tail)
         c->bytes_to_skip -= KAP_MIN(c->bytes_to_skip, tail.n);
         return false;
     }
-    kap_snappy_compress(tail, &c->compressed_tail);
+    const int capacity = LZ4_compressBound((int)tail.n);
+    char *to = kap_buf_reserve(&c->compressed_tail, (size_t)capacity);
+    c->compressed_tail.n = (size_t)LZ4_compress_fast(tail.p, to, (int)tail.n, capacity, ACCELERATION);
     if (c->compressed_tail.n > tail.n - tail.n / 3) {
         c->bytes_to_skip = SKIP_FACTOR * tail.n;
         return false;
@@ -49,6 +54,7 @@ struct kap_str kap_rpc_compress_message(struct kap_rpc_compressor *c, struct kap
         return KAP_STR("");
     kap_buf_reset(&c->body);
     kap_add_str(&c->body, kap_strn(message.p, message.n - c->tail.n));
+    kap_add_u64(&c->body, c->tail.n);
     kap_buf_add(&c->body, kap_buf_str(&c->compressed_tail));
     return kap_buf_str(&c->body);
 }
@@ -58,5 +64,12 @@ bool kap_rpc_decompress_message(struct kap_str body, struct kap_buf *ret)
     struct kap_reader in = { .in = body };
     kap_buf_reset(ret);
     kap_buf_add(ret, kap_get_bytes(&in, "start"));
-    return !in.bad && kap_snappy_decompress(in.in, MAX_BYTES, ret);
+    const uint64_t tail_bytes = kap_get_u64(&in, "size");
+    if (in.bad || tail_bytes > MAX_BYTES || in.in.n > tail_bytes)
+        return false;
+    char *to = kap_buf_reserve(ret, tail_bytes);
+    const bool is_valid = LZ4_decompress_safe(in.in.p, to, (int)in.in.n, (int)tail_bytes) == (int)tail_bytes;
+    ret->n += is_valid ? tail_bytes : 0;
+    ret->p[ret->n] = '\0';
+    return is_valid;
 }

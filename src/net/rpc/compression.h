@@ -1,6 +1,7 @@
 /* Compresses messages between members, for frames of the type KAP_RPC_COMPRESSED_MESSAGE (rpc.h).
  *
- *    body   the start of the message as a string (base/data/binary.h), then its tail in Snappy's block format
+ *    body   the start of the message as a string (base/data/binary.h), the size of its tail, and the tail
+ *           as an LZ4 block
  *
  * The leader sends all followers the same entries, each after a header of their own. The start covers that header, so
  * the tail is compressed only once. Each body can be read alone. One thread at a time may use a compressor. */

@@ -217,7 +217,7 @@ static void queue_output(struct conn *c, struct kap_str plain)
 static void queue_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                         struct kap_str body)
 {
-    char first[4096];
+    char first[16384]; /* This is the most that a TLS record holds. */
     const size_t n = KAP_MIN(body.n, sizeof first - KAP_RPC_HEADER_BYTES);
     kap_rpc_header_put(first, type, channel, id, body.n);
     if (n)
