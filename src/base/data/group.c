@@ -153,6 +153,16 @@ static bool are_tags_the_dims(const struct kap_dims *d, const struct kap_tags *t
     return true;
 }
 
+/* Returns the distance of `id` from the tag set if the text of that set contains it, or else 0. The values of a set are
+ * usually parts of a series key, or of the ID of another task's group, and both read "dc=x,host=a". */
+static uint32_t find_id_in_tags(const struct kap_tags *tags, struct kap_str id)
+{
+    const struct kap_tag *first = tags->v, *last = &tags->v[tags->n - 1];
+    const uintptr_t from = (uintptr_t)first->val.p - first->key->n - 1, to = (uintptr_t)last->val.p + last->val.n;
+    const bool is_in_text = from >= (uintptr_t)(last + 1) && to - from == id.n;
+    return is_in_text && memcmp((const void *)from, id.p, id.n) == 0 ? (uint32_t)(from - (uintptr_t)tags) : 0;
+}
+
 /* Creates a group with one reference. If it cannot share `tags`, its own tag set is put before it in the same
  * allocation. */
 static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags)
@@ -161,16 +171,17 @@ static struct kap_group *new_group(const struct kap_dims *d, const struct kap_ta
     write_group_id(&id, d, tags);
     const bool has_own_tags = d->n > 0 && !are_tags_the_dims(d, tags);
     const size_t tags_bytes = has_own_tags ? kap_tags_base_bytes(d->n) : 0;
-    char *memory = kap_small_alloc(tags_bytes +
-                                   KAP_MAX(offsetof(struct kap_group, id) + id.n, sizeof(struct kap_group)));
+    const uint32_t shared_id_offset = d->n > 0 && !has_own_tags ? find_id_in_tags(tags, kap_buf_str(&id)) : 0;
+    const size_t own_id_bytes = shared_id_offset ? 0 : id.n;
+    char *memory = kap_small_alloc(tags_bytes + sizeof(struct kap_group) + own_id_bytes);
     struct kap_group *g = (struct kap_group *)(void *)(memory + tags_bytes);
-    *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n };
-    if (id.n)
-        memcpy(g->id, id.p, id.n);
+    *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n, .shared_id_offset = shared_id_offset };
+    if (own_id_bytes)
+        memcpy(g->own_id, id.p, own_id_bytes);
     if (has_own_tags) {
         struct kap_tag few[16];
         struct kap_tag *v = d->n <= KAP_COUNT(few) ? few : KAP_ARRAY(struct kap_tag, d->n);
-        make_tags_from_id(d, tags, g->id, v);
+        make_tags_from_id(d, tags, g->own_id, v);
         kap_tags_init_in_place(memory, v, d->n);
         g->tags = (const struct kap_tags *)(const void *)memory;
         if (v != few)

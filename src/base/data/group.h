@@ -33,14 +33,16 @@ struct kap_group {
     const struct kap_dims *dims;
     /* One tag for each dimension. The value is "" if the points lack the tag. */
     const struct kap_tags *tags;
-    /* Length of `id`, which is not terminated. */
+    /* Length of the ID, which is not terminated. */
     uint32_t nid;
-    char id[];
+    /* The distance of the ID from `tags` if the text of that set contains it. Otherwise 0, and it is in `own_id`. */
+    uint32_t shared_id_offset;
+    char own_id[];
 };
 
 static inline struct kap_str kap_group_id(const struct kap_group *g)
 {
-    return kap_strn(g->id, g->nid);
+    return kap_strn(g->shared_id_offset ? (const char *)g->tags + g->shared_id_offset : g->own_id, g->nid);
 }
 
 struct kap_groups;

@@ -79,9 +79,23 @@ TEST(test_group_ids)
         STR_EQ(kap_group_id(g), cases[i].id);
         assert_int_equal(g->tags->n, cases[i].ntags);
         assert_true((g->dims->name != NULL) == cases[i].by_name);
+        /* Another task makes its group from these tags, and outlives the first. */
+        struct kap_groups *others = kap_groups_new();
+        const struct kap_group *same = kap_groups_get(others, g->dims, kap_sym_c("cpu"), g->tags);
         kap_group_unref(gs, g);
         kap_groups_free(gs);
+        STR_EQ(kap_group_id(same), cases[i].id);
+        kap_groups_free(others);
     }
+}
+
+TEST(groups_of_several_tasks_share_the_text_of_their_id)
+{
+    struct kap_groups *gs = kap_groups_new(), *others = kap_groups_new();
+    const struct kap_group *g = get(gs, "dc,host", false, "cpu", "host=a,dc=x,cpu=0");
+    assert_ptr_equal(kap_group_id(kap_groups_get(others, g->dims, kap_sym_c("cpu"), g->tags)).p, kap_group_id(g).p);
+    kap_groups_free(gs);
+    kap_groups_free(others);
 }
 
 TEST(test_groups_are_shared)
