@@ -77,7 +77,7 @@ void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_l
     if (shape->has_values)
         return;
     const union kap_cell *cells = b->cells + p->first_cell;
-    for (uint32_t k = 0; k < shape->n; k++) {
+    for (uint32_t k = 0, n = shape->n; k < n; k++) {
         field_buf->fields[k].key = shape->fields[k].key;
         kap_cell_get(shape->fields[k].v.type, cells[k], &field_buf->fields[k].v);
     }

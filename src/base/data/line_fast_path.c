@@ -436,17 +436,24 @@ ALWAYS_INLINE const char *parse_timestamp(struct kap_line_parser *lp, const char
 
 /* --- Lines whose fields come in varying order --- */
 
-/* Parses the field at `p`, whose name is all that precedes the next '='. Returns the address after it, or NULL. */
-static const char *parse_raw_field(struct kap_line_parser *lp, const char *p, struct kap_line_raw_field *ret)
+/* Parses the value at `p` into a raw field. Returns the address after it, or NULL. */
+ALWAYS_INLINE const char *parse_raw_value(struct kap_line_parser *lp, const char *p, struct kap_line_raw_field *ret)
 {
-    const char *equals = find_stop(p, lp->end, '=');
     struct kap_value v;
-    ret->name = kap_strn(p, (size_t)(equals - p));
-    if (equals == lp->end || *equals != '=' || !(p = parse_value(lp, equals + 1, &v)))
+    p = parse_value(lp, p, &v);
+    if (!p)
         return NULL;
     ret->type = v.type;
     store_value(lp, &v, &ret->cell);
     return p;
+}
+
+/* Parses the field at `p`, whose name is all that precedes the next '='. Returns the address after it, or NULL. */
+static const char *parse_raw_field(struct kap_line_parser *lp, const char *p, struct kap_line_raw_field *ret)
+{
+    const char *equals = find_stop(p, lp->end, '=');
+    ret->name = kap_strn(p, (size_t)(equals - p));
+    return equals != lp->end && *equals == '=' ? parse_raw_value(lp, equals + 1, ret) : NULL;
 }
 
 /* Like a fields_fn, but for raw fields. */
@@ -479,7 +486,11 @@ parse_raw_fields_avx2(struct kap_line_parser *lp, const char **line, struct kap_
         field->type = kap_line_parse_number_avx2(p + field->name.n + 1, p + length, true, &field->cell);
         if (field->type != KAP_MISSING && length < 64)
             p += length;
-        else if (!(p = parse_raw_field(lp, p, field)))
+        else if (field->name.n < length)
+            p = parse_raw_value(lp, p + field->name.n + 1, field);
+        else
+            p = parse_raw_field(lp, p, field);
+        if (!p)
             return 0;
         if (*p != ',') {
             *line = p;

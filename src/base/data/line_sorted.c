@@ -2,8 +2,8 @@
  * fields come in varying order. A family is all series of one measurement, and keeps the sorted shapes of its sets of
  * fields.
  *
- * The shape of a set of fields is found by a hash that does not depend on their order, so a known set needs no sorting,
- * and its names need no interning. Sets are published in the family with a compare-and-swap, without a lock. */
+ * Each set has a hash table of its names, so a line with a known set needs no sorting, and its names need no interning.
+ * Sets are published in the family with a compare-and-swap, without a lock. */
 #include "base/data/line_sorted.h"
 
 #include "base/mem.h"
@@ -12,20 +12,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { SLOT_BITS = 8, SLOTS = 1 << SLOT_BITS, SIGNATURE_BYTES = 32 };
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
 
-/* The name and type of a field in a form that is hashed and compared without branches. The processor could not predict
- * those, as the order of the fields varies. */
+enum { SLOT_BITS = 9, SLOTS = 1 << SLOT_BITS, SIGNATURE_BYTES = 32 };
+
+/* The name and type of a field in a form that is compared without a branch on its length. The processor could not
+ * predict that, as the order of the fields varies. */
 struct signature {
-    /* Parts of the name, which may overlap. They cover a name of up to SIGNATURE_BYTES. */
-    uint64_t words[4];
-    uint32_t length_and_type, hash;
+    char start[SIGNATURE_BYTES]; /* The first bytes of the name. */
+    uint32_t length;
+    enum kap_type type;
 };
 
 /* A set of fields that a family has had. */
 struct kap_field_set {
-    /* The sum of the hashes of the signatures, which is independent of their order. */
-    uint64_t hash;
     /* The sorted shape. It follows the signatures in the same allocation. */
     const struct kap_line_shape *shape;
     /* Hash table of the signatures. A slot has 1 + the field's index in the shape, or 0 if it is free. */
@@ -40,27 +42,18 @@ static inline uint64_t load_word(const char *p)
     return word;
 }
 
-/* The bytes from the name up to `end` must be readable. */
-static inline __attribute__((always_inline)) void make_signature(struct kap_str name, enum kap_type type,
-                                                                 const char *end, struct signature *ret)
+/* Returns the slot at which the search for a name begins. `can_read_ahead` says that SIGNATURE_BYTES are readable at
+ * the name, however short it is. */
+static inline uint32_t get_first_slot(struct kap_str name, bool can_read_ahead)
 {
     static const char masks[16] = "\xff\xff\xff\xff\xff\xff\xff\xff";
     char padded[8] = { 0 };
-    const char *p = end - name.p >= 8 ? name.p : memcpy(padded, name.p, name.n);
+    const char *p = can_read_ahead || name.n >= 8 ? name.p : memcpy(padded, name.p, name.n);
     const size_t width = KAP_MIN(name.n, (size_t)8), last = name.n - width;
-    const uint64_t mask = load_word(masks + 8 - width), odd = UINT64_C(0x9e3779b97f4a7c15);
-    ret->words[0] = load_word(p) & mask;
-    ret->words[1] = load_word(p + KAP_MIN(last, (size_t)8)) & mask;
-    ret->words[2] = load_word(p + KAP_MIN(last, (size_t)16)) & mask;
-    ret->words[3] = load_word(p + last) & mask;
-    ret->length_and_type = (uint32_t)name.n << 8 | type;
-    const uint64_t sum = (ret->words[0] + 2 * ret->words[1] + 5 * ret->words[2] + 9 * ret->words[3]) * odd;
-    ret->hash = (uint32_t)((sum ^ sum >> 32 ^ ret->length_and_type) * odd >> 32);
-}
-
-static inline uint32_t get_first_slot(const struct signature *s)
-{
-    return s->hash >> (32 - SLOT_BITS);
+    const uint64_t mask = load_word(masks + 8 - width);
+    const uint64_t sum = (load_word(p) & mask) + 3 * (load_word(p + last / 2) & mask) +
+                         5 * (load_word(p + last) & mask);
+    return (uint32_t)((sum + last) * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS));
 }
 
 /* Casts const away, so that the family's atomic members can be updated. */
@@ -101,51 +94,57 @@ void kap_line_sort_fields(struct kap_field *fields, size_t n)
     qsort(fields, n, sizeof *fields, compare_names);
 }
 
-/* Returns the index of the field in the set's shape, or -1. */
-static inline int find_field(const struct kap_field_set *set, const struct signature *s, struct kap_str name)
+/* Returns true if the set's field with this index has the name and type of `field`. */
+static inline bool matches_field(const struct kap_field_set *set, uint32_t index,
+                                 const struct kap_line_raw_field *field, bool can_read_ahead)
 {
-    for (uint32_t slot = get_first_slot(s); set->slots[slot]; slot = (slot + 1) % SLOTS) {
-        const int index = set->slots[slot] - 1;
-        const struct signature *known = &set->signatures[index];
-        const uint64_t differs = (s->words[0] ^ known->words[0]) | (s->words[1] ^ known->words[1]) |
-                                 (s->words[2] ^ known->words[2]) | (s->words[3] ^ known->words[3]) |
-                                 (s->length_and_type ^ known->length_and_type);
-        if (!differs && (name.n <= SIGNATURE_BYTES || kap_str_eq(name, kap_sym_str(set->shape->fields[index].key))))
-            return index;
+    const struct signature *known = &set->signatures[index];
+    if (known->length != field->name.n || known->type != field->type)
+        return false;
+#ifdef __SSE2__
+    if (can_read_ahead && known->length <= SIGNATURE_BYTES) {
+        const __m128i *a = (const __m128i *)(const void *)field->name.p,
+                      *b = (const __m128i *)(const void *)known->start;
+        const uint64_t low = (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(_mm_loadu_si128(a), _mm_loadu_si128(b)));
+        const uint64_t high = (unsigned)_mm_movemask_epi8(
+            _mm_cmpeq_epi8(_mm_loadu_si128(a + 1), _mm_loadu_si128(b + 1)));
+        return (uint32_t)__builtin_ctzll(~(high << 16 | low)) >= known->length;
     }
-    return -1;
+#endif
+    return kap_str_eq(field->name, kap_sym_str(set->shape->fields[index].key));
 }
 
-/* Stores the values at `ret` in the order of the set's shape. Returns false if the names or types differ from those of
- * the set. */
-static bool store_in_set(const struct kap_field_set *set, const struct kap_line_raw_field *fields,
-                         const struct signature *signatures, uint32_t n, union kap_cell *ret)
+/* Stores the values at `ret` in the order of the set's shape, which has as many fields. Returns false if the names or
+ * types differ from those of the set. It is inlined so that the constant `can_read_ahead` is folded. */
+static inline __attribute__((always_inline)) bool store_in_set(const struct kap_field_set *set,
+                                                               const struct kap_line_raw_field *fields,
+                                                               bool can_read_ahead, union kap_cell *ret)
 {
+    const uint32_t n = set->shape->n;
     uint64_t stored = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        const int index = find_field(set, &signatures[i], fields[i].name);
-        if (index < 0 || stored >> index & 1)
+    for (const struct kap_line_raw_field *field = fields; field < fields + n; field++) {
+        uint32_t slot = get_first_slot(field->name, can_read_ahead);
+        while (set->slots[slot] && !matches_field(set, set->slots[slot] - 1u, field, can_read_ahead))
+            slot = (slot + 1) % SLOTS;
+        if (!set->slots[slot])
             return false;
+        const uint32_t index = set->slots[slot] - 1u;
         stored |= UINT64_C(1) << index;
-        ret[index] = fields[i].cell;
+        ret[index] = field->cell;
     }
-    return n == set->shape->n;
+    return stored == UINT64_MAX >> (64 - n); /* A name that occurs twice leaves another field out. */
 }
 
 const struct kap_line_shape *kap_line_store_known(const struct kap_family *family,
                                                   const struct kap_line_raw_field *fields, uint32_t n, const char *end,
                                                   union kap_cell *ret)
 {
-    assert(n <= KAP_LINE_FIELDS);
-    struct signature signatures[KAP_LINE_FIELDS];
-    uint64_t hash = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        make_signature(fields[i].name, fields[i].type, end, &signatures[i]);
-        hash += signatures[i].hash;
-    }
+    assert(n > 0 && n <= KAP_LINE_FIELDS);
+    const bool can_read_ahead = end - fields[n - 1].name.p >= SIGNATURE_BYTES;
     const struct kap_field_set *set;
     for (size_t i = 0; i < KAP_COUNT(family->sets) && (set = family->sets[i]); i++)
-        if (set->hash == hash && store_in_set(set, fields, signatures, n, ret))
+        if (set->shape->n == n &&
+            (can_read_ahead ? store_in_set(set, fields, true, ret) : store_in_set(set, fields, false, ret)))
             return set->shape;
     return NULL;
 }
@@ -158,9 +157,9 @@ static struct kap_field_set *create_set(const struct kap_line_shape *shape)
     set->shape = memcpy(set->signatures + shape->n, shape, bytes);
     for (uint32_t i = 0; i < shape->n; i++) {
         const struct kap_str name = kap_sym_str(shape->fields[i].key);
-        make_signature(name, shape->fields[i].v.type, name.p + name.n, &set->signatures[i]);
-        set->hash += set->signatures[i].hash;
-        uint32_t slot = get_first_slot(&set->signatures[i]);
+        set->signatures[i] = (struct signature){ .length = (uint32_t)name.n, .type = shape->fields[i].v.type };
+        memcpy(set->signatures[i].start, name.p, KAP_MIN(name.n, (size_t)SIGNATURE_BYTES));
+        uint32_t slot = get_first_slot(name, false);
         while (set->slots[slot])
             slot = (slot + 1) % SLOTS;
         set->slots[slot] = (uint8_t)(i + 1);

@@ -73,7 +73,7 @@ struct run {
 
 /* The most points for one call of put_usual_points(), the prefetch distance in items, the number of series from which
  * on they are prefetched, and the size of the cache of runs. */
-enum { USUAL_AT_A_TIME = 256, PREFETCH_AHEAD = 16, PREFETCH_MIN_SERIES = 8192, CACHED_RUNS = 16 };
+enum { USUAL_AT_A_TIME = 256, PREFETCH_AHEAD = 16, PREFETCH_MIN_SERIES = 8192, CACHED_RUNS = 32 };
 
 enum {
     /* Fewer numbers than this save too little to be worth the memory of a baseline. */
@@ -177,14 +177,17 @@ static void register_shape(struct kap_logged_writer *w, const struct kap_line_sh
 {
     bool is_new;
     uint64_t hash = run->family_hash;
-    run->only_numbers = !shape->has_values;
+    uint64_t floats = 0;
+    unsigned types = 0; /* A bit for each type that occurs. */
     for (uint32_t k = 0; k < shape->n; k++) {
         const enum kap_type type = shape->fields[k].v.type;
         hash = mix(hash, shape->fields[k].key->hash + type);
-        run->has_strings |= type == KAP_STRING;
-        run->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
-        run->floats |= type == KAP_FLOAT && run->only_numbers ? UINT64_C(1) << k : 0;
+        types |= 1u << type;
+        floats |= (uint64_t)(type == KAP_FLOAT) << k % 64;
     }
+    run->has_strings = types & 1u << KAP_STRING;
+    run->only_numbers = !shape->has_values && !(types & ~(1u << KAP_FLOAT | 1u << KAP_INT));
+    run->floats = floats;
     run->shape_hash = hash;
     run->shape_number = assign_number(&w->shapes, hash, &is_new);
     if (!is_new)
@@ -417,34 +420,58 @@ static size_t register_baseline(struct kap_logged_writer *w, const struct kap_li
     return number;
 }
 
-/* Reads the next value of the baseline, and writes the change if `c` differs from it. Floats are compared by their
- * bits, which tells 0 from -0. */
-static inline char *put_change(char *to, enum kap_type type, union kap_cell c, struct kap_reader *baseline)
+/* Reads a varint of a baseline. The writer has encoded that itself, so it needs no checks. */
+static inline uint64_t read_own_varint(const char **from)
 {
-    switch (type) {
-    case KAP_FLOAT:
-        return kap_logged_get_float(baseline) == (uint64_t)c.i ? to : kap_logged_put_float(to, (uint64_t)c.i);
-    case KAP_STRING: return kap_str_eq(kap_get_bytes(baseline, "value"), *c.s) ? to : kap_put_str(to, *c.s);
-    case KAP_BOOL: return kap_get_byte(baseline, "value") == (c.i != 0) ? to : put_cell(to, KAP_BOOL, c);
-    default: {
-        const uint64_t difference = (uint64_t)c.i - (uint64_t)kap_get_i64(baseline, "value");
-        return difference ? kap_put_i64(to, (int64_t)difference) : to;
-    }
+    uint64_t u = 0;
+    for (unsigned shift = 0;; shift += 7) {
+        const uint8_t byte = (uint8_t)(*(*from)++);
+        u |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80)
+            return u;
     }
 }
 
-/* Inlining all calls keeps the reader of the baseline in registers. */
+/* Reads the next value of the baseline, and writes the change if `c` differs from it. Floats are compared by their
+ * bits, which tells 0 from -0. */
+static inline char *put_change(char *to, enum kap_type type, union kap_cell c, const char **baseline)
+{
+    if (type == KAP_FLOAT) {
+        struct kap_reader in = { .in = kap_strn(*baseline, 1 + sizeof c.f) };
+        const uint64_t bits = kap_logged_get_float(&in);
+        *baseline = in.in.p;
+        return bits == (uint64_t)c.i ? to : kap_logged_put_float(to, (uint64_t)c.i);
+    }
+    const uint64_t number = read_own_varint(baseline);
+    if (type == KAP_BOOL)
+        return number == (c.i != 0) ? to : put_cell(to, KAP_BOOL, c);
+    if (type == KAP_STRING) {
+        const struct kap_str text = kap_strn(*baseline, number);
+        *baseline += text.n;
+        return kap_str_eq(text, *c.s) ? to : kap_put_str(to, *c.s);
+    }
+    const uint64_t difference = (uint64_t)c.i - kap_unzigzag(number);
+    return difference ? kap_put_i64(to, (int64_t)difference) : to;
+}
+
+/* Inlining all calls keeps the positions in the baseline and the output in registers. */
 static __attribute__((flatten)) void put_relative_point(struct kap_logged_writer *w, const struct kap_line_batch *b,
                                                         const struct kap_line_point *p, const struct run *run,
                                                         size_t number)
 {
-    const uint32_t n = p->shape->n, mask_bytes = (n + 7) / 8, offset = w->baseline_offsets[number];
-    struct kap_reader baseline = { .in = kap_strn(w->baseline_values.p + offset, w->baseline_values.n - offset) };
+    const uint32_t n = p->shape->n, mask_bytes = (n + 7) / 8;
+    const char *baseline = w->baseline_values.p + w->baseline_offsets[number];
+    /* The next points usually have the next baselines, which were last read a whole interval of their host ago. */
+    __builtin_prefetch((const void *)((uintptr_t)baseline + 192));
+    __builtin_prefetch((const void *)((uintptr_t)baseline + 256));
+    __builtin_prefetch((const void *)((uintptr_t)(w->baselines.hashes + number) + 64));
     char *const mask_at = begin_point(w, b, p, run, make_head(number, &w->next_baseline) | KAP_LOGGED_RELATIVE);
     char *to = mask_at + mask_bytes;
+    const struct kap_field *fields = p->shape->fields; /* Local copies are not read again after each stored byte. */
+    const union kap_cell *cells = p->shape->has_values ? NULL : b->cells + p->first_cell;
     uint64_t mask = 0;
     for (uint32_t k = 0; k < n; k++) {
-        char *const end = put_change(to, p->shape->fields[k].v.type, kap_line_cell(b, p, k), &baseline);
+        char *const end = put_change(to, fields[k].v.type, cells ? cells[k] : kap_line_cell(b, p, k), &baseline);
         mask |= (uint64_t)(end != to) << k;
         to = end;
     }
