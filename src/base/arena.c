@@ -80,6 +80,8 @@ void kap_arena_free(struct kap_arena *a)
  * blocks had been added, the next new block is made as large as all of them together. */
 void kap_arena_reset(struct kap_arena *a)
 {
+    if (a->used == 0) /* Reading the block of an arena that was not used would often miss the processor's caches. */
+        return;
     struct block *keep = a->head;
     if (keep->next) {
         if (keep->next != &a->first)

@@ -44,10 +44,13 @@ void kap_prefetch_task_points(const struct kap_instance *s, const struct kap_lin
     const struct kap_node *nodes[NODES_MAX];
     uint32_t indexes[KAP_ROWS_MAX];
     prefetch_range(s->scratch, CACHE_LINE);
+    for (size_t i = 1; i < KAP_MIN(s->n, (size_t)NODES_MAX); i++)
+        prefetch_range(&s->nodes[i], offsetof(struct kap_node, group_order));
     const size_t nnodes = list_nodes(s, nodes);
     for (uint32_t i = 0; i < n; i++) {
         const struct kap_series *series = b->points[v[i].point].series;
-        prefetch_range(kap_series_tags(series), series->tags_offset);
+        /* Rows need only the hash of their tags, except for the first one and for those that a condition reads. */
+        prefetch_range(kap_series_tags(series), i && v[i].decided ? sizeof(struct kap_tags) : series->tags_offset);
         indexes[i] = v[i].group ? v[i].group->index : UINT32_MAX;
         for (size_t k = 0; k < nnodes && indexes[i] < nodes[k]->nby_index; k++) {
             __builtin_prefetch((const void *)&nodes[k]->by_index[indexes[i]]);

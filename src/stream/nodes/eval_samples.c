@@ -19,7 +19,7 @@ enum { FIELDS_MAX = 4, POINTS_MAX = 2048, SERIES_MAX = 4096 };
 /* Causes are recorded for this many of the sampled points in a period. */
 enum { CAUSES_MAX = 256 };
 
-enum { CACHE_LINE = 64, USUAL_SERIES_BYTES = 3 * CACHE_LINE };
+enum { CACHE_LINE = 64, USUAL_SERIES_BYTES = 3 * CACHE_LINE, GROUPS_AHEAD = 4 };
 enum { RING_POINTS_MAX = 1024 }; /* Larger batches are not searched for their lowest and highest values. */
 
 static struct kap_eval_samples_series *find_series(const struct kap_eval_samples_store *r, const struct kap_group *g)
@@ -297,6 +297,8 @@ void kap_eval_samples_prefetch(const struct kap_eval_samples *samples, uint32_t 
 {
     if (!samples->store || samples->from_ns != INT64_MIN)
         return;
+    /* Hosts write in about the order of their groups, so this slot is needed a few points later. */
+    kap_table_prefetch(&samples->store->series, (uint64_t)group_index + GROUPS_AHEAD);
     const char *s = kap_table_match(&samples->store->series, group_index, &(size_t){ 0 });
     for (size_t offset = 0; s && offset < USUAL_SERIES_BYTES; offset += CACHE_LINE)
         __builtin_prefetch(s + offset);

@@ -53,7 +53,6 @@ struct record {
     int64_t first_ns;
     /* A hash of the source, the host and the event IDs. */
     uint64_t identity;
-    struct kap_group *group;
     LIST_ENTRY(record) link;
 };
 
@@ -83,6 +82,13 @@ static int64_t clamp_time(int64_t ns, int64_t max_ns)
     return KAP_MIN(KAP_MAX(ns, 0), max_ns);
 }
 
+/* Returns the group whose state the record is. */
+static struct kap_group *get_group(const struct record *r)
+{
+    const char *state = (const char *)r - offsetof(struct kap_group_state, data);
+    return ((const struct kap_group_state *)(const void *)state)->group;
+}
+
 /* Returns the record of the group, or NULL. Both arguments may be NULL. */
 static struct record *find_record(const struct kap_node *n, const struct kap_group *g)
 {
@@ -93,16 +99,16 @@ static struct record *find_record(const struct kap_node *n, const struct kap_gro
 static void prepare_change(struct kap_node *n, const struct record *r)
 {
     if (n->instance->saving)
-        kap_saving_touch(n, n->by_index[r->group->index]);
+        kap_saving_touch(n, n->by_index[get_group(r)->index]);
 }
 
 static uint64_t compute_identity(struct kap_instance *s, const struct record *r)
 {
-    uint64_t hash = kap_str_hash(kap_lifecycle_get_host(r->group)) + r->source;
+    uint64_t hash = kap_str_hash(kap_lifecycle_get_host(get_group(r))) + r->source;
     for (size_t i = 0; i < s->n; i++) {
         const struct kap_node_run *run = s->nodes[i].gn->type->run;
         if (run->hash_event_id)
-            hash = hash * 31 + run->hash_event_id(&s->nodes[i], s->nodes[i].state, r->group);
+            hash = hash * 31 + run->hash_event_id(&s->nodes[i], s->nodes[i].state, get_group(r));
     }
     return hash;
 }
@@ -112,7 +118,7 @@ static struct host *find_host(const struct tracker *t, struct kap_str name)
     const uint64_t hash = kap_str_hash(name);
     struct host *host;
     for (size_t at = 0; (host = kap_table_match(&t->hosts, hash, &at));)
-        if (kap_str_eq(kap_lifecycle_get_host(LIST_FIRST(&host->records)->group), name))
+        if (kap_str_eq(kap_lifecycle_get_host(get_group(LIST_FIRST(&host->records))), name))
             return host;
     return NULL;
 }
@@ -121,7 +127,7 @@ static struct host *find_host(const struct tracker *t, struct kap_str name)
 static void index_record(struct kap_node *n, struct record *r)
 {
     struct tracker *t = n->state;
-    const struct kap_str name = kap_lifecycle_get_host(r->group);
+    const struct kap_str name = kap_lifecycle_get_host(get_group(r));
     r->host = find_host(t, name);
     if (!r->host) {
         r->host = kap_small_calloc(sizeof *r->host);
@@ -152,9 +158,9 @@ static void set_link(struct kap_node *n, const struct record *r, struct kap_grou
 static void link_records(struct kap_node *n, struct record *former, struct record *successor)
 {
     if (former)
-        set_link(n, former, &former->successor, successor ? successor->group : NULL);
+        set_link(n, former, &former->successor, successor ? get_group(successor) : NULL);
     if (successor)
-        set_link(n, successor, &successor->predecessor, former ? former->group : NULL);
+        set_link(n, successor, &successor->predecessor, former ? get_group(former) : NULL);
 }
 
 static void close_record(struct kap_node *n, void *state, void *gs, struct kap_group *g)
@@ -200,7 +206,8 @@ static struct record *find_predecessor(const struct tracker *t, const struct rec
     struct record *best = NULL, *other;
     for (size_t at = 0; (other = kap_table_match(&t->by_identity, r->identity, &at));)
         if (other->identity == r->identity && !other->successor && other->first_ns < r->first_ns &&
-            other->last_ns <= r->first_ns && (!best || is_more_similar(other->group, best->group, r->group)))
+            other->last_ns <= r->first_ns &&
+            (!best || is_more_similar(get_group(other), get_group(best), get_group(r))))
             best = other;
     return best;
 }
@@ -233,12 +240,13 @@ static void confirm_succession(struct kap_node *n, const struct record *r)
     const int64_t first_missed_ns = former->last_ns > r->first_ns ? former->last_ns + gap_ns : r->first_ns;
     if (r->last_ns - first_missed_ns < (REPLACED_REPORTS - 1) * gap_ns)
         return;
-    KAP_AUTO_FREE char *reason = kap_asprintf("its group was replaced by %.*s", KAP_STR_ARG(kap_group_id(r->group)));
+    KAP_AUTO_FREE char *reason = kap_asprintf("its group was replaced by %.*s",
+                                              KAP_STR_ARG(kap_group_id(get_group(r))));
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].run->replace_group)
-            s->nodes[i].run->replace_group(&s->nodes[i], s->nodes[i].state, former->group, r->group);
-    kap_lifecycle_end_group(s, former->group, reason);
-    kap_node_forget_group(n, former->group);
+            s->nodes[i].run->replace_group(&s->nodes[i], s->nodes[i].state, get_group(former), get_group(r));
+    kap_lifecycle_end_group(s, get_group(former), reason);
+    kap_node_forget_group(n, get_group(former));
 }
 
 struct kap_group *kap_host_tracker_get_predecessor(const struct kap_instance *s, const struct kap_group *g)
@@ -281,9 +289,10 @@ static bool advance_silent_group(struct kap_node *n, struct record *r, const str
         return false;
     }
     r->is_exempt = true;
-    if (kap_lifecycle_is_watched(s, r->group) || (!r->interval_ns && !kap_lifecycle_has_open_alert(s, r->group)))
+    if (kap_lifecycle_is_watched(s, get_group(r)) ||
+        (!r->interval_ns && !kap_lifecycle_has_open_alert(s, get_group(r))))
         return false;
-    kap_lifecycle_end_silent_group(s, r->group, r->last_ns);
+    kap_lifecycle_end_silent_group(s, get_group(r), r->last_ns);
     return r->interval_ns > 0;
 }
 
@@ -294,7 +303,7 @@ static void check_host(struct kap_node *n, const struct record *witness)
     for (struct record *r = LIST_FIRST(&witness->host->records), *next; r; r = next) {
         next = LIST_NEXT(r, link);
         if (get_due_time(n->state, r) <= witness->last_ns && advance_silent_group(n, r, witness)) {
-            kap_node_forget_group(n, r->group);
+            kap_node_forget_group(n, get_group(r));
             continue;
         }
         const int64_t due_ns = get_due_time(n->state, r);
@@ -328,9 +337,7 @@ void kap_host_tracker_note(struct kap_node *source, struct kap_group *g, int64_t
     struct record *r = kap_node_group_state(n, g);
     time_ns = clamp_time(time_ns, TIME_MAX_NS);
     if (!r->host) {
-        *r = (struct record){
-            .group = g, .source = (uint32_t)source->gn->index, .first_ns = time_ns, .last_ns = time_ns
-        };
+        *r = (struct record){ .source = (uint32_t)source->gn->index, .first_ns = time_ns, .last_ns = time_ns };
         index_record(n, r);
         link_records(n, find_predecessor(n->state, r), r);
     }
@@ -398,7 +405,6 @@ static enum kap_status load_record(struct kap_node *n, void *state, void *gs, st
     struct kap_snap in;
     if (r->host)
         return KAP_OK;
-    r->group = g;
     const enum kap_status status = kap_snap_reader(&in, data, SNAPSHOT_VERSION, err);
     const uint64_t lineage = status == KAP_OK ? kap_snap_get_u64(&in) : 0;
     while (r->source < s->n && s->nodes[r->source].gn->lineage != lineage)

@@ -68,6 +68,12 @@ static struct kap_other_fields *reserve_space(struct kap_other_fields *o, size_t
     const size_t bytes = sizeof *o + base_bytes + used + used / 8 + extra_bytes;
     if (sizeof *o + o->to + extra_bytes <= o->bytes && o->bytes <= 2 * bytes)
         return o;
+    if (bytes <= o->bytes && o->bytes <= 2 * bytes) {
+        memmove(o->rows + base_bytes, o->rows + o->from, used);
+        o->from = base_bytes;
+        o->to = base_bytes + used;
+        return o;
+    }
     struct kap_other_fields *moved = kap_alloc(bytes);
     memcpy(mempcpy(moved, o, sizeof *o + base_bytes), o->rows + o->from, used);
     moved->from = base_bytes;
