@@ -198,6 +198,8 @@ struct kap_config_http {
     int64_t max_write_bytes;
     /* Limit of concurrent connections. Kapacitor 1.5.7 lacks this key. */
     int64_t max_connections;
+    /* Limit of a request's first line and headers together. Kapacitor 1.5.7 lacks this key. */
+    int64_t max_header_bytes;
 };
 
 /* [tls]: cipher suites and protocol versions of the HTTPS server. */

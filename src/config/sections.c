@@ -65,6 +65,7 @@ static void http_init(void *config)
         .shutdown_timeout_ns = 10 * KAP_S,
         .max_write_bytes = 128 << 20,
         .max_connections = 16384,
+        .max_header_bytes = 32768,
     };
 }
 static const struct kap_prop http_props[] = {
@@ -99,6 +100,9 @@ static const struct kap_prop http_props[] = {
     KEY(INT, struct kap_config_http, max_write_bytes, "max-write-size",
         "Largest body of a write, uncompressed, in bytes."),
     KEY(INT, struct kap_config_http, max_connections, "max-connections", "Largest number of concurrent connections."),
+    SET(INT, struct kap_config_http, max_header_bytes, "max-header-size", "12288",
+        "Largest size of the URL and headers of a request, in bytes. The URL may have half of it, and cookies count "
+        "twice. Each connection takes a little more memory than this. With user-header, the limit is at least 32768."),
     END,
 };
 /* Checks one entry of allowed-origins. Valid forms are "https://host:port", "host" and "*". */

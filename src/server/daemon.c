@@ -417,6 +417,8 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .log_requests = http->log_enabled,
         .omits_accepted_writes = !http->log_accepted_writes,
         .max_connections = limit_connections(http->max_connections),
+        /* A proxy for single sign-on sends large cookies and tokens. */
+        .max_header_bytes = (size_t)KAP_MAX(http->max_header_bytes, http->user_header.n ? 32768 : 0),
         .max_large_bytes = (size_t)http->max_write_bytes,
         .origins = d->origins = kap_origins_new(&(struct kap_origins_options){ .allowed = &http->allowed_origins,
                                                                                .console_url = http->console_url,

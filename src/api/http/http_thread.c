@@ -28,12 +28,13 @@ enum { WATCH_MS = 200 };
  * threads and cluster members for each such write, and loading each task into the processor's caches, costs more than
  * processing one host's points.
  *
- * So a thread with MANY_CONNECTIONS (32) or more reads its connections only once in PERIOD_NS (100 ms), which delays a
- * point by up to 0.1 s. The thread does not pause:
- * - for two periods (0.2 s) after it has read from a client that is new, sends a large body, or was idle for less than
+ * So a thread with MANY_CONNECTIONS (32) or more reads its connections only once in PERIOD_NS. Together with the wait
+ * in stream/engine/worker.c, that delays a point by up to 0.2 s. The thread does not pause:
+ * - for NO_PAUSE_NS after it has read from a client that is new, sends a large body, or was idle for less than
  *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another;
  * - while writes are queued for admission. */
-#define PERIOD_NS (100 * KAP_MS)
+#define PERIOD_NS (160 * KAP_MS)
+#define NO_PAUSE_NS (200 * KAP_MS)
 #define AGENT_IDLE_NS (900 * KAP_MS)
 enum { MANY_CONNECTIONS = 32 };
 
@@ -51,6 +52,9 @@ struct kap_http_thread {
     /* The end of the current pause, or 0, and the time before which no pause may begin. Both use the monotonic
      * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
+    /* The number of the latest burst, whether it is still open, and whether a response waits for its end. */
+    uint64_t burst;
+    bool is_in_burst, is_burst_awaited;
     struct kap_admission *admission;
     /* The monotonic time at which to try accepting again after a shortage of descriptors, or 0 if there is none. */
     int64_t resume_at_ns;
@@ -81,11 +85,11 @@ void kap_http_thread_note_client(int64_t idle_ns)
     struct kap_http_thread *t = current;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     if (idle_ns < AGENT_IDLE_NS) {
-        t->no_pause_until_ns = now_ns + 2 * PERIOD_NS;
+        t->no_pause_until_ns = now_ns + NO_PAUSE_NS;
         t->pause_until_ns = 0;
-    } else if (now_ns >= t->no_pause_until_ns) {
-        /* Pauses end at multiples of the period, so that all threads wake together. */
-        t->pause_until_ns = now_ns - now_ns % PERIOD_NS + PERIOD_NS;
+    } else if (now_ns >= t->no_pause_until_ns && now_ns >= t->pause_until_ns) {
+        /* Pauses end at multiples of the period by the wall clock, so that all threads and members wake together. */
+        t->pause_until_ns = now_ns + PERIOD_NS - kap_clock_wall(&kap_clock_system) % PERIOD_NS;
     }
 }
 
@@ -134,9 +138,33 @@ static int compute_pause_ms(const struct kap_http_thread *t)
     return (int)(left_ns / KAP_MS) + 1;
 }
 
+static void begin_burst(struct kap_http_thread *t)
+{
+    kap_wakeups_hold();
+    t->burst++;
+    t->is_in_burst = true;
+}
+
+static void end_burst(struct kap_http_thread *t)
+{
+    kap_wakeups_release();
+    t->is_in_burst = t->is_burst_awaited = false;
+}
+
+uint64_t kap_http_thread_await_burst(struct kap_http_thread *t)
+{
+    t->is_burst_awaited = t->is_in_burst;
+    return t->is_in_burst ? t->burst : 0;
+}
+
+bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst)
+{
+    return t->is_in_burst && t->burst == burst;
+}
+
 /* Sleeps until a socket is ready, a timeout is due or the thread is woken. `library_fd` is the library's epoll
  * descriptor, which is ignored during a pause. */
-static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes)
+static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes, int pause_ms)
 {
     struct pollfd fds[] = { { .fd = library_fd, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
     int ms = get_timeout_ms(t->daemon);
@@ -144,8 +172,7 @@ static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
                              (t->polls_until_ns && kap_clock_mono(&kap_clock_system) < t->polls_until_ns);
     if ((t->watches || has_queued_writes || is_resuming) && (ms < 0 || ms > WATCH_MS))
         ms = WATCH_MS;
-    const int pause_ms = ms != 0 && !has_queued_writes ? compute_pause_ms(t) : 0;
-    if (pause_ms) {
+    if (pause_ms && ms != 0) {
         ms = pause_ms;
         fds[0].fd = -1;
     }
@@ -190,8 +217,9 @@ static void *run_event_loop(void *arg)
     struct kap_http_thread *t = current = arg;
     const int library_fd = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->is_stopping) {
-        if (t->pause_until_ns && t->has_many_connections)
-            kap_wakeups_hold();
+        const int64_t pause_until_ns = t->pause_until_ns;
+        if (pause_until_ns && t->has_many_connections && !t->is_in_burst)
+            begin_burst(t);
         kap_admission_begin_pass(t->admission);
         if (t->resume_at_ns && kap_clock_mono(&kap_clock_system) >= t->resume_at_ns)
             resume_accepting(t);
@@ -199,9 +227,17 @@ static void *run_event_loop(void *arg)
         t->has_many_connections = count_connections(t) >= MANY_CONNECTIONS;
         if (t->watches)
             call_watches(t);
-        kap_wakeups_release();
-        wait_for_work(t, library_fd, kap_admission_end_pass(t->admission));
+        const bool has_queued_writes = kap_admission_end_pass(t->admission);
+        const int pause_ms = has_queued_writes ? 0 : compute_pause_ms(t);
+        const bool has_held_responses = t->is_burst_awaited;
+        /* A pass that interrupts a pause to send responses also reads the writes that have arrived so far. These wait
+         * for the rest of the pause, so that a cluster replicates them together with the next ones. */
+        if (has_held_responses || !pause_ms || t->pause_until_ns != pause_until_ns)
+            end_burst(t);
+        if (!has_held_responses)
+            wait_for_work(t, library_fd, has_queued_writes, pause_ms);
     }
+    end_burst(t);
     return NULL;
 }
 
@@ -249,6 +285,8 @@ struct kap_admission *kap_http_thread_get_admission(const struct kap_http_thread
 
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn)
 {
+    if (t == current) /* The response of the next pass may acknowledge points of this burst. */
+        (void)kap_http_thread_await_burst(t);
     MHD_resume_connection(conn);
     wake_thread(t);
 }

@@ -10,6 +10,7 @@
 #include "base/error.h"
 
 #include <microhttpd.h>
+#include <stdbool.h>
 
 struct kap_http_thread;
 
@@ -24,9 +25,16 @@ void kap_http_thread_stop(struct kap_http_thread *t);
 struct kap_http_thread *kap_http_thread_current(void);
 
 /* Reports that a client has sent data after being idle for `idle_ns`; pass 0 for a new connection or a large body.
- * After a long idle time a busy thread may pause for up to 100 ms to gather small writes, and a short one prevents such
+ * After a long idle time a busy thread may pause for up to 160 ms to gather small writes, and a short one prevents such
  * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(int64_t idle_ns);
+
+/* Gathered writes form a burst (base/wakeups.h), whose points go to the input log together at its end. A write must not
+ * be acknowledged before that. This function makes the current burst end with this pass, and returns its number, or 0
+ * if there is none. Call it and the next one on the connection thread. */
+uint64_t kap_http_thread_await_burst(struct kap_http_thread *t);
+/* Returns true until the burst with this number has ended. */
+bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst);
 
 /* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a problem,
  * and accepts connections again when the shortage is over. Call it on the connection thread. */

@@ -32,18 +32,9 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The library's buffer for each connection, which also limits the request line and headers. The library touches all of
- * it, so 10,000 connections cost 10,000 times this size. Above 32 KiB it uses mmap(), so that the memory returns to the
- * system. */
-#define CONNECTION_MEMORY_BYTES 36864
-/* The library reads a body into as much of that buffer as possible, which saves system calls. */
-#define READ_AT_ONCE_BYTES CONNECTION_MEMORY_BYTES
+/* A larger body is not the usual write of one agent, and is read without pauses. */
+#define SMALL_BODY_BYTES 36864
 #define IDLE_SECONDS 300
-
-#define MAX_URI_BYTES 16384
-static const char too_long_response[] =
-    "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
-    "{\n    \"error\": \"the path with its parameters is too long, the limit is 16384 bytes and 256 parameters\"\n}";
 
 /* The timeouts for stalled connections. The request line and headers arrive at once, except from clients that are slow
  * on purpose. A body may arrive over a slow link. */
@@ -124,6 +115,7 @@ struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)
     h->options.threads = options->threads ? options->threads : get_default_threads();
     h->options.workers = options->workers ? options->workers : 4;
     h->options.max_connections = options->max_connections ? options->max_connections : 16384;
+    h->options.max_header_bytes = options->max_header_bytes ? options->max_header_bytes : 32 << 10;
     h->options.max_body_bytes = options->max_body_bytes ? options->max_body_bytes : 25 << 20;
     h->options.max_large_bytes = options->max_large_bytes ? options->max_large_bytes : 128 << 20;
     h->listener = -1;
@@ -217,6 +209,8 @@ static const struct route_entry *find_route(const struct kap_httpd *h, const cha
         if (path.n < e->n || (!e->is_prefix && path.n != e->n) || memcmp(path.p, e->pattern, e->n) != 0 ||
             strcmp(e->route->method, method) != 0)
             continue;
+        if (e->n == path.n) /* No longer pattern can match. */
+            return e;
         if (best == NULL || e->n > best->n)
             best = e;
     }
@@ -400,14 +394,24 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
 }
 
-/* Returns whether the URI has too many bytes or parameters. This is checked first, because the library would run out of
- * memory while parsing it, have none left for an error response, and leave the client waiting. */
-static bool is_too_long(const char *uri)
+/* Refuses a URI with too many bytes or parameters. This is checked first, because the library would run out of memory
+ * while parsing it, have none left for an error response, and leave the client waiting. */
+static void refuse_long_uri(const struct kap_httpd *h, struct kap_connection *connection, const char *uri)
 {
+    enum { HEADER_BYTES_PER_PARAMETER = 128 };
+    const size_t max_bytes = h->options.max_header_bytes / 2;
+    const size_t max_parameters = KAP_MIN(h->options.max_header_bytes / HEADER_BYTES_PER_PARAMETER,
+                                          (size_t)KAP_QUERY_MAX);
     size_t parameters = 0;
     for (const char *p = strchr(uri, '?'); p; p = strchr(p + 1, '&'))
         parameters++;
-    return parameters > KAP_QUERY_MAX || strlen(uri) > MAX_URI_BYTES;
+    if (parameters <= max_parameters && strlen(uri) <= max_bytes)
+        return;
+    KAP_AUTO_FREE char *response = kap_asprintf(
+        "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
+        "{\n    \"error\": \"the path with its parameters is too long, the limit is %zu bytes and %zu parameters\"\n}",
+        max_bytes, max_parameters);
+    kap_connection_refuse(connection, h->options.https ? NULL : response);
 }
 
 /* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */
@@ -420,8 +424,8 @@ static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection 
     rq->connection = info ? info->socket_context : NULL;
     kap_http_thread_note_client(rq->connection ? kap_connection_get_stage_age(rq->connection) : 0);
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_HEAD, rq);
-    if (rq->connection && is_too_long(uri))
-        kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_response);
+    if (rq->connection)
+        refuse_long_uri(h, rq->connection, uri);
     kap_lock(&h->lock);
     h->nactive++;
     rq->next_active = h->active;
@@ -667,12 +671,15 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
         kap_request_suspend(rq);
         pass_to_pool(rq);
     }
-    /* A suspended request belongs to another thread. */
-    return rq->suspended ? MHD_YES : send_response(rq);
+    if (rq->suspended) /* A suspended request belongs to another thread. */
+        return MHD_YES;
+    rq->awaited_burst = is_write(rq) ? kap_http_thread_await_burst(rq->thread) : 0;
+    return rq->awaited_burst ? MHD_YES : send_response(rq);
 }
 
 /* The library's main callback. It is called after the headers, for each piece of the body (`*n` > 0), at the end of the
- * body, and again after the request is resumed. Leaving `*n` unchanged leaves the piece unread. */
+ * body, and then in each pass until it gets a response, unless the request is suspended. Leaving `*n` unchanged leaves
+ * the piece unread. */
 static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, const char *url, const char *method,
                                       const char *protocol, const char *data, size_t *n, void **con_cls)
 {
@@ -685,12 +692,14 @@ static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, co
         if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
         kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
-        if (rq->received_bytes > CONNECTION_MEMORY_BYTES)
+        if (rq->received_bytes > SMALL_BODY_BYTES)
             kap_http_thread_note_client(0);
         const bool go_on = kap_request_add_body_piece(rq, data, *n);
         *n = 0;
         return go_on ? MHD_YES : MHD_NO;
     }
+    if (rq->awaited_burst)
+        return kap_http_thread_is_in_burst(rq->thread, rq->awaited_burst) ? MHD_YES : send_response(rq);
     if (rq->suspended && !rq->is_checking_access)
         return send_response(rq);
     if (rq->is_checking_access) {
@@ -824,13 +833,17 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
         tls[2] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
     }
     const unsigned share = (h->options.max_connections + h->options.threads - 1) / h->options.threads;
-    return MHD_start_daemon(
-        flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER, log_library_message, h,
-        MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT, share, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t)CONNECTION_MEMORY_BYTES, MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h,
-        MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h, MHD_OPTION_NOTIFY_CONNECTION, on_connection_change, h,
-        MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    /* The library has one buffer for each connection, which holds the request line, the headers and its index of them.
+     * It touches the whole buffer, so an idle connection takes as much memory as a busy one. The increment lets it read
+     * a body into as much of the buffer as possible, which saves system calls. */
+    const size_t buffer_bytes = h->options.max_header_bytes + h->options.max_header_bytes / 8;
+    return MHD_start_daemon(flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER,
+                            log_library_message, h, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT,
+                            share, MHD_OPTION_CONNECTION_MEMORY_LIMIT, buffer_bytes,
+                            MHD_OPTION_CONNECTION_MEMORY_INCREMENT, buffer_bytes, MHD_OPTION_CONNECTION_TIMEOUT,
+                            (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK, on_request_begin, h,
+                            MHD_OPTION_NOTIFY_COMPLETED, on_request_end, h, MHD_OPTION_NOTIFY_CONNECTION,
+                            on_connection_change, h, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
 }
 
 /* Starts one connection thread. All threads accept from the same socket, each through its own descriptor. The library

@@ -52,6 +52,8 @@ struct kap_httpd_options {
     unsigned workers;
     /* 0 selects 16384. */
     unsigned max_connections;
+    /* The limit of a request's URL and headers together. The URL may take half of it. 0 selects 32 KiB. */
+    size_t max_header_bytes;
     /* The limit for routes that set none. 0 selects 25 MiB. */
     size_t max_body_bytes;
     /* The limit for KAP_ROUTE_LARGE routes. 0 selects 128 MiB. */

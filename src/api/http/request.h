@@ -121,6 +121,8 @@ struct kap_request {
     int status;
     /* The client of a streamed response has hung up. */
     _Atomic bool is_abandoned;
+    /* The burst of the connection thread for whose end the response waits, or 0. */
+    uint64_t awaited_burst;
     /* `replied` is set once a response is set. `too_large` and `is_gzipped` describe the request's body.
      * `is_stream_waiting` is set while the connection is suspended until kap_stream_wake(). */
     bool seen_headers, suspended, replied, too_large, is_gzipped, has_stream, is_stream_waiting;

@@ -97,8 +97,7 @@ static void on_queue_space(void *arg)
     kap_request_run_in_pool(p->rq, retry_submit);
 }
 
-/* Responds with the result that the cluster has reported, and resumes the connection. Runs on a worker thread of the
- * HTTP server. */
+/* Responds with the result that the cluster has reported, and resumes the connection. */
 static void send_cluster_result(void *ctx, struct kap_request *rq)
 {
     struct pending_write *p = kap_request_data(rq);
@@ -113,13 +112,17 @@ static void send_cluster_result(void *ctx, struct kap_request *rq)
     kap_request_resume(rq);
 }
 
-/* Stores the cluster's result for the write, and schedules the response. May run on any thread. */
+/* Stores the cluster's result for the write, and responds. It may run on any thread, so a response that needs a
+ * callback of the route is left to the HTTP server's pool. */
 static void on_forwarded(void *ctx, enum kap_status status, const char *why)
 {
     struct pending_write *p = ctx;
     p->status = status;
     p->why = why;
-    kap_request_run_in_pool(p->rq, send_cluster_result);
+    if (status == KAP_OK && !p->bad_lines && !p->responses.on_accepted)
+        send_cluster_result(NULL, p->rq);
+    else
+        kap_request_run_in_pool(p->rq, send_cluster_result);
 }
 
 static bool has_client_left(void *ctx)

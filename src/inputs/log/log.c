@@ -25,7 +25,7 @@
 #define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_PER_SECOND)
 #define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
 #define PAUSE_NS (10 * KAP_S) /* After a burst that exceeds the bucket, points are logged again within this time. */
-#define GATHER_NS KAP_MS      /* The longest time for which an entry waits for further ones. */
+#define GATHER_NS KAP_MS      /* The longest time for which an acknowledged entry waits for further ones. */
 #define RETRY_NS KAP_S /* Points are left out for this long after a failed write, or when the disk is too slow. */
 /* How long the warning lasts after points were left out. */
 #define WARNING_NS KAP_MINUTE
@@ -246,31 +246,31 @@ static void wake_writer(const struct kap_input_log *log, int64_t delay_ns)
     (void)timerfd_settime(log->timer, 0, &(struct itimerspec){ .it_value.tv_nsec = (long)delay_ns + 1 }, NULL);
 }
 
-/* Has the queued entries written at once. It takes `lock` itself. */
-static void end_gathering(void *input_log)
-{
-    struct kap_input_log *log = input_log;
-    kap_lock(&log->lock);
-    const bool has_entries = log->files.log.waiting.n > 0;
-    kap_unlock(&log->lock);
-    if (has_entries)
-        wake_writer(log, 0);
-}
+static void schedule_writing(void *input_log);
 
-/* Releases `lock`, and schedules the writing of the queued entries. A lone entry is written at once. Entries that keep
- * arriving are gathered for GATHER_NS, or until the end of their burst (base/wakeups.h) if that is sooner. */
+/* Releases `lock`, and schedules the writing of the queued entries. A lone entry is written at once, and entries that
+ * keep arriving are gathered for GATHER_NS. The entries of a burst (base/wakeups.h) count as one that arrives at its
+ * end, so its thread must not acknowledge them before that. */
 static void unlock_and_wake(struct kap_input_log *log)
 {
-    if (log->is_write_scheduled || log->files.log.waiting.n == 0) {
+    if (log->is_write_scheduled || log->files.log.waiting.n == 0 || kap_wakeups_defer(schedule_writing, log)) {
         kap_unlock(&log->lock);
         return;
     }
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    const bool should_gather = kap_wakeups_defer(end_gathering, log) || now_ns - log->scheduled_ns < 2 * GATHER_NS;
+    const bool should_gather = now_ns - log->scheduled_ns < 2 * GATHER_NS;
     log->is_write_scheduled = true;
     log->scheduled_ns = now_ns;
     kap_unlock(&log->lock);
     wake_writer(log, should_gather ? GATHER_NS : 0);
+}
+
+/* Runs at the end of a burst, and takes `lock` itself. */
+static void schedule_writing(void *input_log)
+{
+    struct kap_input_log *log = input_log;
+    kap_lock(&log->lock);
+    unlock_and_wake(log);
 }
 
 /* Returns true if a starting task can count on reading from the log what is added now. */

@@ -11,7 +11,7 @@
  * an entry without points.
  *
  * A worker with many tasks gathers small writes and processes them as one batch (gathered_writes.c), which delays a
- * point by up to 0.1 s (GATHER_NS). */
+ * point by up to 40 ms (GATHER_NS). */
 #include "stream/engine/catch_up.h"
 
 #include "base/activity.h"
@@ -48,21 +48,23 @@ enum { FATAL_S = 60 };
 enum { POINTS_AHEAD = 24, SERIES_PER_MEMORY_CHECK = 4096 };
 
 /* Small writes are gathered. One host's write has only a point or two for each task, and waking the thread and loading
- * each task into the processor's caches costs more than processing these points. So after it has processed input, a
- * worker with GATHER_TASKS tasks or more sleeps for up to GATHER_NS, and new writes do not wake it. This delays a point
- * by up to 0.1 s.
+ * each task into the processor's caches costs more than processing these points. So if a worker with GATHER_TASKS tasks
+ * or more has had input within STEADY_NS and is woken by a write, it sleeps for another GATHER_NS, and further writes
+ * do not wake it.
  *
  * The sleep ends early when:
  * - more than GATHER_WRITES writes are queued, or
  * - GATHER_BYTES are queued (or half of the queue's limit, if that is less), or
  * - any other message arrives, such as a tick or a call.
  *
- * The worker does not gather while a timer is due within 2 * GATHER_NS (0.2 s).
+ * The worker does not gather while a timer is due within 2 * GATHER_NS, so that the points that arrive before the timer
+ * are processed before it fires.
  *
- * One other place gathers writes, and can add another 0.1 s: an HTTP thread with 32 connections or more reads them only
- * once in 100 ms. api/http/http_thread.c has its exceptions. */
-#define GATHER_NS (100 * KAP_MS)
-enum { GATHER_TASKS = 8, GATHER_WRITES = 24, GATHER_BYTES = 256 << 10 };
+ * An HTTP thread with many connections reads them only once in 160 ms (api/http/http_thread.c). GATHER_NS is long
+ * enough for the writes that all members have read at that time, and keeps the whole delay within 0.2 s. */
+#define GATHER_NS (40 * KAP_MS)
+#define STEADY_NS (250 * KAP_MS)
+enum { GATHER_TASKS = 8, GATHER_WRITES = 40, GATHER_BYTES = 512 << 10 };
 
 /* --- The message queue --- */
 
@@ -75,7 +77,7 @@ void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
     const bool may_wait = w->writes_to_gather && m->run == kap_worker_process_input &&
                           atomic_load(&w->queued_bytes) <
                               KAP_MIN((size_t)GATHER_BYTES, w->engine->limits.queue_bytes / 2);
-    const bool wake = w->is_sleeping && !may_wait;
+    const bool wake = w->is_sleeping && (!may_wait || w->head == m);
     w->writes_to_gather = may_wait ? w->writes_to_gather - 1 : 0;
     w->is_sleeping = w->is_sleeping && !wake;
     kap_unlock(&w->lock);
@@ -112,16 +114,28 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wai
     w->is_sleeping = false;
 }
 
-/* Removes and returns the list of all queued messages. If there are none, sleeps first, and with `should_gather` lets
- * small writes accumulate meanwhile. Returns NULL if the sleep ends without a message. Sets `*quit` once the worker is
- * to stop and its queue is empty. */
-static struct kap_msg *take_messages(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool should_gather,
+/* Returns true if a worker that small writes have just woken should wait for more. `input_ns` is when it last
+ * processed input, by the monotonic clock. The caller holds the worker's lock. */
+static bool should_gather(const struct kap_worker *w, int64_t next_timer_ns, int64_t input_ns)
+{
+    return w->head && w->writes_to_gather && !w->should_quit && atomic_load(&w->ntasks) >= GATHER_TASKS &&
+           kap_clock_mono(&kap_clock_system) - input_ns < STEADY_NS &&
+           (!next_timer_ns || next_timer_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
+}
+
+/* Removes and returns the list of all queued messages. If there are none, sleeps first, and may then let small writes
+ * accumulate. Returns NULL if the sleep ends without a message. Sets `*quit` once the worker is to stop and its queue
+ * is empty. */
+static struct kap_msg *take_messages(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, int64_t input_ns,
                                      bool *quit)
 {
     kap_lock(&w->lock);
-    w->writes_to_gather = should_gather ? GATHER_WRITES : 0;
-    if (!w->head && !w->should_quit)
-        sleep_until(w, next_timer_ns, should_gather ? KAP_MIN(wait_ns, GATHER_NS) : wait_ns);
+    if (!w->head && !w->should_quit) {
+        w->writes_to_gather = GATHER_WRITES;
+        sleep_until(w, next_timer_ns, wait_ns);
+        if (should_gather(w, next_timer_ns, input_ns))
+            sleep_until(w, next_timer_ns, GATHER_NS);
+    }
     struct kap_msg *m = w->head;
     w->head = NULL;
     w->tail = &w->head;
@@ -425,8 +439,8 @@ void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
 static struct kap_series_route *get_route(struct kap_worker *w, const struct kap_line_point *p)
 {
     if (p->series_id >= w->nroutes) {
-        uint32_t cap = w->nroutes;
-        KAP_GROW(w->routes, cap, p->series_id + 1);
+        const uint32_t cap = p->series_id + p->series_id / 16 + 8; /* Zeroing makes the spare routes resident too. */
+        w->routes = kap_realloc(w->routes, cap * sizeof *w->routes);
         memset(w->routes + w->nroutes, 0, (cap - w->nroutes) * sizeof *w->routes);
         w->nroutes = cap;
     }
@@ -777,20 +791,17 @@ static void *run_worker(void *arg)
     struct kap_worker *w = self = (struct kap_worker *)arg;
     struct kap_watched_thread watched = { .name = "a worker", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
-    for (bool quit = false, had_input = false; !quit;) {
+    int64_t input_ns = 0;
+    for (bool quit = false; !quit;) {
         const int64_t check_in_ns = kap_worker_check_groups(w);
         const int64_t next_ns = fire_timers(w);
-        /* Do not gather shortly before a timer is due, so that points that arrive before it are processed before it
-         * fires. */
-        const bool should_gather = had_input && atomic_load(&w->ntasks) >= GATHER_TASKS &&
-                                   (!next_ns || next_ns - kap_engine_now(w->engine) > 2 * GATHER_NS);
-        struct kap_msg *m = take_messages(w, next_ns, check_in_ns, should_gather, &quit);
-        had_input = false;
+        struct kap_msg *m = take_messages(w, next_ns, check_in_ns, input_ns, &quit);
         update_idle(w, m != NULL);
         follow_clock(w); /* This must happen before a message sets the first timer. */
         while (m) {
             w->taken = m->next;
-            had_input |= m->run == kap_worker_process_input;
+            if (m->run == kap_worker_process_input)
+                input_ns = w->last_message_ns;
             bundle_alerts(w, true);
             m->run(w, m);
             bundle_alerts(w, false);

@@ -231,19 +231,22 @@ TEST_WITH(a_series_is_stored_once_in_a_segment, begin, drop_test_dir)
     close_log(&w);
 }
 
-TEST_WITH(entries_do_not_wait_for_the_end_of_a_long_burst, begin, drop_test_dir)
+TEST_WITH(the_entries_of_a_burst_are_written_at_its_end, begin, drop_test_dir)
 {
     struct writer w;
     open_log(&w, 1 << 30, 0);
     parse(&w, "m v=1 1");
-    kap_wakeups_hold();
-    for (uint64_t n = 1; n <= 3; n++) {
+    for (uint64_t n = 2; n <= 6; n += 2) {
+        kap_wakeups_hold();
         kap_input_log_add(w.log, ++now_ns, &w.batch, true);
+        kap_input_log_add(w.log, ++now_ns, &w.batch, true);
+        usleep(10000);
+        assert_int_equal(kap_input_log_stats(w.log).points, n - 2);
+        kap_wakeups_release();
         for (int i = 0; i < 3000 && kap_input_log_stats(w.log).points < n; i++)
             usleep(10000);
         assert_int_equal(kap_input_log_stats(w.log).points, n);
     }
-    kap_wakeups_release();
     close_log(&w);
 }
 
