@@ -27,6 +27,7 @@
 struct kap_connection {
     struct kap_connections *watchdog;
     int fd;
+    struct kap_client_pace pace;
     /* Time spent in the listen queue, until kap_connection_take_accept_delay() clears it. */
     int64_t accept_delay_ns;
     /* When the stage began or the last piece of the body arrived, by the monotonic clock. */
@@ -298,6 +299,11 @@ void kap_connection_refuse(struct kap_connection *c, const char *bytes)
     c->is_shut_down = true;
     kap_unlock(&c->watchdog->lock);
     shutdown(c->fd, SHUT_RDWR);
+}
+
+struct kap_client_pace *kap_connection_get_pace(struct kap_connection *c)
+{
+    return &c->pace;
 }
 
 int64_t kap_connection_get_stage_age(const struct kap_connection *c)

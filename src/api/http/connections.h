@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct kap_client_pace;
 struct kap_connections;
 struct kap_connection;
 struct kap_request;
@@ -49,6 +50,8 @@ size_t kap_connections_count(struct kap_connections *w);
 struct kap_connection *kap_connection_open(struct kap_connections *w, int fd);
 /* Stops watching the connection and frees `c`. Call it before the socket is closed. */
 void kap_connection_close(struct kap_connection *c);
+/* Returns what the connection's thread keeps about it (http_thread.h). Only that thread may use the result. */
+struct kap_client_pace *kap_connection_get_pace(struct kap_connection *c);
 /* Returns whether the client has closed the connection, or its sending side. */
 bool kap_connection_is_hung_up(const struct kap_connection *c);
 /* Returns the nanoseconds since the last kap_connection_set_stage(), or since the connection was opened. */

@@ -31,10 +31,12 @@ enum { WATCH_MS = 200 };
  * So a thread with MANY_CONNECTIONS (32) or more reads its connections only once in PERIOD_NS. Together with the wait
  * in stream/engine/worker.c, that delays a point by up to 0.2 s. The thread does not pause:
  * - for NO_PAUSE_NS after it has read from a client that is new, sends a large body, or was idle for less than
- *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another;
+ *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another. If all these clients close their connections,
+ *   as health checks do, they only get RECONNECT_NS to open the next one;
  * - while writes are queued for admission. */
 #define PERIOD_NS (160 * KAP_MS)
 #define NO_PAUSE_NS (200 * KAP_MS)
+#define RECONNECT_NS (20 * KAP_MS)
 #define AGENT_IDLE_NS (900 * KAP_MS)
 enum { MANY_CONNECTIONS = 32 };
 
@@ -52,6 +54,9 @@ struct kap_http_thread {
     /* The end of the current pause, or 0, and the time before which no pause may begin. Both use the monotonic
      * clock. */
     int64_t pause_until_ns, no_pause_until_ns;
+    /* When the current time without pauses began, and how many open connections have prolonged it. */
+    int64_t no_pause_since_ns;
+    unsigned urgent_clients;
     /* The number of the latest burst, whether it is still open, and whether a response waits for its end. */
     uint64_t burst;
     bool is_in_burst, is_burst_awaited;
@@ -80,16 +85,31 @@ static void wake_thread(struct kap_http_thread *t)
     (void)!write(t->wake, &one, sizeof one);
 }
 
-void kap_http_thread_note_client(int64_t idle_ns)
+void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns)
 {
     struct kap_http_thread *t = current;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     if (idle_ns < AGENT_IDLE_NS) {
+        if (now_ns >= t->no_pause_until_ns) {
+            t->no_pause_since_ns = now_ns;
+            t->urgent_clients = 0;
+        }
+        t->urgent_clients += client->urgent_ns < t->no_pause_since_ns;
+        client->urgent_ns = now_ns;
         t->no_pause_until_ns = now_ns + NO_PAUSE_NS;
         t->pause_until_ns = 0;
     } else if (now_ns >= t->no_pause_until_ns && now_ns >= t->pause_until_ns) {
         /* Pauses end at multiples of the period by the wall clock, so that all threads and members wake together. */
         t->pause_until_ns = now_ns + PERIOD_NS - kap_clock_wall(&kap_clock_system) % PERIOD_NS;
+    }
+}
+
+void kap_http_thread_note_close(const struct kap_client_pace *client)
+{
+    struct kap_http_thread *t = current;
+    if (t && client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0) {
+        const int64_t until_ns = kap_clock_mono(&kap_clock_system) + RECONNECT_NS;
+        t->no_pause_until_ns = KAP_MIN(t->no_pause_until_ns, until_ns);
     }
 }
 

@@ -24,10 +24,17 @@ void kap_http_thread_stop(struct kap_http_thread *t);
 /* Returns the calling connection thread, or NULL on any other thread. */
 struct kap_http_thread *kap_http_thread_current(void);
 
+/* What the thread remembers about the client of one connection. Initialize it with zeros. */
+struct kap_client_pace {
+    int64_t urgent_ns; /* When it has last prevented pauses, by the monotonic clock. */
+};
+
 /* Reports that a client has sent data after being idle for `idle_ns`; pass 0 for a new connection or a large body.
  * After a long idle time a busy thread may pause for up to 160 ms to gather small writes, and a short one prevents such
  * pauses (http_thread.c). Call it on the connection thread. */
-void kap_http_thread_note_client(int64_t idle_ns);
+void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns);
+/* Reports that the client's connection is closed. Does nothing outside a connection thread. */
+void kap_http_thread_note_close(const struct kap_client_pace *client);
 
 /* Gathered writes form a burst (base/wakeups.h), whose points go to the input log together at its end. A write must not
  * be acknowledged before that. This function makes the current burst end with this pass, and returns its number, or 0

@@ -383,15 +383,18 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
 {
     struct kap_httpd *h = ctx;
     if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
-        if (*socket_ctx)
+        if (*socket_ctx) {
+            kap_http_thread_note_close(kap_connection_get_pace(*socket_ctx));
             kap_connection_close(*socket_ctx);
+        }
         *socket_ctx = NULL;
         return;
     }
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
-    kap_http_thread_note_client(0);
     kap_admission_count_connection(kap_http_thread_get_admission(kap_http_thread_current()));
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
+    if (*socket_ctx)
+        kap_http_thread_note_client(kap_connection_get_pace(*socket_ctx), 0);
 }
 
 /* Refuses a URI with too many bytes or parameters. This is checked first, because the library would run out of memory
@@ -422,7 +425,9 @@ static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection 
     rq->thread = kap_http_thread_current();
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
     rq->connection = info ? info->socket_context : NULL;
-    kap_http_thread_note_client(rq->connection ? kap_connection_get_stage_age(rq->connection) : 0);
+    if (rq->connection)
+        kap_http_thread_note_client(kap_connection_get_pace(rq->connection),
+                                    kap_connection_get_stage_age(rq->connection));
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_HEAD, rq);
     if (rq->connection)
         refuse_long_uri(h, rq->connection, uri);
@@ -692,8 +697,8 @@ static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, co
         if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
         kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
-        if (rq->received_bytes > SMALL_BODY_BYTES)
-            kap_http_thread_note_client(0);
+        if (rq->connection && rq->received_bytes > SMALL_BODY_BYTES)
+            kap_http_thread_note_client(kap_connection_get_pace(rq->connection), 0);
         const bool go_on = kap_request_add_body_piece(rq, data, *n);
         *n = 0;
         return go_on ? MHD_YES : MHD_NO;
