@@ -22,7 +22,11 @@
 #define MAX_PAUSE_NS (250 * KAP_MS)
 /* Each located alert lengthens the pause by this much, because all members have to store and process it. */
 #define PAUSE_PER_ALERT_NS KAP_MS
-#define HOST_COUNTS_TTL_NS (10 * KAP_S) /* How long the counts of a task's hosts are reused. */
+/* The counts of a task's hosts are reused for this long for each host, within these limits. Counting many hosts takes
+ * longer, and one more or less matters less. */
+#define TTL_PER_HOST_NS (100 * KAP_MS)
+#define MIN_TTL_NS (10 * KAP_S)
+#define MAX_TTL_NS KAP_MINUTE
 /* The pause after some work is PAUSE_FACTOR times its duration. At most HOSTS_MAX hosts of a task are counted. A
  * location needs at least MIN_LOCATION_HOSTS of them. */
 enum { PAUSE_FACTOR = 10, HOSTS_MAX = 200000, MIN_LOCATION_HOSTS = 3 };
@@ -136,6 +140,12 @@ static void count_by_location(struct kap_locator *l, struct host_counts *w, cons
     }
 }
 
+static bool are_counts_recent(const struct host_counts *w, int64_t now_ns)
+{
+    const int64_t ttl_ns = KAP_MAX(w->hosts * TTL_PER_HOST_NS, MIN_TTL_NS);
+    return now_ns - w->at_ns < KAP_MIN(ttl_ns, MAX_TTL_NS);
+}
+
 static void free_host_counts(struct host_counts *w)
 {
     kap_map_free(w->by_location);
@@ -149,7 +159,7 @@ static const struct host_counts *get_host_counts(struct kap_locator *l, const st
 {
     const int64_t now_ns = kap_clock_mono(l->opts.clock);
     struct host_counts *w = kap_map_get(l->counts_by_task, make_key(&l->key, kap_sym_str(task), kap_sym_str(tag)));
-    if (w && now_ns - w->at_ns < HOST_COUNTS_TTL_NS && w->at_ns >= l->surveyed_ns)
+    if (w && are_counts_recent(w, now_ns) && w->at_ns >= l->surveyed_ns)
         return w;
     struct host_set hosts = { tag, kap_map_new() };
     const struct kap_watched_query which = { .node = KAP_STR(""), .matches = add_host, .ctx = &hosts };
@@ -176,7 +186,7 @@ static void drop_host_counts(struct kap_locator *l, bool all)
     struct kap_str key;
     void *w;
     while (kap_map_next(l->counts_by_task, &i, &key, &w)) {
-        if (!all && now_ns - ((const struct host_counts *)w)->at_ns < HOST_COUNTS_TTL_NS)
+        if (!all && are_counts_recent(w, now_ns))
             continue;
         (void)kap_map_del(l->counts_by_task, key);
         free_host_counts(w);
