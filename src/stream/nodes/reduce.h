@@ -159,7 +159,7 @@ struct kap_reduce_group {
     /* The type of the values; KAP_MISSING until the first usable one. */
     enum kap_type type;
     /* During a batch: the `type` of the previous batch. */
-    enum kap_type previous_type;
+    enum kap_type previous_type : 8;
     /* The group has received a point or a batch. */
     bool is_started;
     /* A point of the current batch was passed on for adding. */

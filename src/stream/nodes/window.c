@@ -77,7 +77,7 @@ struct group {
     /* The previous window was emitted by progress or a barrier, and had `emitted_points` points. Those after them in
      * the ring have arrived since, and stay for the next window even if they are too old for it. */
     bool keeps_late_points;
-    size_t emitted_points;
+    uint32_t emitted_points;
     /* The measurement of the emitted batches. */
     const struct kap_sym *name;
     /* For a window by time: its end. */
@@ -538,7 +538,7 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     /* Points older than the barrier may still arrive, and must count in the next window. */
     if (opens_window && s->cfg->every_ns && !s->has_gaps) {
         g->keeps_late_points = true;
-        g->emitted_points = g->ring.n;
+        g->emitted_points = (uint32_t)g->ring.n;
     }
     update_charge(n, s, g);
 }
@@ -585,7 +585,7 @@ static void apply_progress(struct kap_node *n, void *state, void *gs, struct kap
         g->was_emitted_early = true;
         emit_due(n, s, g, kg);
         g->keeps_late_points = true;
-        g->emitted_points = g->ring.n;
+        g->emitted_points = (uint32_t)g->ring.n;
         update_charge(n, s, g);
     }
     /* The batch that is due has the time `due_ns` itself, so progress stops just before that until it has been
@@ -701,7 +701,7 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     g->next_emit_count = kap_snap_get_i64(&r);
     g->was_emitted_early = r.version > 2 && kap_snap_get_byte(&r);
     g->keeps_late_points = r.version > 3 && kap_snap_get_byte(&r);
-    g->emitted_points = r.version > 3 ? kap_snap_get_u64(&r) : 0;
+    g->emitted_points = r.version > 3 ? (uint32_t)kap_snap_get_u64(&r) : 0;
     kap_ring_load(&g->ring, &r, &s->keep);
     g->is_started = g->name != NULL;
     update_charge(n, s, g);

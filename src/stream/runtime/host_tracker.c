@@ -43,16 +43,16 @@ struct record {
     int64_t overdue_ns;
     /* References to the other groups of pending successions, or NULL. */
     struct kap_group *predecessor, *successor;
-    /* The group does not vanish before its next point. */
-    bool is_exempt;
-    /* The record is in `by_identity`. */
-    bool is_indexed;
-    /* The index of the node that first emitted the group. */
-    uint32_t source;
     /* The time of the first point, or of the return with which the group became a successor. */
     int64_t first_ns;
-    /* A hash of the source, the host and the event IDs. */
-    uint64_t identity;
+    /* A hash of the source, the host and the event IDs. It only has to tell apart the records of one host. */
+    uint32_t identity;
+    /* The index of the node that first emitted the group. */
+    uint32_t source : 30;
+    /* The group does not vanish before its next point. */
+    bool is_exempt : 1;
+    /* The record is in `by_identity`. */
+    bool is_indexed : 1;
     LIST_ENTRY(record) link;
 };
 
@@ -134,7 +134,7 @@ static void index_record(struct kap_node *n, struct record *r)
         kap_table_add(&t->hosts, kap_str_hash(name), r->host);
     }
     LIST_INSERT_HEAD(&r->host->records, r, link);
-    r->identity = compute_identity(n->instance, r);
+    r->identity = (uint32_t)compute_identity(n->instance, r);
     size_t count = 0;
     for (size_t at = 0; kap_table_match(&t->by_identity, r->identity, &at);)
         count++;
@@ -205,7 +205,7 @@ static struct record *find_predecessor(const struct tracker *t, const struct rec
 {
     struct record *best = NULL, *other;
     for (size_t at = 0; (other = kap_table_match(&t->by_identity, r->identity, &at));)
-        if (other->identity == r->identity && !other->successor && other->first_ns < r->first_ns &&
+        if (other->host == r->host && !other->successor && other->first_ns < r->first_ns &&
             other->last_ns <= r->first_ns &&
             (!best || is_more_similar(get_group(other), get_group(best), get_group(r))))
             best = other;

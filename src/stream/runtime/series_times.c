@@ -34,7 +34,7 @@ struct table {
     /* The slots. Each has the index of an entry plus 1, or 0 if it is free. */
     uint32_t *index;
     uint32_t slots, n;
-    /* The index of the entry that each group has used last, at the group's index modulo `slots`. */
+    /* The index of the entry that each group has used last, at the group's index modulo the capacity of `v`. */
     uint32_t *predictions;
     /* The time at which silent series were last deleted. */
     int64_t swept_ns;
@@ -70,7 +70,7 @@ static inline struct entry *find_in_group(const struct table *t, const struct ka
         return find_entry(t, key);
     if (g->index < t->n && t->v[g->index].key == key)
         return &t->v[g->index];
-    uint32_t *prediction = &t->predictions[g->index & (t->slots - 1)];
+    uint32_t *prediction = &t->predictions[g->index & (t->slots / 2 - 1)];
     if (t->v[*prediction].key == key)
         return &t->v[*prediction];
     struct entry *e = find_entry(t, key);
@@ -82,7 +82,7 @@ static inline struct entry *find_in_group(const struct table *t, const struct ka
 /* Returns the size of the allocation for a table with that many slots. */
 static size_t count_bytes(uint32_t slots)
 {
-    return slots / 2 * sizeof(struct entry) + (size_t)2 * slots * sizeof(uint32_t);
+    return slots / 2 * sizeof(struct entry) + ((size_t)slots + slots / 2) * sizeof(uint32_t);
 }
 
 /* Adds an entry with a new key to a table that has space for it. */
