@@ -101,8 +101,8 @@ static const struct kap_prop http_props[] = {
         "Largest body of a write, uncompressed, in bytes."),
     KEY(INT, struct kap_config_http, max_connections, "max-connections", "Largest number of concurrent connections."),
     SET(INT, struct kap_config_http, max_header_bytes, "max-header-size", "12288",
-        "Largest size of the URL and headers of a request, in bytes. The URL may have half of it, and cookies count "
-        "twice. Each connection takes a little more memory than this. With user-header, the limit is at least 32768."),
+        "Largest size of the URL and headers of a request: a number of bytes from 8192 to 1048576. Each connection "
+        "takes a little more memory than this. With user-header, a value below 32768 counts as 32768."),
     END,
 };
 /* Checks one entry of allowed-origins. Valid forms are "https://host:port", "host" and "*". */

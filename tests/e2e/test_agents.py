@@ -29,7 +29,8 @@ def make_write(line):
 def read_status(connection):
     with http.client.HTTPResponse(connection) as response:
         response.begin()
-        response.read()
+        if not response.will_close:  # A refusal may end with a reset, as the request was not read to its end.
+            response.read()
         return response.status
 
 
@@ -113,6 +114,19 @@ class HeaderSize(WithAgents):
         self.assertEqual([self.ping(server, header='Cookie', size=size) for size in (6000, 9000)], [204, 431])
         self.assertEqual([self.ping(server, query='a=' + 'a' * size) for size in (6000, 6200)], [204, 414])
         self.assertEqual([self.ping(server, query='&'.join(['a=' + 'a' * 58] * count)) for count in (96, 97)], [204, 414])
+
+    def test_a_write_near_the_limit_is_either_accepted_or_refused(self):
+        server = self.start_server(PACKAGED)
+        statuses = []
+        for header in [*(f'X-Token: {"a" * size}' for size in range(12000, 14000, 40)),
+                       *(f'Cookie: a={"a" * size}' for size in range(6000, 7000, 20)),
+                       *('Cookie: ' + '; '.join([f'a={"a" * 33}'] * count) for count in range(85, 105))]:
+            connection = self.connect(server)
+            connection.sendall(make_write('m v=1').replace(b'Host:', f'{header}\r\nHost:'.encode()))
+            statuses.append(read_status(connection))
+        self.assertEqual(set(statuses), {204, 431})
+        self.assertEqual(server.stats('httpd')['points_written_ok'], statuses.count(204))
+        wait_for('the log names the key', lambda: 'max-header-size' in server.log.read_text())
 
     def test_an_idle_connection_takes_at_most_20_kib_with_the_packaged_limit(self):
         server = self.start_server(PACKAGED, RELEASE)

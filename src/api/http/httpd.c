@@ -8,6 +8,7 @@
 #include "api/http/httpd.h"
 
 #include "api/http/certificate.h"
+#include "api/http/header_limit.h"
 #include "api/http/origin.h"
 #include "api/http/request.h"
 #include "base/activity.h"
@@ -209,7 +210,7 @@ static const struct route_entry *find_route(const struct kap_httpd *h, const cha
         if (path.n < e->n || (!e->is_prefix && path.n != e->n) || memcmp(path.p, e->pattern, e->n) != 0 ||
             strcmp(e->route->method, method) != 0)
             continue;
-        if (e->n == path.n) /* No longer pattern can match. */
+        if (e->n == path.n) /* A longer pattern cannot match. */
             return e;
         if (best == NULL || e->n > best->n)
             best = e;
@@ -397,26 +398,6 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
         kap_http_thread_note_client(kap_connection_get_pace(*socket_ctx), 0);
 }
 
-/* Refuses a URI with too many bytes or parameters. This is checked first, because the library would run out of memory
- * while parsing it, have none left for an error response, and leave the client waiting. */
-static void refuse_long_uri(const struct kap_httpd *h, struct kap_connection *connection, const char *uri)
-{
-    enum { HEADER_BYTES_PER_PARAMETER = 128 };
-    const size_t max_bytes = h->options.max_header_bytes / 2;
-    const size_t max_parameters = KAP_MIN(h->options.max_header_bytes / HEADER_BYTES_PER_PARAMETER,
-                                          (size_t)KAP_QUERY_MAX);
-    size_t parameters = 0;
-    for (const char *p = strchr(uri, '?'); p; p = strchr(p + 1, '&'))
-        parameters++;
-    if (parameters <= max_parameters && strlen(uri) <= max_bytes)
-        return;
-    KAP_AUTO_FREE char *response = kap_asprintf(
-        "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
-        "{\n    \"error\": \"the path with its parameters is too long, the limit is %zu bytes and %zu parameters\"\n}",
-        max_bytes, max_parameters);
-    kap_connection_refuse(connection, h->options.https ? NULL : response);
-}
-
 /* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */
 static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection *conn)
 {
@@ -429,8 +410,7 @@ static void *on_request_begin(void *ctx, const char *uri, struct MHD_Connection 
         kap_http_thread_note_client(kap_connection_get_pace(rq->connection),
                                     kap_connection_get_stage_age(rq->connection));
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_HEAD, rq);
-    if (rq->connection)
-        refuse_long_uri(h, rq->connection, uri);
+    kap_header_limit_check_uri(rq, h->options.max_header_bytes, h->options.https);
     kap_lock(&h->lock);
     h->nactive++;
     rq->next_active = h->active;
@@ -623,6 +603,9 @@ static bool check_origin(struct kap_request *rq)
 static enum MHD_Result on_headers_complete(struct kap_request *rq, const char *url, const char *method,
                                            const char *protocol)
 {
+    kap_header_limit_check_headers(rq, rq->server->options.max_header_bytes, rq->server->options.https);
+    if (rq->is_head_refused)
+        return MHD_NO;
     rq->seen_headers = true;
     rq->server->stats.requests++;
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
@@ -721,6 +704,8 @@ static void log_library_message(void *ctx, const char *fmt, va_list ap)
     kap_buf_vaddf(&b, fmt, ap);
     if (strstr(fmt, "system resource limit")) /* The library has no other way to report this. */
         kap_http_thread_note_shortage();
+    if (b.n)
+        kap_header_limit_note_message(kap_httpd_stats(ctx), b.p);
     kap_log(KAP_LOG_DEBUG, "http", "connection", kap_kv_n("err", kap_str_trim(kap_buf_str(&b))));
 }
 
@@ -838,10 +823,8 @@ static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
         tls[2] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
     }
     const unsigned share = (h->options.max_connections + h->options.threads - 1) / h->options.threads;
-    /* The library has one buffer for each connection, which holds the request line, the headers and its index of them.
-     * It touches the whole buffer, so an idle connection takes as much memory as a busy one. The increment lets it read
-     * a body into as much of the buffer as possible, which saves system calls. */
-    const size_t buffer_bytes = h->options.max_header_bytes + h->options.max_header_bytes / 8;
+    /* The increment lets the library read a body into as much of the buffer as possible, which saves system calls. */
+    const size_t buffer_bytes = kap_header_limit_compute_buffer(h->options.max_header_bytes);
     return MHD_start_daemon(flags, 0, should_accept, h, handle_request, h, MHD_OPTION_EXTERNAL_LOGGER,
                             log_library_message, h, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT,
                             share, MHD_OPTION_CONNECTION_MEMORY_LIMIT, buffer_bytes,

@@ -6,6 +6,7 @@ sources += files(
     'connections.c',
     'cookie.c',
     'first_admin.c',
+    'header_limit.c',
     'http_thread.c',
     'httpd.c',
     'jwt.c',

@@ -123,6 +123,8 @@ struct kap_request {
     _Atomic bool is_abandoned;
     /* The burst of the connection thread for whose end the response waits, or 0. */
     uint64_t awaited_burst;
+    /* The URI or the headers are too large, so the connection has been closed (header_limit.h). */
+    bool is_head_refused;
     /* `replied` is set once a response is set. `too_large` and `is_gzipped` describe the request's body.
      * `is_stream_waiting` is set while the connection is suspended until kap_stream_wake(). */
     bool seen_headers, suspended, replied, too_large, is_gzipped, has_stream, is_stream_waiting;
