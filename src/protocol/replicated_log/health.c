@@ -72,8 +72,10 @@ static void measure_lateness(struct kap_replog *d)
     const double late = passed_ns > PUNCTUAL_NS && d->health.has_regular_ticks ? 1 : 0;
     d->health.has_paused = d->health.has_regular_ticks && passed_ns >= KAP_SILENCE_NS;
     d->health.has_regular_ticks = d->nlisted > 0;
-    if (is_prompt(d))
+    if (is_prompt(d)) {
         d->health.prompt_at = d->now;
+        d->health.late_since = d->ticked_at;
+    }
     d->health.late_share += (late - d->health.late_share) * (double)passed_ns / (double)AVERAGE_NS;
     d->health.is_slow = d->health.late_share > SLOW_SHARE || (d->health.is_slow && !is_prompt(d));
 }
@@ -121,7 +123,7 @@ static const struct peer *find_prompt_leader(const struct kap_replog *d)
 static void update_starvation(struct kap_replog *d)
 {
     const bool is_late = d->health.late_share > (d->health.is_starved ? SLOW_SHARE : STARVED_SHARE) &&
-                         d->now - d->health.prompt_at >= STARVED_NS;
+                         d->now - d->health.late_since >= STARVED_NS;
     const struct peer *leader = is_late ? find_prompt_leader(d) : NULL;
     d->health.is_starved = leader != NULL;
     d->health.is_needed &= d->health.is_slow;

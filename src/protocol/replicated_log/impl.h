@@ -633,8 +633,8 @@ struct health {
     unsigned driver_impairments;
     /* The share of the recent time in which ticks were overdue, from 0 to 1. */
     double late_share;
-    /* The latest tick before which that share was low. */
-    int64_t prompt_at;
+    /* The latest tick before which that share was low, and the tick before that one. */
+    int64_t prompt_at, late_since;
     /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
     bool has_regular_ticks, is_slow;
     /* The latest tick came a second or more after the one before it. */
