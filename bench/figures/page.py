@@ -9,7 +9,7 @@ from .workloads import FIGURES
 Figures = dict[str, Any]
 REFERENCE = 'Kapacitor 1.5.7'
 SITES = 'site', 'site-cluster', 'site-large'
-SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': 'bytes written to disk for a point'}
+SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB'}
 STACKS = {'kapacitor': 'this', 'prometheus': 'Prometheus, Alertmanager', 'victoria': 'vmalert, Alertmanager',
           'rule-files': 'this, with the rule file on Prometheus'}
 NOT_MEASURED = 'Not measured: the part has not run, or a result was wrong.'
@@ -23,9 +23,15 @@ def compare_stacks(stacks: Figures, titles: dict[str, str]) -> str:
     return compare_columns({title: stacks[name] for name, title in STACKS.items() if name in stacks}, titles)
 
 
+def choose_site_rows(site: Figures) -> dict[str, str]:
+    """Disk bytes are shown only if they were measured over a longer time, as checkpoints are minutes apart."""
+    return SITE_ROWS | ({'disk': 'bytes written to disk for a point'} if 'disk_minutes' in site else {})
+
+
 def render_site(servers: list[Figures]) -> str:
     ours, theirs = servers
-    rows: list[list[Cell]] = [[title, ours[key], theirs[key], format_ratio(theirs[key], ours[key])] for key, title in SITE_ROWS.items()]
+    rows: list[list[Cell]] = [[title, ours[key], theirs[key], format_ratio(theirs[key], ours[key])]
+                              for key, title in choose_site_rows(ours).items()]
     rows.append(['notifications until its run ended', ours['notifications'], theirs['notifications'], ''])
     rows.append(['[findings](../tests/judges/README.md#site)',
                  *('none' if server['right'] else ', '.join(server['findings']) for server in servers), ''])
@@ -41,10 +47,11 @@ The costs are those of minutes {ours['minutes'][0]} to {ours['minutes'][1]}; win
 
 def render_sizing(*sites: list[Figures]) -> str:
     columns = {f'{ours["hosts"]:,} hosts' + f', {ours["members"]} members' * (ours['members'] > 1): ours for ours, *_ in sites}
+    titles = choose_site_rows(sites[0][0]) | {'input_log': 'bytes in the input log for a point', 'sent': 'bytes sent to other members for a point'}
     return f'''The same site is the basis for [sizing machines](../docs/start/install.md#sizing).
 A cluster's figures are those of its costliest member.
 
-{compare_columns(columns, SITE_ROWS | {'input_log': 'of these, in the input log', 'sent': 'bytes sent to other members for a point'})}'''
+{compare_columns(columns, titles)}'''
 
 
 def render_faults(stacks: Figures) -> str:
