@@ -5,7 +5,7 @@
 #include "base/mem.h"
 
 enum {
-    /* What the library's index takes for each header, cookie and parameter. */
+    /* The bytes that the library's index takes for each header, cookie and parameter. */
     INDEX_BYTES = 64,
     /* The space that the head of a response needs. */
     RESPONSE_BYTES = 512,

@@ -11,8 +11,8 @@
 /* Returns the size of the library's buffer. The library touches all of it, so an idle connection takes as much memory
  * as a busy one. */
 size_t kap_header_limit_compute_buffer(size_t max_bytes);
-/* These two check the URI and the complete headers. If the request exceeds the limit, they set `is_head_refused`, and
- * close its connection. Over HTTPS they cannot send a response before that. */
+/* The next two functions check the URI and the complete headers. If the request exceeds the limit, they set
+ * `is_head_refused`, and close its connection. Over HTTPS they cannot send a response before that. */
 void kap_header_limit_check_uri(struct kap_request *rq, size_t max_bytes, bool is_https);
 void kap_header_limit_check_headers(struct kap_request *rq, size_t max_bytes, bool is_https);
 /* Counts and logs the refusal if this message of the library reports one. It refuses much larger requests itself. */

@@ -24,7 +24,7 @@ void kap_http_thread_stop(struct kap_http_thread *t);
 /* Returns the calling connection thread, or NULL on any other thread. */
 struct kap_http_thread *kap_http_thread_current(void);
 
-/* What the thread remembers about the client of one connection. Initialize it with zeros. */
+/* The thread's record of the client of one connection. Initialize it with zeros. */
 struct kap_client_pace {
     int64_t urgent_ns; /* When it has last prevented pauses, by the monotonic clock. */
 };

@@ -253,7 +253,7 @@ struct kap_catalog_stats {
     /* Current numbers of live entries, tombstones, versions that are not durable yet, and members with which a
      * comparison is pending. */
     size_t entries, tombstones, unstored, peers_behind;
-    /* Those of the `unstored` versions that the store has refused. The others are still being written. */
+    /* The number of `unstored` versions that the store has refused. The others are still being written. */
     size_t failed_stores;
     /* Totals: changes sent to members, comparisons because a member may differ, changes refused for their stamp,
      * invalid messages, and collected tombstones. */
