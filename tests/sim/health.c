@@ -172,6 +172,19 @@ TEST(a_member_that_only_gossip_reaches_stands_back)
     }
 }
 
+/* If only the leader sends large packets, the follower's heartbeats still arrive until it gives up on its leader. */
+TEST(a_leader_does_not_wait_for_a_follower_that_stands_back)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct members *m = start_cluster(seed, 2, MEMBERS_TELEGRAF);
+        const int leader = members_leader(m), follower = 1 - leader;
+        m->blocked_until[leader][follower] = m->sim->now_ns + 30 * KAP_S;
+        members_run(m, 20 * KAP_S);
+        REQUIRE(m, members_stands_back(m, follower));
+        finish_unharmed(m, 8 * KAP_S);
+    }
+}
+
 /* That happens with an expired certificate. */
 TEST(a_member_that_starts_without_connections_stands_back)
 {

@@ -185,6 +185,15 @@ static void begin_view(struct kap_replog *d)
 
 /* --- Members that are gone --- */
 
+/* Returns whether a follower has given up on this leader and stands back. If only the leader's messages are lost, the
+ * follower confirms the view until then, so waiting for its silence would double the pause. A member that is joining
+ * still stands back, and is given the usual time. */
+static bool has_given_up(const struct kap_replog *d, const struct peer *p)
+{
+    return d->view.role == ROLE_LEADER && standing_back_is_reported_by(d, p) && !p->join.admission_index &&
+           p->standing_back.received_at > p->view.confirmed_at;
+}
+
 /* Returns whether a member of the view has restarted, left or failed, or has been silent for too long. */
 static bool is_gone(const struct kap_replog *d, const struct view_member *s)
 {
@@ -208,7 +217,7 @@ static bool is_gone(const struct kap_replog *d, const struct view_member *s)
          * nothing at all, the removal of another silent member must not extend the wait. */
         const int64_t silent_since = KAP_MIN(KAP_MAX(p->view.confirmed_at, d->view.changed_at),
                                              KAP_MAX(p->contact.received_at, d->view.observing_since));
-        return !p->is_listed || peer_liveness(d, p) >= KAP_FAILED ||
+        return !p->is_listed || peer_liveness(d, p) >= KAP_FAILED || has_given_up(d, p) ||
                kap_liveness_by_time(silent_since, d->now) == KAP_SILENT;
     }
     return true;
