@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Runs the end-to-end tests of the previous release against today's programs, to show that what users relied on still works.
 
-The tests come from git, together with the manual and the examples that they read. previous_release.toml lists the expected
-differences. Any other failure fails the run, and so does a listed difference that does not occur.
+The tests come from git, together with the manual and the examples that they read. previous_release.toml lists the
+texts that are replaced in those files, each with its reason. Every test must then pass.
 
     tests/previous_release.py build/plain 'alerts.*' 'oncall.*'
 
@@ -24,11 +24,9 @@ from typing import NamedTuple
 from releases import PREVIOUS_RELEASE
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-DIFFERENCES = ROOT / 'tests/previous_release.toml'
+EDITS = ROOT / 'tests/previous_release.toml'
 SOURCES = ROOT / 'build' / f'tests-{PREVIOUS_RELEASE}'
-# The report that unittest prints for a failed test or subtest. It ends at the next report, or at the summary.
-FAILURE = re.compile(r'^={70}\n(?:FAIL|ERROR): (\w+) .*?(?=^={70}\n(?:FAIL|ERROR): |^-{70}\nRan \d+ test|\Z)', re.M | re.S)
-SUMMARY = re.compile(r'^Ran \d+ tests? in .*\n\n(OK|FAILED)', re.M)
+SUCCESS = re.compile(r'^Ran [1-9]\d* tests? in .*\n\nOK$', re.M)
 
 
 class Part(NamedTuple):
@@ -38,45 +36,33 @@ class Part(NamedTuple):
     features: tuple[str, ...]
 
 
-class Difference(NamedTuple):
-    """An entry of previous_release.toml."""
-    part: str
-    test: str
-    fails_with: str
-    reason: str
+def apply_edits(edits: str, sources: pathlib.Path) -> None:
+    """Changes the files below `sources` as the text of previous_release.toml says.
+
+    Raises ValueError for an entry that is incomplete, or whose old text is not in its file.
+    """
+    for kind, entries in tomllib.loads(edits).items():
+        if kind not in ('correction', 'adaptation'):
+            raise ValueError(f'an entry is a correction or an adaptation, not a {kind}')
+        for entry in entries:
+            if set(entry) != {'reason', 'file', 'replace'} or not all(entry.values()):
+                raise ValueError(f'an entry needs the keys reason, file and replace, and no others: {entry}')
+            file = sources / entry['file']
+            text = file.read_text()
+            for old, new in entry['replace']:
+                if old not in text:
+                    raise ValueError(f'{entry["file"]} does not contain "{old}"')
+                text = text.replace(old, new)
+            file.write_text(text)
 
 
-def read_differences(text: str, parts: list[str]) -> list[Difference]:
-    """Raises ValueError for an entry that is incomplete, or that names none of the parts and so would never be checked."""
-    keys = [field.replace('_', '-') for field in Difference._fields]
-    differences = []
-    for entry in tomllib.loads(text).get('difference', []):
-        if set(entry) != set(keys) or not all(isinstance(value, str) and value.strip() for value in entry.values()):
-            raise ValueError(f'an entry needs a text for each of {", ".join(keys)}, and nothing else: {entry}')
-        if entry['part'] not in parts:
-            raise ValueError(f'the previous release has no part {entry["part"]}')
-        differences.append(Difference(*(entry[key] for key in keys)))
-    return differences
-
-
-def find_objections(part: str, exit_code: int, output: str, differences: list[Difference]) -> list[str]:
-    """Compares the result of a part with the expected differences. Returns a sentence for each reason why it fails."""
-    failures = list(FAILURE.finditer(output))
-    if not SUMMARY.search(output) or exit_code != bool(failures) or 'NOT TESTED' in output:
-        return [f'{part} has not run all its tests; its exit code is {exit_code}']
-    expected = [difference for difference in differences if difference.part == part]
-    occurred, objections = set(), []
-    for failure in failures:
-        matching = {difference for difference in expected if difference.test == failure[1] and difference.fails_with in failure[0]}
-        occurred |= matching
-        if not matching:
-            objections.append(f'{part} {failure[1]} fails in a way that {DIFFERENCES.name} does not list')
-    return objections + [f'{part} {difference.test} no longer fails with "{difference.fails_with}"; remove it from {DIFFERENCES.name}'
-                         for difference in expected if difference not in occurred]
+def has_passed(exit_code: int, output: str) -> bool:
+    """Returns False also if the part has ended early or skipped a test."""
+    return exit_code == 0 and bool(SUCCESS.search(output)) and 'NOT TESTED' not in output
 
 
 def make_environment() -> dict[str, str]:
-    """Selects the short forms of the tests and a fixed seed, so that each run has the same differences."""
+    """Selects the short forms of the tests and a fixed seed, so that each run has the same result."""
     return {name: value for name, value in os.environ.items() if name != 'KAP_SOAK'} | {'KAP_SEED': '1', 'PYTHONUNBUFFERED': '1'}
 
 
@@ -91,15 +77,19 @@ def extract_sources() -> None:
     (SOURCES / 'build/servers').symlink_to('../../servers')
     archive = subprocess.run(['git', '-C', ROOT, 'archive', PREVIOUS_RELEASE], check=True, stdout=subprocess.PIPE).stdout
     subprocess.run(['tar', 'x', '-C', SOURCES], input=archive, check=True)
+    try:
+        apply_edits(EDITS.read_text(), SOURCES)
+    except (ValueError, FileNotFoundError) as error:
+        sys.exit(f'FAIL: {EDITS.name}: {error}')
 
 
 def list_parts(build: str) -> list[Part]:
-    """The first call extracts the release and stores the list of its parts, while other processes wait."""
+    """The first call after a change of the edits extracts the release and stores the list of its parts, while other processes wait."""
     listing = SOURCES / 'build/parts.json'
     SOURCES.parent.mkdir(exist_ok=True)
     with open(SOURCES.with_suffix('.lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not listing.exists():
+        if not listing.exists() or listing.stat().st_mtime < EDITS.stat().st_mtime:
             extract_sources()
             listing.write_bytes(subprocess.run([sys.executable, SOURCES / 'tests/e2e/parts.py', 'list', build],
                                                env=make_environment(), check=True, stdout=subprocess.PIPE).stdout)
@@ -114,8 +104,7 @@ def run_part(part: Part, build: pathlib.Path) -> tuple[int, str]:
                           env=make_environment(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors='replace') as process:
         assert process.stdout
         for line in process.stdout:
-            # The listed difference ends this test right after the crash that it plants, which must not fail the step.
-            print(line.replace('had ended with -11', 'has crashed as planned') if part.name == 'crashes.Release' else line, end='', flush=True)
+            print(line, end='', flush=True)
             lines.append(line)
     return process.returncode, ''.join(lines)
 
@@ -130,10 +119,6 @@ def main() -> int:
         sys.exit(f'NOT TESTED: the tests of commit {PREVIOUS_RELEASE}, which this repository does not have')
     parts = list_parts(options.build)
     names = [part.name for part in parts]
-    try:
-        differences = read_differences(DIFFERENCES.read_text(), names)
-    except ValueError as error:
-        sys.exit(f'FAIL: {DIFFERENCES.name}: {error}')
     for pattern in options.patterns:
         if not fnmatch.filter(names, pattern):
             sys.exit(f'FAIL: no part is named "{pattern}"; --list prints the names')
@@ -141,15 +126,13 @@ def main() -> int:
     if options.list:
         print(*(part.name for part in chosen), sep='\n')
         return 0
-    objections = []
+    failed = []
     for part in chosen:
         print(f'== {part.name}', flush=True)
-        objections += find_objections(part.name, *run_part(part, pathlib.Path(options.build).resolve()), differences)
-    for objection in objections:
-        print(f'FAIL: {objection}')
-    if not objections:
-        print(f'No unexpected difference from commit {PREVIOUS_RELEASE}')
-    return bool(objections)
+        if not has_passed(*run_part(part, pathlib.Path(options.build).resolve())):
+            failed.append(part.name)
+    print(f'FAIL: {", ".join(failed)}' if failed else f'No unexpected difference from commit {PREVIOUS_RELEASE}')
+    return bool(failed)
 
 
 if __name__ == '__main__':

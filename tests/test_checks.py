@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-from previous_release import Difference, find_objections, read_differences
+from previous_release import apply_edits, has_passed
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 # Runs scripts/run-tests with two steps: a command, and one that requires a missing feature.
@@ -81,42 +81,32 @@ class Checks(unittest.TestCase):
 
 
 class PreviousRelease(unittest.TestCase):
-    """The verdicts of previous_release.py, on the real output of unittest."""
-    LISTED = Difference('file.Part', 'test_a', '404 != 200', 'The route was removed.')
-    ENTRY = '[[difference]]\npart = "file.Part"\ntest = "test_a"\nfails-with = "404 != 200"\nreason = "The route was removed."\n'
+    """The edits of previous_release.py, and its verdicts on the real output of unittest."""
+    ENTRY = '[[correction]]\nreason = "The task does not exist."\nfile = "test.py"\nreplace = [["200", "404"]]\n'
 
-    def judge(self, differences, a='pass', b='pass'):
-        program = f'import os, unittest\nclass Part(unittest.TestCase):\n def test_a(self): {a}\n def test_b(self): {b}\nunittest.main()'
-        done = subprocess.run([sys.executable, '-u', '-c', program, '-v'], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        return '\n'.join(find_objections('file.Part', done.returncode, done.stdout, differences))
+    def judge(self, statement, edits=''):
+        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / 'test.py'
+        file.write_text(f'import os, unittest\nclass Part(unittest.TestCase):\n def test(self): {statement}\nunittest.main()')
+        apply_edits(edits, file.parent)
+        done = subprocess.run([sys.executable, '-u', file, '-v'], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return has_passed(done.returncode, done.stdout)
 
-    def test_passed_tests_and_listed_differences_pass(self):
-        self.assertEqual(self.judge([self.LISTED._replace(part='file.Other')]), '')
-        self.assertEqual(self.judge([self.LISTED], a='self.assertEqual(404, 200)'), '')
+    def test_only_a_listed_difference_passes(self):
+        self.assertTrue(self.judge('self.assertEqual(404, 200)', self.ENTRY))
+        self.assertFalse(self.judge('self.assertEqual(404, 200)'))
+        self.assertFalse(self.judge('self.assertEqual(500, 200)', self.ENTRY))
 
-    def test_any_other_difference_fails(self):
-        self.assertRegex(self.judge([], a='self.assertEqual(404, 200)'), '^file.Part test_a fails .* does not list$')
-        self.assertRegex(self.judge([self.LISTED], a='self.assertEqual(404, 200)', b='raise OSError("404 != 200")'),
-                         '^file.Part test_b fails .* does not list$')
-        self.assertIn('test_a fails in a way', self.judge([self.LISTED], a='self.assertEqual(500, 200)'))
-
-    def test_each_failed_subtest_must_be_listed(self):
-        subtests = '\n  for status in 404, 500:\n   with self.subTest(status): self.assertEqual(status, 200)'
-        self.assertRegex(self.judge([self.LISTED], a=subtests), '^file.Part test_a fails .* does not list$')
-        self.assertEqual(self.judge([self.LISTED, self.LISTED._replace(fails_with='500 != 200')], a=subtests), '')
-
-    def test_a_listed_difference_that_no_longer_occurs_fails(self):
-        self.assertIn('test_a no longer fails with "404 != 200"', self.judge([self.LISTED]))
+    def test_the_assertions_after_a_listed_difference_are_checked(self):
+        self.assertFalse(self.judge('self.assertEqual(404, 200); self.fail()', self.ENTRY))
 
     def test_a_part_that_ends_early_or_skips_a_test_fails(self):
-        for b in 'os._exit(0)', 'os._exit(1)', 'print("NOT TESTED: test_b")':
-            self.assertIn('has not run all its tests', self.judge([self.LISTED], a='self.assertEqual(404, 200)', b=b))
+        for statement in 'os._exit(0)', 'os._exit(1)', 'print("NOT TESTED: test")', 'self.skipTest("no reason")':
+            self.assertFalse(self.judge(statement), statement)
 
-    def test_an_entry_needs_a_reason_and_an_existing_part(self):
-        self.assertEqual(read_differences(self.ENTRY, ['file.Part']), [self.LISTED])
-        for old, new in ('The route was removed.', ''), ('reason', 'note'), ('404 != 200', ' '), ('file.Part', 'file.Gone'):
+    def test_an_entry_needs_a_kind_a_reason_and_an_existing_text(self):
+        for old, new in ('The task does not exist.', ''), ('reason', 'note'), ('200', '201'), ('correction', 'break'):
             with self.assertRaises(ValueError):
-                read_differences(self.ENTRY.replace(old, new), ['file.Part'])
+                self.judge('self.assertEqual(404, 200)', self.ENTRY.replace(old, new))
 
 
 if __name__ == '__main__':
