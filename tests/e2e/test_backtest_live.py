@@ -97,11 +97,12 @@ def is_whole(at):
     return at >= CALM or MIDDLE - 180 <= at < MIDDLE
 
 
-def times(rng, offset=0):
-    """Each minute, with gaps."""
+def times(rng, offset=0, is_steady=False):
+    """Each minute, with gaps. A steady host has none in the half hour before the change. If all hosts were silent at the beginning of
+    a backfill, the changed task would rightly keep its levels until its windows are full."""
     resumes = START
     for at in range(START + offset, END, 60):
-        if at >= resumes or is_whole(at):
+        if at >= resumes or is_whole(at) or is_steady and MIDDLE - HOUR // 2 <= at < MIDDLE:
             yield at
             resumes = at + 60 * (rng.randrange(2, 9) if rng.random() < 0.03 else 1)
 
@@ -127,7 +128,7 @@ def twin_points(rng):
     for rp, host in zip(POLICIES, workload.HOSTS):
         values = dict.fromkeys(('cpu', 'mem', 'looped', 'net', 'down', 'disk', 'service', 'raid', 'heartbeat'), 0.0)
         yield rp, 'dead', {'host': host}, {'v': float(host == 'h0')}, START - 60
-        for at in times(rng):
+        for at in times(rng, is_steady=rp == POLICIES[1]):
             for name, v in values.items():
                 if name == 'net':
                     v += rng.randrange(100)
@@ -136,7 +137,7 @@ def twin_points(rng):
                 else:
                     v = at < CALM and bool(v) != (rng.random() < 0.06)
                 values[name] = float(v)
-                if name != 'heartbeat' or not v:
+                if name != 'heartbeat' or not v or at == START:    # A replay begins with its first point, and a backtest at START.
                     yield rp, name, {'host': host}, some(rng, {'v': float(v)}, at), at
 
 
@@ -147,7 +148,7 @@ def telegraf_points(rng):
     for rp, host in zip(POLICIES, (Host('a'), Host('b'))):
         host.fills, host.severity, host.is_silent = 0, 'info', False
         usual = dict(vars(host))
-        for at in times(rng):
+        for at in times(rng, is_steady=rp == POLICIES[1]):
             for name, value in problems.items():
                 if at >= CALM or rng.random() < 0.06:
                     setattr(host, name, value if at < CALM and getattr(host, name) == usual[name] else usual[name])
