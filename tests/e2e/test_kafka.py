@@ -152,6 +152,8 @@ class Faults(Base):
     def test_windows_over_all_hosts_are_whole_after_a_backlog_with_a_slow_broker(self):
         self.start(script=SOURCE + """|window().period(10s).every(10s).align()|count('v')
                    |eval(lambda: if("count" == 80, 1, 1000)).as('v')|cumulativeSum('v')|httpOut('out')""", may_be_real=False)
+        self.topic.send(0, 'other v=1')  # A server that has never read a message would skip those that are older than an hour.
+        wait_for('the commit', lambda: self.topic.fetch_committed(0) == 2, 60, every=1)
         self.first.stop()
         producer, begin = Producer(self.topic), int(time.time()) // 10 * 10 - 4000
         for second in range(begin, begin + 3001):
