@@ -218,7 +218,7 @@ class Accounts(unittest.TestCase):
         self.add_user('lee', 'read_api')
         self.sign_in_browser(b, 'guest')
         b.open(url + '/account')
-        b.sees('guest@example.org has no')
+        b.sees('guest@example.org is not allowed to see this')
         for field, text in (('username', 'lee'), ('current-password', 'pw\n')):
             b.click(f'[autocomplete={field}]')
             b.type(text)
