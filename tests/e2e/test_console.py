@@ -332,7 +332,7 @@ class Console(unittest.TestCase):
             self.browser.screen(width, height, False)
             for screen, path, text in (('list', '/', 'containers'), ('alert', address, 'What happened'), ('tasks', '/tasks', 'xxx'),
                                        ('task', '/tasks/Full', 'containers'), ('deliveries', '/deliveries', 'containers'),
-                                       ('silences', '/silences', 'topic=other')):
+                                       ('silences', '/silences', 'topic=other'), ('new-silence', '/silences/new?topic=disk', 'would be silenced')):
                 self.open(path, text)
                 self.shown(f'long-{screen}-{width}', axe=False)
 

@@ -291,8 +291,8 @@ export function NewSilence() {
                   <table class="plain">
                     {kept.alerts.slice(0, 8).map((a) => (
                       <tr key={a.topic + a.id}>
-                        <td>{nameId(a.id)}</td>
-                        <td>{a.message}</td>
+                        <td class="msg">{nameId(a.id)}</td>
+                        <td class="msg">{a.message}</td>
                         <td class="r">{count(a.count, 'time')}</td>
                       </tr>
                     ))}
@@ -404,7 +404,7 @@ function Holding() {
               <td class="mono">{describe(s)}</td>
               <td class="r">{number(s.hits ?? 0)}</td>
               <td>{until(s)}</td>
-              <td class="muted">{s.comment}</td>
+              <td class="muted msg">{s.comment}</td>
             </tr>
           ))}
         </tbody>
