@@ -1057,6 +1057,12 @@ TEST_WITH(a_write_whose_entry_is_skipped_is_not_confirmed, NULL, count_failures)
     run(2083696387);
 }
 
+/* A leader joins another view and is handed its lead, while its former follower is suspended. */
+TEST_WITH(a_follower_notices_that_its_leader_leads_another_view, NULL, count_failures)
+{
+    stall(27010227);
+}
+
 TEST_WITH(random_runs, NULL, count_failures)
 {
     for_each_seed(run);

@@ -1213,8 +1213,8 @@ void view_on_claim(struct kap_replog *d, struct peer *from, struct reader *r);
 void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct reader *r);
 /* Starts the timeouts of a new member, which is in no view yet. */
 void view_init(struct kap_replog *d);
-/* Sets the number of the latest view before the restart, as it was read from disk. */
-void view_restore(struct kap_replog *d, uint64_t number);
+/* Makes sure that the next view that this member begins or appends has a higher number than `number`. */
+void view_raise_number(struct kap_replog *d, uint64_t number);
 /* Marks this member as leaving, for kap_replog_leave(). A leader withdraws the deliveries that were not sent yet. */
 void view_begin_leaving(struct kap_replog *d);
 /* Undoes view_begin_leaving(). A leader schedules its pending deliveries again. */

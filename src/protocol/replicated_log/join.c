@@ -551,6 +551,9 @@ void join_admit(struct kap_replog *d, struct peer *to)
     snprintf(members[n].id, sizeof members[n].id, "%s", to->id);
     view_confirm(d, to);
     d->stats.joins++;
+    /* The peer may be handed the lead later. If that view had the number of one that it has led before, a follower that
+     * is still in the earlier view would take it for its own, and never join again. */
+    view_raise_number(d, to->contact.status.view_number);
     view_append(d, members, n + 1);
     to->join.admission_index = d->log.last;
     input_admit(d, to->join.position_ns);

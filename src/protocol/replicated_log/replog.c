@@ -541,7 +541,7 @@ void kap_replog_load_position(struct kap_replog *d, struct kap_str blob)
     log_restart_at(d, last);
     log_set_terms(d, terms, n, incomplete);
     log_note_restart(d);
-    view_restore(d, n ? terms[n - 1].number : 0);
+    view_raise_number(d, n ? terms[n - 1].number : 0);
 }
 
 /* Restores the record of a source, which says what its latest accepted event is, from the stored state of its alert.

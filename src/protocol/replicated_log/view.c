@@ -821,9 +821,9 @@ void view_init(struct kap_replog *d)
     d->view.changed_at = d->now;
 }
 
-void view_restore(struct kap_replog *d, uint64_t number)
+void view_raise_number(struct kap_replog *d, uint64_t number)
 {
-    d->view.number = number;
+    d->view.number = KAP_MAX(d->view.number, number);
 }
 
 void view_begin_leaving(struct kap_replog *d)
