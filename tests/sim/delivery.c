@@ -963,8 +963,8 @@ TEST(restarted_runs)
     run_many(run_restarts);
 }
 
-/* Connections stall for seconds, again and again, and some are closed. */
-static bool run_stalled(uint64_t seed, bool verbose)
+/* Connections stall for seconds, again and again, and some are closed. The data end after `feed_s` seconds. */
+static bool run_stalled_with_feed(uint64_t seed, int feed_s, bool verbose)
 {
     struct kap_random r;
     kap_random_seed(&r, seed);
@@ -975,7 +975,7 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
     members_sim(m)->silent = !verbose;
     members_run(m, 8 * KAP_S);
-    members_feed(m, SOURCES, KAP_S, 60 * KAP_S);
+    members_feed(m, SOURCES, KAP_S, feed_s * KAP_S);
     const int64_t end_ns = members_sim(m)->now_ns + 100 * KAP_S;
     for (int i = 0; i < 30; i++) {
         const int from = (int)kap_random_below(&r, (uint64_t)o.members);
@@ -988,7 +988,8 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 40 * KAP_S));
     const struct members_verdict v = members_judge(m);
     /* Each side of a partition delivers its own events. A member that is left out before its merge sees points with a gap. */
-    const bool ok = members_count_once(&v.input) && v.events > 500 && v.lost == v.overtaken && !v.stale && !v.differ;
+    const bool ok = members_count_once(&v.input) && v.events > 10 * feed_s && v.lost == v.overtaken && !v.stale &&
+                    !v.differ;
     if (!ok || verbose)
         print_message(
             "stalled run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
@@ -998,6 +999,17 @@ static bool run_stalled(uint64_t seed, bool verbose)
         members_report(m);
     members_free(m);
     return ok;
+}
+
+static bool run_stalled(uint64_t seed, bool verbose)
+{
+    return run_stalled_with_feed(seed, 60, verbose);
+}
+
+/* A member retracts events and is then left alone. The only other member that has these events joins it. */
+TEST(events_are_not_retracted_for_an_incomplete_leader)
+{
+    assert_true(run_stalled_with_feed(27010596, 12, false));
 }
 
 TEST(stalled_runs)

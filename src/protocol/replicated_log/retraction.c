@@ -67,12 +67,14 @@ static bool is_latest_recomputed(const struct kap_replog *d, const struct alert_
 /* Returns whether this member may retract anything, and notes when the partition began. That requires changes after a
  * common log entry, and a winner that runs all tasks. A member that has restarted may not, as it does not know what it
  * has sent. Nor may it if either side was added to the cluster since the two last shared a view, as the leader may lack
- * the tasks. */
+ * the tasks. A leader with an incomplete log may have retracted the same events, and its tasks are then already past
+ * our points. */
 static bool may_retract(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
                         int64_t evaluates_after_ns)
 {
     if (!evaluates_after_ns || d->log.is_restarted || leader->listed_at > leader->view.confirmed_at ||
-        common_index == 0 || d->log.last <= common_index || !d->input.reader.resubmits_after)
+        leader->contact.status.is_incomplete || common_index == 0 || d->log.last <= common_index ||
+        !d->input.reader.resubmits_after)
         return false;
     const int64_t partitioned_ns = d->now - leader->view.confirmed_at;
     const size_t outside = d->nlisted + 1 - KAP_MIN(leader->contact.status.view_size, d->nlisted);
