@@ -167,6 +167,8 @@ def send_json_to_kafka(scene):
 @case('MessagesLost')
 def let_messages_expire(scene):
     topic = start_with_kafka(scene)
+    topic.send(1, 'm v=1')  # A server that has never read a message has no offsets of its own, and so misses nothing.
+    wait_for('the commit', lambda: topic.fetch_committed(1) == 1, 60, every=1)
     scene.first.stop()
     topic.send(2, *[f'm s="{"x" * 10000}"'] * 800)
     kept = len(topic.run_kcat('-C', '-e', '-p', '2').splitlines())
