@@ -18,7 +18,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
 from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
-from releases import PROTOCOL_1, RELEASE_2, RELEASE_3, RELEASE_4  # noqa: E402
+from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SUM = '''dbrp "d"."r"
@@ -249,11 +249,17 @@ class Upgrade(unittest.TestCase):
         self.send(30)
         wait_for('all arrive', lambda: len(self.sink.all()) >= 30)
         self.replace_all_at_once()
+        for member in self.cluster.members:
+            levels = {event['id']: event['state']['level'] for event in member.get('/alerts/topics/t/events')['events']}
+            self.assertEqual(levels, {f'e{i:05}': 'CRITICAL' for i in range(1, 31)})
         self.send(30)
         self.wait_all()
 
     def test_all_at_once_from_protocol_1(self):
         self.check_upgrade_all_at_once(PROTOCOL_1)
+
+    def test_all_at_once_from_release_1(self):
+        self.check_upgrade_all_at_once(RELEASE_1)
 
     def test_all_at_once_from_release_2(self):
         self.check_upgrade_all_at_once(RELEASE_2)
