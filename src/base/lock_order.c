@@ -67,7 +67,6 @@ static const char *const order[] = {
     "engine:tasks",
     "engine:ingress_dbs",
     "engine:waiters",
-    "nodes/judged_kept",
     "nodes/udf",
     "runtime/trace",
     "console/insight",

@@ -125,7 +125,7 @@ static enum kap_status open_parts(struct kap_node *n, struct state *s, struct ka
 static void open_samples(struct kap_node *n, struct state *s)
 {
     if (!kap_node_services(n)->is_fast_forward) /* Replays of recordings need no samples. */
-        kap_eval_samples_open(&s->samples, s->compiled->levels, kap_node_task(n), kap_node_graph(n));
+        kap_eval_samples_open(&s->samples, s->compiled->levels, kap_node_graph(n));
     kap_node_record_causes(n, kap_eval_samples_needs_causes(&s->samples));
 }
 

@@ -63,11 +63,9 @@ static void add_names(struct kap_eval_samples_store *r, const struct kap_lambda 
 }
 
 void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
-                           struct kap_str task, const struct kap_graph_node *node)
+                           const struct kap_graph_node *node)
 {
     struct kap_eval_samples_store *r = KAP_NEW(struct kap_eval_samples_store);
-    r->task = kap_strndup(task.p, task.n);
-    r->node = kap_strdup(node->name);
     r->alert = node;
     r->levels = levels;
     for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
@@ -80,10 +78,6 @@ void kap_eval_samples_close(struct kap_eval_samples *samples)
 {
     if (!samples->store)
         return;
-    if (samples->store->series.n && *samples->store->task)
-        kap_eval_samples_retain(samples->store);
-    kap_free(samples->store->task);
-    kap_free(samples->store->node);
     struct kap_eval_samples_series *s;
     for (size_t at = 0; (s = kap_table_next(&samples->store->series, &at));)
         kap_eval_samples_series_free(s);
@@ -94,17 +88,15 @@ void kap_eval_samples_close(struct kap_eval_samples *samples)
     *samples = (struct kap_eval_samples){ .from_ns = INT64_MAX };
 }
 
-/* Returns true if the node may have another series. Retained samples are dropped if they are in the way. */
-static bool make_space(const struct kap_eval_samples_store *r)
+/* Returns true if the node may have another series. */
+static bool has_space(const struct kap_eval_samples_store *r)
 {
-    if (kap_eval_samples_is_memory_full())
-        kap_eval_samples_drop_retained();
     return !kap_eval_samples_is_memory_full() && r->series.n < SERIES_MAX;
 }
 
 bool kap_eval_samples_needs_id(const struct kap_eval_samples *samples, const struct kap_group *g)
 {
-    return !find_series(samples->store, g) && make_space(samples->store);
+    return !find_series(samples->store, g) && has_space(samples->store);
 }
 
 void kap_eval_samples_forget(struct kap_eval_samples *samples, const struct kap_group *g)
@@ -245,7 +237,7 @@ static struct kap_eval_samples_series *add_series(struct kap_eval_samples_store 
     struct kap_eval_samples_series *s = kap_eval_samples_series_new(p, id, r->nnames);
     s->number = r->created++;
     kap_table_add(&r->series, p->group->index, s);
-    return *r->task ? kap_eval_samples_continue(r, s) : s;
+    return s;
 }
 
 /* Stores the i-th field of the alert's input as that of the latest point, and returns its value for the row. `v` may be
@@ -265,7 +257,7 @@ void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct k
     struct kap_eval_samples_store *r = samples->store;
     count_point(samples, p->time_ns);
     struct kap_eval_samples_series *s = find_series(r, p->group);
-    if (!s && id.p && make_space(r))
+    if (!s && id.p && has_space(r))
         s = add_series(r, p, id);
     if (!s)
         return;
@@ -275,7 +267,7 @@ void kap_eval_samples_add_point(struct kap_eval_samples *samples, const struct k
     for (size_t i = 0; i < r->nnames; i++)
         point.row[i] = put_input(r, s, i, kap_point_field(p, r->columns[i].field));
     put_causes(r, point.row, p, cause);
-    (void)kap_eval_samples_series_add(&r->series, s, &point, r->ncolumns, false);
+    (void)kap_eval_samples_series_add(&r->series, s, &point, r->ncolumns);
 }
 
 /* Records the row at the position `at`. `fields` has the index among the rows' fields of each name, or -1. */
@@ -290,7 +282,7 @@ static void add_row(struct kap_eval_samples_store *r, struct kap_eval_samples_se
             v = kap_cell_value(f->type, f->v ? f->v[at] : rows->points->cells[at][f->source]);
         point.row[i] = put_input(r, s, i, &v);
     }
-    (void)kap_eval_samples_series_add(&r->series, s, &point, r->nnames, false);
+    (void)kap_eval_samples_series_add(&r->series, s, &point, r->nnames);
 }
 
 void kap_eval_samples_prefetch(const struct kap_eval_samples *samples, uint32_t group_index)
@@ -316,7 +308,7 @@ uint32_t kap_eval_samples_add_rows(struct kap_eval_samples *samples, const struc
         if (time_ns < samples->from_ns)
             continue;
         struct kap_eval_samples_series *s = find_series(r, rows->points->groups[at]);
-        if (r->points < CAUSES_MAX || begins_period(r, time_ns) || (!s && make_space(r)))
+        if (r->points < CAUSES_MAX || begins_period(r, time_ns) || (!s && has_space(r)))
             return k;
         count_point(samples, time_ns);
         if (s)

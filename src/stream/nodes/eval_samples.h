@@ -27,11 +27,10 @@ struct kap_eval_samples {
 };
 
 /* Begins sampling for an alert node. `levels` has the condition of each level, or NULL for a level without one, and is
- * borrowed. If a node of the same task was closed minutes ago, as when the task is defined anew, its samples are
- * continued, unless `task` is "". */
+ * borrowed. */
 void kap_eval_samples_open(struct kap_eval_samples *samples, struct kap_lambda *const levels[KAP_EVAL_SAMPLES_LEVELS],
-                           struct kap_str task, const struct kap_graph_node *node);
-/* Ends sampling. The samples are retained for some minutes, in case the task starts again. */
+                           const struct kap_graph_node *node);
+/* Ends sampling, and frees the samples. */
 void kap_eval_samples_close(struct kap_eval_samples *samples);
 /* Returns true if the point should be passed to kap_eval_samples_add_point(). */
 static inline bool kap_eval_samples_is_due(const struct kap_eval_samples *samples, const struct kap_point *p)

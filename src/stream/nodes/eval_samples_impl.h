@@ -1,6 +1,6 @@
 /* Internal header of the evaluation samples, the recent input of an alert node that GET /explain shows (see
- * eval_samples.h). eval_samples.c records the samples, eval_samples_series.c stores them, eval_samples_explain.c reads
- * them, and eval_samples_retained.c keeps them over a restart of the task.
+ * eval_samples.h). eval_samples.c records the samples, eval_samples_series.c stores them, and eval_samples_explain.c
+ * reads them.
  *
  * Each sample has a *row* of floats. All series of a node have the same *columns*: first the fields that the alert's
  * conditions read, and then outputs of the nodes above the alert. */
@@ -88,9 +88,6 @@ struct kap_eval_samples_store {
     int64_t period_start_ns;
     /* Number of points sampled in that period. */
     size_t points;
-    /* The names of the task and the node, under which the samples are retained. They are not retained if `task` is
-     * "". */
-    char *task, *node;
 };
 
 /* Returns true if the series of all nodes use more than KAP_EVAL_SAMPLES_BYTES. */
@@ -102,23 +99,11 @@ void kap_eval_samples_series_free(struct kap_eval_samples_series *s);
 /* Replaces the contents of `buf` with the event ID of the series, and returns them. Its group must still exist. */
 struct kap_str kap_eval_samples_get_id(const struct kap_eval_samples_series *s, struct kap_buf *buf);
 /* Stores the first `width` columns of the latest point, and makes it a sample if one is due. That may replace the
- * oldest sample, unless `is_continued` says that it is a retained one. Returns the series, which may have moved, also
- * in `table`. */
+ * oldest sample. Returns the series, which may have moved, also in `table`. */
 struct kap_eval_samples_series *kap_eval_samples_series_add(struct kap_table *table, struct kap_eval_samples_series *s,
-                                                            const struct kap_eval_sample *point, size_t width,
-                                                            bool is_continued);
+                                                            const struct kap_eval_sample *point, size_t width);
 /* Fills `ret` with the `s->n` samples, oldest first, and then with the latest point. */
 void kap_eval_samples_series_unpack(const struct kap_eval_samples_series *s,
                                     struct kap_eval_sample ret[KAP_EVAL_SAMPLES_MAX + 1]);
-
-/* Takes over the series and names of a node that is being closed, and retains them. This function and the next two are
- * thread-safe. */
-void kap_eval_samples_retain(struct kap_eval_samples_store *r);
-/* Frees all retained samples, when memory is needed for new ones. It is cheap if there are none. */
-void kap_eval_samples_drop_retained(void);
-/* Gives a new series the retained samples that a node of the same task had for its event ID, if there are any. Returns
- * the series, which may have moved. */
-struct kap_eval_samples_series *kap_eval_samples_continue(struct kap_eval_samples_store *r,
-                                                          struct kap_eval_samples_series *s);
 
 #endif

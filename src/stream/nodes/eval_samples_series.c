@@ -124,15 +124,14 @@ static struct kap_eval_samples_series *reserve_entry(struct kap_table *table, st
 }
 
 struct kap_eval_samples_series *kap_eval_samples_series_add(struct kap_table *table, struct kap_eval_samples_series *s,
-                                                            const struct kap_eval_sample *point, size_t width,
-                                                            bool is_continued)
+                                                            const struct kap_eval_sample *point, size_t width)
 {
     char entry[ENTRY_BYTES];
     const size_t used_before = s->used;
     const int64_t gap_ns = s->n ? (int64_t)((uint64_t)point->time_ns - (uint64_t)s->sample_ns) : KAP_MINUTE;
     const bool is_sample = gap_ns >= SAMPLE_GAP_NS || point->level != s->level;
     const size_t bytes = put_entry(entry, point, width, is_sample ? gap_ns : KAP_MINUTE);
-    if (is_sample && !is_continued && !may_grow(s, point->level))
+    if (is_sample && !may_grow(s, point->level))
         drop_oldest_sample(s);
     s = reserve_entry(table, s, bytes);
     (void)kap_put_bytes((char *)s + s->entries_at + s->used, entry, bytes);

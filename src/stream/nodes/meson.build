@@ -36,7 +36,6 @@ sources += files(
     'eval.c',
     'eval_samples.c',
     'eval_samples_explain.c',
-    'eval_samples_retained.c',
     'eval_samples_series.c',
     'extreme.c',
     'first.c',

@@ -19,7 +19,7 @@ struct node {
     struct kap_group group;
 };
 
-static const struct kap_graph_node alerts[] = { { .name = "alert2" }, { .name = "alert3" } };
+static const struct kap_graph_node alert = { .name = "alert2" };
 
 static void open_node(struct node *n, const char *warn, const char *crit)
 {
@@ -32,7 +32,7 @@ static void open_node(struct node *n, const char *warn, const char *crit)
         OK(kap_tick_lambda_parse(kap_str(texts[l]), &n->parsed[l], &err), &err);
         OK(kap_lambda_new(kap_tick_lambda_expr(n->parsed[l]), NULL, &n->levels[l], &err), &err);
     }
-    kap_eval_samples_open(&n->judged, n->levels, KAP_STR(""), &alerts[0]);
+    kap_eval_samples_open(&n->judged, n->levels, &alert);
 }
 
 static void close_node(struct node *n)
@@ -181,59 +181,6 @@ TEST(stores_output_of_nodes_above)
     close_node(&n);
 }
 
-/* A rule that is edited continues with the samples of its former self. */
-TEST(an_edit_keeps_the_samples)
-{
-    struct node n;
-    for (int edit = 0; edit < 2; edit++) {
-        open_node(&n, edit ? "\"b\" > 9 OR \"a\" > 70.0" : "\"a\" > 85.0 AND \"b\" > 1", NULL);
-        kap_eval_samples_close(&n.judged);
-        kap_eval_samples_open(&n.judged, n.levels, KAP_STR("disks"), &alerts[edit]);
-        judge(&n, 100 + 200 * edit, 80 + edit, 5, KAP_LEVEL_OK);
-        if (edit) {
-            expect(&n, 150, "sentence", "\"a was 80: WARNING needs more than 70\"");
-            expect(&n, 300, "values", "{\"b\":5,\"a\":81}");
-        }
-        close_node(&n);
-    }
-}
-
-/* The old rows also have a column for the window above the alert, which must not be taken for the new field. */
-TEST(a_field_that_an_edit_adds_has_no_past_samples)
-{
-    static const struct kap_node_type any = { .name = "any" };
-    struct kap_plan plans[3] = { 0 };
-    struct kap_graph graph = { .plan = plans };
-    struct kap_graph_node mean = { .name = "mean3", .type = &any, .nparents = 1, .graph = &graph, .index = 2 },
-                          *below[] = { &mean };
-    struct kap_graph_node window = {
-        .name = "window2", .type = &any, .nparents = 1, .graph = &graph, .index = 1, .children = below, .nchildren = 1
-    };
-    struct node n;
-    const struct kap_field field = { kap_sym_c("a"), kap_value_f(80) };
-    const struct kap_point p = {
-        .time_ns = 100 * KAP_S, .tags = kap_tags_empty, .group = &n.group, .nfields = 1, .fields = &field
-    };
-    const struct kap_batch_begin batch = { .size_hint = 12 };
-    const struct kap_message_cause full = { NULL, &window, NULL, &batch, NULL },
-                                   last = { &full, &mean, &p, NULL, NULL };
-    open_node(&n, "\"a\" > 85.0", NULL);
-    kap_eval_samples_close(&n.judged);
-    kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
-    kap_eval_samples_add_point(&n.judged, &p, KAP_STR("x"), KAP_LEVEL_OK, &last);
-    assert_true(get_sample(&n, 0)->row[1] == 12);
-    close_node(&n);
-
-    open_node(&n, "\"a\" > 85.0 AND \"b\" > 2", NULL);
-    kap_eval_samples_close(&n.judged);
-    kap_eval_samples_open(&n.judged, n.levels, KAP_STR("added"), &alerts[0]);
-    judge(&n, 300, 81, 5, KAP_LEVEL_OK);
-    const float *past = get_sample(&n, 0)->row;
-    assert_true(past[0] == 80);
-    assert_true(isnan(past[1]));
-    close_node(&n);
-}
-
 TEST(only_series_with_an_alert_grow_beyond_the_memory_limit)
 {
     struct node quiet, alerting;
@@ -283,7 +230,7 @@ TEST(packed_samples_keep_their_times_and_values)
         want[i].level = (enum kap_level)(i % KAP_EVAL_SAMPLES_LEVELS);
         for (size_t k = 0; k < KAP_EVAL_SAMPLES_COLUMNS; k++)
             want[i].row[k] = k < width && kap_random_below(&r, 5) ? (float)kap_random_below(&r, 1000) / 7 : NAN;
-        s = kap_eval_samples_series_add(&table, s, &want[i], width, false);
+        s = kap_eval_samples_series_add(&table, s, &want[i], width);
         assert_int_equal(s->n, n);
         kap_eval_samples_series_unpack(s, got);
         for (size_t k = 0; k <= n; k++) {
