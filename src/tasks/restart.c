@@ -130,9 +130,15 @@ static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool w
     assert(kap_lock_is_held(&t->change_lock));
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
     const bool is_down = r.state == KAP_LIFECYCLE_FAILED || r.state == KAP_LIFECYCLE_QUARANTINED;
-    if (!is_down || !t->is_started || !def->enabled || r.run_ns != def->run_ns || !kap_tasks_is_placed(t, def->id) ||
+    if (!is_down || !t->is_started || !def->enabled || r.run_ns != def->run_ns ||
         kap_tasks_has_background_start(t, def->id) || kap_engine_is_executing(t->opt.engine, def->id))
         return;
+    /* The task has failed while it was moving to other members. It must count as stopped, or it would not start when it
+     * is placed here again. Those members may still need its checkpoint. */
+    if (!kap_tasks_is_placed(t, def->id)) {
+        kap_tasks_stop_and_save(t, def->id);
+        return;
+    }
     if (t->opt.source_stop)
         t->opt.source_stop(t->opt.source_ctx, def->id);
     if (without_state) {

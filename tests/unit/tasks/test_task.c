@@ -1,9 +1,11 @@
 #include "test.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/nodes.h"
+#include "stream/runtime/instance.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
 
@@ -481,6 +483,46 @@ TEST_WITH(a_task_waits_for_its_state_and_stays_until_others_have_it, setup, tear
     assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_ABSENT);
     kap_tasks_start_waiting(s->tasks, KAP_STR("a"), here.run_ns, &empty);
     assert_int_equal(kap_tasks_get_replica(s->tasks, KAP_STR("a")).status, KAP_TASK_ABSENT);
+}
+
+static void fail_first_node(struct kap_instance *instance, void *ctx)
+{
+    kap_node_fail(&instance->nodes[0], "a failure of the test");
+}
+
+static void set_flag(void *flag, const struct kap_task_failing *task)
+{
+    *(bool *)flag = true;
+}
+
+static bool has_failing_task(struct server *s)
+{
+    bool is_failing = false;
+    kap_tasks_each_failing(s->tasks, set_flag, &is_failing);
+    return is_failing;
+}
+
+TEST_WITH(a_task_that_fails_while_it_leaves_starts_when_it_returns, setup, teardown)
+{
+    struct server *s = *cmocka_state;
+    struct kap_error err;
+    create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
+    s->gives = true;
+    s->placed = false;
+    kap_tasks_update_placement(s->tasks);
+    assert_true(wait_presence(s, KAP_TASK_LEAVING));
+    OK(kap_engine_with_task(s->engine, KAP_STR("a"), fail_first_node, NULL, &err), &err);
+    for (int i = 0; i < 20000 && !has_failing_task(s); i++)
+        usleep(1000);
+    assert_true(has_failing_task(s));
+
+    now_ns += 10 * KAP_S; /* The restart is due, but the task now belongs to other members. */
+    for (int i = 0; i < 20000 && has_failing_task(s); i++)
+        usleep(1000);
+    assert_false(has_failing_task(s));
+    s->placed = true;
+    kap_tasks_update_placement(s->tasks);
+    assert_true(wait_presence(s, KAP_TASK_PRESENT));
 }
 
 TEST_WITH(a_task_that_is_changed_while_it_seeks_goes_on_seeking, setup, teardown)
