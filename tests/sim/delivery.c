@@ -1012,6 +1012,14 @@ TEST(events_are_not_retracted_for_an_incomplete_leader)
     assert_true(run_stalled_with_feed(27010596, 12, false));
 }
 
+/* The same member raises later events before the other one joins it, or the data end just before the join. */
+TEST(a_member_that_is_left_alone_sends_its_retracted_events)
+{
+    static const int feeds_s[] = { 13, 14, 16, 20, 60 };
+    for (size_t i = 0; i < KAP_COUNT(feeds_s); i++)
+        assert_true(run_stalled_with_feed(27010596, feeds_s[i], false));
+}
+
 TEST(stalled_runs)
 {
     run_many(run_stalled);

@@ -43,6 +43,7 @@
  *   join.c        the steps by which a member joins a view
  *   sync.c        sends the changes that the other side of a join lacks
  *   retraction.c  which changes the losing side of a partition withdraws
+ *   retracted_events.c  keeps the withdrawn events until the winner can raise them
  *   log.c         writes, keeps and applies log entries
  *   output_id.c   computes and compares output IDs
  *   sources.c     the table of sources
@@ -959,6 +960,8 @@ struct kap_replog {
     struct join join;
     struct weight_count weight;
     struct retraction retraction;
+    /* Encoded copies of the retracted events that the winner cannot raise yet. */
+    struct kap_buf retracted_events;
     struct input input;
     struct proposals proposals;
     struct pending_events pending;
@@ -1521,6 +1524,8 @@ void proposal_free(struct kap_replog *d, struct proposal *p);
 void *proposals_take(struct kap_replog *d, struct source *s, const struct event_report *report, uint64_t from);
 
 /* --- sync.c: sending changes during a join --- */
+/* Appends the handlers that still need a pending event, as get_handlers() reads them. */
+void put_remaining_handlers(struct kap_buf *b, const struct pending_event *e);
 /* Begins to send a peer our changes after the log entry `common_index`. */
 void sync_begin(struct kap_replog *d, struct peer *to, uint64_t common_index);
 /* Sends the next portion of each running sync. */
@@ -1575,6 +1580,18 @@ bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_rep
 void retraction_end(struct kap_replog *d);
 /* Clears `lacks_events` once all our tasks run again, as the retracted events are in the log by then. */
 void retraction_tick(struct kap_replog *d);
+
+/* --- retracted_events.c: copies of retracted events, for a member that is left alone during a join --- */
+/* Keeps a copy of a retracted pending event that is about to be dropped. */
+void retracted_events_keep_pending(struct kap_replog *d, const struct pending_event *e);
+/* Keeps a copy of a retracted proposal that is about to be dropped. */
+void retracted_events_keep_proposal(struct kap_replog *d, const struct proposal *p);
+/* Accepts the copies into the log. A leader that is left alone calls this before it accepts later events. */
+void retracted_events_restore(struct kap_replog *d);
+/* Frees the copies. */
+void retracted_events_discard(struct kap_replog *d);
+/* Frees the copies once the winner has the points from which it can raise the events. */
+void retracted_events_tick(struct kap_replog *d);
 
 /* --- input.c: writes of points --- */
 /* Creates the sets of digests, and sets the cluster's clock to our wall clock. */

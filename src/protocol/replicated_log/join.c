@@ -147,7 +147,7 @@ static void rebase_indexes(struct kap_replog *d, uint64_t last)
 }
 
 /* Discards our log and pending events when the leader begins to send its own. It has merged our changes, so each of
- * these events is pending there or was delivered. */
+ * these events is pending there, was delivered, or is retracted. */
 static void on_welcome(struct kap_replog *d, struct reader *r)
 {
     struct term terms[TERMS_MAX];
@@ -160,8 +160,11 @@ static void on_welcome(struct kap_replog *d, struct reader *r)
     if (d->config.persist_states)
         /* Store the flag first. After a crash, the dropped events must not look as if they had been delivered. */
         store_progress(d);
-    while (d->pending.oldest)
+    while (d->pending.oldest) {
+        if (retraction_covers_event(d, d->pending.oldest))
+            retracted_events_keep_pending(d, d->pending.oldest);
         pending_drop(d, d->pending.oldest);
+    }
     rebase_indexes(d, last);
     /* The log has no terms until all changes have arrived, so an interrupted join leaves nothing in common with
      * others. */

@@ -14,6 +14,7 @@ sources += files(
     'relay.c',
     'replog.c',
     'responses.c',
+    'retracted_events.c',
     'retraction.c',
     'route.c',
     'sources.c',

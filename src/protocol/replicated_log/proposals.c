@@ -111,7 +111,10 @@ static bool is_old(const struct kap_replog *d, const struct proposal *p)
  * if the proposal was freed, and false if it stays. */
 static bool resolve_proposal(struct kap_replog *d, struct proposal *p)
 {
-    if (is_old(d, p) || retraction_covers_proposal(d, &p->ev)) {
+    const bool is_known = is_old(d, p);
+    if (is_known || retraction_covers_proposal(d, &p->ev)) {
+        if (!is_known)
+            retracted_events_keep_proposal(d, p);
         d->stats.old++;
         proposal_free(d, p);
     } else if (d->view.role == ROLE_LEADER) {

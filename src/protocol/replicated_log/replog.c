@@ -344,6 +344,7 @@ void kap_replog_detach(struct kap_replog *d)
 {
     replog_enter(d);
     log_drop_pending(d);
+    retracted_events_discard(d);
     while (d->proposals.first)
         proposal_free(d, d->proposals.first);
 }
@@ -388,6 +389,7 @@ void kap_replog_tick(struct kap_replog *d)
     weight_tick(d);
     input_tick(d);
     retraction_tick(d);
+    retracted_events_tick(d);
     commands_tick(d);
     calls_tick(d);
     proposals_tick(d);
@@ -514,6 +516,7 @@ void kap_replog_free(struct kap_replog *d)
     }
     lead_done(d);
     standing_back_done(d);
+    retracted_events_discard(d);
     sources_done(d);
     commands_done(d);
     calls_done(d);

@@ -26,16 +26,21 @@ static size_t count_remaining(const struct pending_event *e)
     return n;
 }
 
+void put_remaining_handlers(struct kap_buf *b, const struct pending_event *e)
+{
+    put_number(b, count_remaining(e));
+    for (size_t i = 0; i < e->ndeliveries; i++)
+        if (e->deliveries[i].state != DELIVERY_DONE && !e->deliveries[i].has_ended)
+            put_text(b, kap_str(e->deliveries[i].handler));
+}
+
 /* Sends a pending event with the handlers that still need it. */
 static void send_event(struct peer *to, const struct pending_event *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, e->index);
     put_event(&b, &e->ev, &e->report);
-    put_number(&b, count_remaining(e));
-    for (size_t i = 0; i < e->ndeliveries; i++)
-        if (e->deliveries[i].state != DELIVERY_DONE && !e->deliveries[i].has_ended)
-            put_text(&b, kap_str(e->deliveries[i].handler));
+    put_remaining_handlers(&b, e);
     link_add_part(to, PART_EVENT, kap_buf_str(&b));
 }
 

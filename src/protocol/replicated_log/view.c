@@ -97,6 +97,8 @@ void view_set(struct kap_replog *d, uint64_t number, const struct view_member *m
         input_note_step(d, KAP_REPLOG_JOINED);
     if (d->view.leader != leader_before || (d->view.role == ROLE_LEADER && !led))
         notify_role(d);
+    if (n == 1)
+        retracted_events_restore(d);
     if (d->view.role == ROLE_LEADER && !led) {
         d->view.leads_from = number;
         input_begin_leading(d);
