@@ -9,7 +9,7 @@ from .workloads import FIGURES
 Figures = dict[str, Any]
 REFERENCE = 'Kapacitor 1.5.7'
 SITES = 'site', 'site-cluster', 'site-large'
-SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB'}
+SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': 'bytes written to disk for a point'}
 STACKS = {'kapacitor': 'this', 'prometheus': 'Prometheus, Alertmanager', 'victoria': 'vmalert, Alertmanager',
           'rule-files': 'this, with the rule file on Prometheus'}
 NOT_MEASURED = 'Not measured: the part has not run, or a result was wrong.'
@@ -23,31 +23,24 @@ def compare_stacks(stacks: Figures, titles: dict[str, str]) -> str:
     return compare_columns({title: stacks[name] for name, title in STACKS.items() if name in stacks}, titles)
 
 
-def choose_site_rows(site: Figures) -> dict[str, str]:
-    """Disk bytes are shown only if they were measured over a longer time, as checkpoints are minutes apart."""
-    return SITE_ROWS | ({'disk': 'bytes written to disk for a point'} if 'disk_minutes' in site else {})
-
-
 def render_site(servers: list[Figures]) -> str:
     ours, theirs = servers
     rows: list[list[Cell]] = [[title, ours[key], theirs[key], format_ratio(theirs[key], ours[key])]
-                              for key, title in choose_site_rows(ours).items()]
+                              for key, title in SITE_ROWS.items()]
     rows.append(['notifications until its run ended', ours['notifications'], theirs['notifications'], ''])
     rows.append(['[findings](../tests/judges/README.md#site)',
                  *('none' if server['right'] else ', '.join(server['findings']) for server in servers), ''])
-    notes = ''
-    if 'disk_minutes' in ours:
-        notes = ('\nThe disk figures are those of minutes {} to {}. A program that only receives, inflates and scans the requests takes '
-                 '{:.1f} µs a point.').format(*ours['disk_minutes'], ours['floor_us'])
     return f'''{ours['hosts']:,} simulated hosts write 48 of Telegraf's lines every 10 s to 100 tasks. Both servers run at the same time.
-The costs are those of minutes {ours['minutes'][0]} to {ours['minutes'][1]}; windows of up to an hour are still filling then.{notes}
+The costs are those of minutes {ours['minutes'][0]} to {ours['minutes'][1]}; windows of up to an hour are still filling then.
+The disk figures are those of minutes {ours['disk_minutes'][0]} to {ours['disk_minutes'][1]}.
+A program that only receives, inflates and scans the requests takes {ours['floor_us']:.1f} µs a point.
 
 {format_table(['', 'this', REFERENCE, 'times better'], rows)}'''
 
 
 def render_sizing(*sites: list[Figures]) -> str:
     columns = {f'{ours["hosts"]:,} hosts' + f', {ours["members"]} members' * (ours['members'] > 1): ours for ours, *_ in sites}
-    titles = choose_site_rows(sites[0][0]) | {'input_log': 'bytes in the input log for a point', 'sent': 'bytes sent to other members for a point'}
+    titles = SITE_ROWS | {'input_log': 'bytes in the input log for a point', 'sent': 'bytes sent to other members for a point'}
     return f'''The same site is the basis for [sizing machines](../docs/start/install.md#sizing).
 A cluster's figures are those of its costliest member.
 
