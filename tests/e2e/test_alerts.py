@@ -764,7 +764,8 @@ class DeadLetters(Alerts):
         self.member.client('kapacitor', 'dead-letters', 'replay', first)
         wait_for('it is refused again', lambda: not letters()[0]['replaying'])
         self.assertEqual(len(letters()), 2)
-        self.member.kill()  # letters are written in the background, and the replay has waited for that
+        wait_stored([self.member])  # Otherwise the deliveries would be made again, and leave two more letters.
+        self.member.kill()
         self.member.start()
         self.assertEqual(len(letters()), 2)
         sink.status = 200

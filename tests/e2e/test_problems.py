@@ -159,7 +159,7 @@ class DeadLeader(unittest.TestCase):
             survivor, leader = sorted(scene.members, key=lambda member: member.member_id == sender)
             self.assertNotIn('warning', survivor.client('kapacitor', 'dead-letters', 'list')[1])
             wait_for('its copy', lambda: any(sender.encode() in file.read_bytes() and b'hook' in file.read_bytes()
-                                             for file in (survivor.folder / 'data/history').rglob('*') if file.is_file()))
+                                             for file in (survivor.folder / 'data/history/copies').rglob('*') if file.is_file()))
             leader.kill()
             for command in (['list'], ['replay', 'all']):
                 self.assertIn(f'warning: the dead-letters of member {sender}', survivor.client('kapacitor', 'dead-letters', *command)[1])
