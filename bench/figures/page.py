@@ -63,6 +63,9 @@ The first column runs TICKscripts on the arriving samples. The other three evalu
 one to compare with the peers. The sending node is killed, frozen and cut off; then all nodes are stopped at once, and all are killed at once.
 In a partition both sides send.
 
+The delays with the rule file are not a fair comparison. Our `query-offset` is 0 s, and its default adds 10 s. Each Prometheus has another path for the
+rule file, so the three evaluate at different moments, and the first one counts. With one path, their median delay is about 5.6 s.
+
 A delay or a loss counts for the last fault before its alert began. So the row "when it is cut off" can include an alert that began a minute
 after the cut, just before all nodes were stopped, and had to wait for their restart.
 
