@@ -3,8 +3,8 @@
  *
  *     alerts FOLDER        an existing one; alert.db is made in it
  */
-#include "alerts/state/topics.h"
-#include "base/mem.h"
+#include "alerts/state/topics/topics.h"
+#include "base/memory/mem.h"
 #include "protocol/replicated_log/replog.h"
 #include "storage/alert_db.h"
 

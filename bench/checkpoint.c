@@ -4,7 +4,7 @@
  * again, and must be complete.
  *
  *     checkpoint [groups [points a group [limit ms]]] */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"

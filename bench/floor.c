@@ -3,7 +3,7 @@
  *
  *     floor
  */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>

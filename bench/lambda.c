@@ -1,7 +1,7 @@
 /* What one evaluation of a lambda expression costs, in nanoseconds. Results are checked.
  * Targets: 25 ns for the predicate, 100 ns for the chain. */
 #include "../tests/unit/lang/lambda/parse.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include <stdio.h>
 #include <time.h>

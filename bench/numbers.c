@@ -3,8 +3,8 @@
  *
  *     numbers [millions of values [seed]]
  */
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "base/data/line.h"
 
 #include <math.h>

@@ -4,7 +4,7 @@
  *     parse [million points]
  *     parse MILLION remote      samples as Prometheus sends them, beside lines with the same series and one field
  */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/remote_write.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/instance.h"

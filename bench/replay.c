@@ -3,7 +3,7 @@
  *
  *     replay [series [points of each]]
  */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "net/influxdb/influxdb.h"

@@ -3,8 +3,8 @@
  *
  *     scale [million points]
  */
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"

@@ -5,9 +5,9 @@
  *     tasks site FILE              the sample of the site of Telegraf hosts that bench/check writes
  *     tasks trace [seconds]        what `kapacitor trace` adds, in parts of a second with and without it in turn
  */
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/engine/trace.h"

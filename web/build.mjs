@@ -143,7 +143,7 @@ ${[...packed].join(',').replace(/(.{1,110}),/g, '$1,\n')}
   const row = ({ name, text, first }, i) =>
     `    { ${quoted(name)}, script${i}, sizeof script${i}, ${Buffer.byteLength(text)}, ${first} },\n`
   return `/* Written by web/build.mjs. */
-#include "api/console/console_page.h"
+#include "api/console/page/console_page.h"
 
 ${scripts.map(bytes).join('')}
 static const struct kap_console_script scripts[] = {

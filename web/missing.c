@@ -1,5 +1,5 @@
 /* Instead of the page, where the server was built without Node. */
-#include "api/console/console_page.h"
+#include "api/console/page/console_page.h"
 
 const struct kap_console_page kap_console_page = {
     .start = "",

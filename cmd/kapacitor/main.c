@@ -2,9 +2,9 @@
  * the command by the forms in syntax.c, creates the HTTP client and runs the command. It also implements the
  * kap_command functions of commands.h that print a usage error, or a command's output as text or JSON. Those that
  * return an int return the program's exit code. */
-#include "base/files.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/time/gotime.h"
 #include "client/completion.h"
 #include "client/ctl.h"
 #include "client/help.h"

@@ -4,7 +4,7 @@
  * `list` lists tasks, templates, recordings, replays, topics, topic handlers or service tests. `show` prints one task,
  * `show-template` one template, `show-topic` one topic with its events, and `show-topic-handler` one handler. In a
  * cluster any member can be asked; for `show` it forwards the request if the task runs only on other members. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "commands.h"
 
 /* Fetches the topics that match one of the `n` patterns, or all if `n` is 0. The caller owns the array in `*ret`. */

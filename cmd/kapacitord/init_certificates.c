@@ -2,8 +2,8 @@
  * have the extensions that RFC 5280 requires, because strict clients such as Python refuse them otherwise. */
 #include "init_certificates.h"
 
-#include "base/buf.h"
-#include "base/random.h"
+#include "base/containers/buf.h"
+#include "base/numbers/random.h"
 
 #include <arpa/inet.h>
 #include <openssl/err.h>

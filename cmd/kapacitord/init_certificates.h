@@ -2,8 +2,8 @@
 #ifndef KAP_CMD_KAPACITORD_INIT_CERTIFICATES_H
 #define KAP_CMD_KAPACITORD_INIT_CERTIFICATES_H
 
-#include "base/arena.h"
 #include "base/error.h"
+#include "base/memory/arena.h"
 
 /* How long a member's certificate is valid. Apple's systems refuse server certificates that last longer than 825 days. */
 enum { CERTIFICATE_DAYS = 820 };

@@ -5,10 +5,10 @@
  * Three commands change the local data folder of a stopped server. "restore" replaces its definitions by a backup.
  * "accept-loss" lets it start without the definitions that were lost through damage. "import" makes it import the store
  * of Kapacitor 1.x at its next start. */
-#include "base/files.h"
+#include "base/system/files.h"
 #include "client/flags.h"
 #include "commit.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/version.h"
 #include "config/config.h"
 #include "init.h"

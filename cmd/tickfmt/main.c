@@ -1,9 +1,9 @@
 /* tickfmt: the program that formats TICKscripts in the canonical layout, with the same flags as the tickfmt of
  * Kapacitor 1.5.7. It parses each file and prints the result, or with -w writes it back. The exit code is 1 if a file
  * has failed, and 2 for a wrong command line. */
-#include "base/files.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 #include "client/flags.h"
 #include "lang/tick/tick.h"
 

@@ -2,7 +2,7 @@
  * memory. */
 #include "base/error.h"
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 /* The header defines these names as macros for the static analyser, which would break the definitions below. */
 #undef kap_fail

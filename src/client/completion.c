@@ -2,9 +2,9 @@
  * may come from data, so the scripts never evaluate them. */
 #include "client/completion.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/printable.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/text/printable.h"
 #include "client/help.h"
 #include "client/names.h"
 #include "client/program.h"

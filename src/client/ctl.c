@@ -7,11 +7,11 @@
  * often equal points count in a database. */
 #include "client/ctl.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "client/format.h"
 #include "client/member.h"
 #include "client/program.h"

@@ -4,8 +4,8 @@
  * whole cluster, and "retry" lifts the quarantine of one piece of work. */
 #include "client/ctl.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 #include "client/table.h"
 
 #include <stdio.h>

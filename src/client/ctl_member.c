@@ -3,7 +3,7 @@
  * "join token", which "token" obtains and prints. So for "token", -url must name the server that is to be added. */
 #include "client/ctl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/format.h"
 #include "client/program.h"
 

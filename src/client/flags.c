@@ -2,7 +2,7 @@
  * functions. */
 #include "client/flags.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/terminal.h"
 
 bool kap_flags_parse_bool(const char *s, bool *ret)

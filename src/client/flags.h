@@ -7,7 +7,7 @@
 #ifndef KAP_CLIENT_FLAGS_H
 #define KAP_CLIENT_FLAGS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 /* The type of the variable that a flag sets. */

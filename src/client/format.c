@@ -2,10 +2,10 @@
  * `kapacitor` client prints. format.h describes the exported functions. The helpers append to the buffer `out`. */
 #include "client/format.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "client/table.h"
 
 #include <time.h>

@@ -4,10 +4,10 @@
  * In all functions, `r` is the backtest's JSON result. */
 #include "client/format_backtest.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "client/table.h"
 
 #include <inttypes.h>

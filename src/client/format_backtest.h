@@ -4,7 +4,7 @@
 #ifndef KAP_CLIENT_FORMAT_BACKTEST_H
 #define KAP_CLIENT_FORMAT_BACKTEST_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <jansson.h>
 

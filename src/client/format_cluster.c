@@ -3,8 +3,8 @@
  * helpers append to the buffer `out`. */
 #include "client/format.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "client/table.h"
 
 static json_t *get_array(const json_t *v, const char *key)

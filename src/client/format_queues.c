@@ -3,11 +3,11 @@
  * describes the exported functions. */
 #include "client/format.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "client/table.h"
 
 /* Appends a size in decimal units, such as "82 B" or "1.2 kB". */

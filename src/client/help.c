@@ -1,7 +1,7 @@
 /* Writes the help of the clients and their messages about a wrong command line. help.h describes the functions. */
 #include "client/help.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/names.h"
 #include "client/program.h"
 #include "client/terminal.h"

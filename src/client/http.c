@@ -3,11 +3,11 @@
  * depends on. */
 #include "client/http.h"
 
-#include "base/duration.h"
-#include "base/http.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/url.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/network/http.h"
+#include "base/network/url.h"
+#include "base/time/duration.h"
 
 #include <curl/curl.h>
 #include <strings.h>

@@ -8,7 +8,7 @@
 #ifndef KAP_CLIENT_HTTP_H
 #define KAP_CLIENT_HTTP_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 #include <jansson.h>

@@ -2,8 +2,8 @@
  * /cluster. member.h describes the function. */
 #include "client/member.h"
 
-#include "base/address.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
 
 /* Returns true if `address` has the form "host:port" and its host is `name`. */
 static bool is_host_of(const char *name, const char *address)

@@ -1,8 +1,8 @@
 /* Lists the names of the server's objects, and suggests corrections. names.h describes the functions. */
 #include "client/names.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "client/program.h"
 
 #include <stdio.h>

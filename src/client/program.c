@@ -2,11 +2,11 @@
  * environment, reading files, secrets and times, and printing. program.h describes the functions. */
 #include "client/program.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "base/time_input.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/time/time_input.h"
 
 #include <stdio.h>
 #include <termios.h>

@@ -1,7 +1,7 @@
 /* Matches a command line with the forms of a program. syntax.h describes the terms and the functions. */
 #include "client/syntax.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/program.h"
 
 struct kap_str kap_syntax_get_word(const char *text, size_t index)

@@ -2,9 +2,9 @@
  * updated as rows are added, so that printing can pad each cell. */
 #include "client/table.h"
 
-#include "base/mem.h"
-#include "base/printable.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/printable.h"
+#include "base/text/text.h"
 
 #include <locale.h>
 #include <pthread.h>

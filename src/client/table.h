@@ -7,7 +7,7 @@
 #ifndef KAP_CLIENT_TABLE_H
 #define KAP_CLIENT_TABLE_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_text_column {
     const char *title;

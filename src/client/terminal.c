@@ -1,7 +1,7 @@
 /* Wraps text, and escapes control characters on a terminal. terminal.h describes the functions. */
 #include "client/terminal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdio.h>
 #include <unistd.h>

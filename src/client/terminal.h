@@ -3,7 +3,7 @@
 #ifndef KAP_CLIENT_TERMINAL_H
 #define KAP_CLIENT_TERMINAL_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* The width that the help fits. */
 enum { KAP_TERMINAL_COLUMNS = 80 };

@@ -1,7 +1,7 @@
 /* Implements config/certificates.h. The expiry times are read from the configured PEM files with OpenSSL. */
 #include "config/certificates.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/tls.h"
 
 #include <openssl/err.h>

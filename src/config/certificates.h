@@ -10,7 +10,7 @@
 #ifndef KAP_CONFIG_CERTIFICATES_H
 #define KAP_CONFIG_CERTIFICATES_H
 
-#include "base/stats.h"
+#include "base/daemon/stats.h"
 #include "config/config.h"
 
 /* The certificates whose expiry is recorded. The last value is their number. */

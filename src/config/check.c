@@ -2,8 +2,8 @@
  * span several. It also adds notes, which are warnings that do not prevent the start, about valid settings that will
  * not work. The functions are declared in config/internal.h, except kap_config_client_certificates() in
  * config/tls.h. */
-#include "alerts/notify/link.h"
-#include "base/mem.h"
+#include "alerts/notify/content/link.h"
+#include "base/memory/mem.h"
 #include "config/internal.h"
 #include "config/section.h"
 #include "config/section_sso.h"

@@ -3,9 +3,9 @@
  * result (check.c). */
 #include "config/config.h"
 
-#include "base/address.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/text/text.h"
 #include "config/internal.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"

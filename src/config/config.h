@@ -15,7 +15,7 @@
 #ifndef KAP_CONFIG_CONFIG_H
 #define KAP_CONFIG_CONFIG_H
 
-#include "base/log.h"
+#include "base/logging/log.h"
 #include "config/toml.h"
 #include "lang/pipeline/descriptor.h"
 

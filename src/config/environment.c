@@ -2,8 +2,8 @@
  * the section and the key: KAPACITOR_HTTP_BIND_ADDRESS. Occurrences ("elements") of a repeatable section and items of a
  * list are selected by their index: KAPACITOR_INFLUXDB_0_URLS_0. Each value is converted to a TOML value, and then set
  * like one of the file. The exported functions are declared in config/internal.h. */
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "config/internal.h"
 
 #include <strings.h>

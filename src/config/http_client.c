@@ -1,10 +1,10 @@
 /* Implements config/http_client.h, the HTTP requests of inputs, on top of net/http/client.h. */
 #include "config/http_client.h"
 
-#include "base/buf.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/redact.h"
+#include "base/containers/buf.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/text/redact.h"
 #include "net/http/client.h"
 
 /* Longest part of a plain-text error response that is quoted in a message. */

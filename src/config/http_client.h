@@ -7,7 +7,7 @@
 #ifndef KAP_CONFIG_HTTP_CLIENT_H
 #define KAP_CONFIG_HTTP_CLIENT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "config/config.h"
 
 #include <curl/curl.h>

@@ -2,8 +2,8 @@
  * (kap_config_override() in config/config.h). The base is copied, each JSON value is converted to a TOML value and
  * recorded as given, and the changed element (one occurrence of a section) is rebuilt and validated.
  * config/definitions/overrides.h stores the overrides. */
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/internal.h"
 
 #include <jansson.h>

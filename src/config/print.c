@@ -1,10 +1,10 @@
 /* Writes the effective configuration as TOML, or one element of a section as JSON for the API, and compares two
  * configurations. config/config.h documents the exported functions. A parameter `given` is the TOML value that set a
  * key, or NULL if the key has its default; tables are printed from it, and other values from the section's struct. */
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 #include "config/internal.h"
 
 #include <math.h>

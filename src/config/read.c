@@ -1,7 +1,7 @@
 /* Copies the values of the parsed TOML file into the structs of the sections (kap_config_read() in config/internal.h).
  * Each table of the file becomes one element, that is one instance of a section's struct. Unknown keys and sections are
  * reported as notes (unknown_keys.c), while invalid values are errors. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/internal.h"
 
 /* Returns whether the value is an empty array. Kapacitor 1.5.7 prints a section without elements that way: `httppost =

@@ -1,9 +1,9 @@
 /* Hides credentials inside configuration values that are not secret as a whole: the password and query parameters of a
  * URL, and entries of a table of headers. The API shows KAP_CONFIG_HIDDEN in their place. The functions are declared in
  * config/config.h and config/internal.h. */
-#include "base/buf.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
 #include "config/internal.h"
 
 #include <strings.h>

@@ -1,8 +1,8 @@
 /* Reads secrets of the configuration from separate files. Each secret key KEY may be given as KEY-file, such as
  * `password-file` instead of `password`. For a list the file has one item on each line, and for a table such as
  * `headers` it has lines of "name: value". The functions are declared in config/internal.h. */
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "config/internal.h"
 
 #define FILE_KEY_SUFFIX "-file"

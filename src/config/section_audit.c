@@ -2,7 +2,7 @@
  * config/section_audit.h. */
 #include "config/section_audit.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "config/section.h"
 
 static void set_defaults(void *config)

@@ -1,6 +1,6 @@
 /* Defines the section [backtest] of kapacitor.conf: its defaults, validation and keys. A backtest runs tasks on past
  * data, to show which notifications they would have sent. The section's struct is in config/config.h. */
-#include "base/size.h"
+#include "base/numbers/size.h"
 #include "config/section.h"
 
 static void set_defaults(void *config)

@@ -1,9 +1,9 @@
 /* Defines the section [heartbeat] of kapacitor.conf: its defaults, validation and keys. The heartbeat is a periodic
  * request to an external monitor, which raises an alarm when the requests stop. The section's struct is in
  * config/config.h. */
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/time/duration.h"
 #include "config/section.h"
 
 static void set_defaults(void *config)

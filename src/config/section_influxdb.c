@@ -3,10 +3,10 @@
  * the disk queues for points that an InfluxDB does not accept yet. Their structs are in config/config.h. */
 #include "config/section.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/size.h"
-#include "base/url.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/numbers/size.h"
+#include "base/time/duration.h"
 
 #include <ctype.h>
 

@@ -2,8 +2,8 @@
  * struct is in config/section_input.h. */
 #include "config/section_input.h"
 
-#include "base/duration.h"
-#include "base/size.h"
+#include "base/numbers/size.h"
+#include "base/time/duration.h"
 #include "config/section.h"
 
 /* Smallest size of an input log that is not disabled. */

@@ -1,9 +1,9 @@
 /* Defines the section [[prometheus]] of kapacitor.conf: its defaults, validation and keys. Each occurrence describes a
  * Prometheus-compatible server ("store") that the node queryProm and rule files query. Its struct is in
  * lang/pipeline/prometheus_store.h. */
-#include "base/mem.h"
-#include "base/size.h"
-#include "base/url.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/numbers/size.h"
 #include "config/section.h"
 #include "lang/pipeline/prometheus_store.h"
 

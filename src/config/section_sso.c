@@ -2,8 +2,8 @@
  * config/section_sso.h explains it. */
 #include "config/section_sso.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/section.h"
 
 enum { MIN_SECRET_BYTES = 16 };

@@ -4,11 +4,11 @@
  * Further sections are in the files section_NAME.c.
  *
  * Keys that Kapacitor 1.5.7 also has keep its names and defaults, unless a comment says otherwise. */
-#include "base/address.h"
-#include "base/cidr.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/network/address.h"
+#include "base/network/cidr.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
 #include "config/section.h"
 #include "config/section_audit.h"
 #include "config/section_sso.h"

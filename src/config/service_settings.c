@@ -1,8 +1,8 @@
 /* Implements service_settings.h. Values are compared in the form in which print.c writes them. */
 #include "config/service_settings.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "config/internal.h"
 
 /* Returns the address of a key's field in an element, or NULL if the section has no such key. `key` may be NULL. */

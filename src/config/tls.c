@@ -2,7 +2,7 @@
  * the supported cipher suites. */
 #include "config/tls.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static const struct {
     /* The suite's name in kapacitor.conf, and GnuTLS's names of its key exchange, cipher and MAC. `kx` is NULL for the

@@ -4,7 +4,7 @@
 #ifndef KAP_CONFIG_TLS_H
 #define KAP_CONFIG_TLS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "config/config.h"
 
 /* Appends the GnuTLS priority string for the section. Fails for versions before 1.2 and for unknown names, with a

@@ -3,7 +3,7 @@
  * other scalars are parsed by toml_string.c and toml_scalar.c. */
 #include "config/toml_reader.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static enum kap_status read_value(struct toml_reader *r, struct kap_toml **ret);
 

@@ -7,8 +7,8 @@
 #ifndef KAP_CONFIG_TOML_H
 #define KAP_CONFIG_TOML_H
 
-#include "base/arena.h"
 #include "base/error.h"
+#include "base/memory/arena.h"
 
 #define KAP_TOML_DEPTH 64 /* Limit of the nesting of arrays and tables, and of the parts of a dotted key. */
 

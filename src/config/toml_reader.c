@@ -2,8 +2,8 @@
  * their line and column. The functions are documented in config/toml_reader.h. */
 #include "config/toml_reader.h"
 
-#include "base/buf.h"
-#include "base/text.h"
+#include "base/containers/buf.h"
+#include "base/text/text.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
  * meant to be written. */
 #include "config/toml_reader.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <math.h>
 

@@ -2,8 +2,8 @@
  * escapes, and those in single quotes do not. Each may also be a multi-line string, delimited by three quotes. */
 #include "config/toml_reader.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 /* Reads the escape sequence at the cursor, which is at its backslash, and appends the character to `b`. */
 static enum kap_status read_escape(struct toml_reader *r, struct kap_buf *b)

@@ -3,7 +3,7 @@
  * full. */
 #include "config/toml_reader.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 const char *kap_toml_kind_name(enum kap_toml_kind kind)
 {

@@ -1,9 +1,9 @@
 /* Reports the keys and sections of a configuration file that this server does not know. They are either misspelt, in
  * which case a similar name is suggested, or belong to another version of Kapacitor. They result in notes, which are
  * logged but do not prevent the start. The exported functions are documented in config/internal.h. */
-#include "base/address.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/text/text.h"
 #include "config/internal.h"
 
 /* Sections of Kapacitor 1.x. If one of them is not registered in this program, it is reported as unsupported instead of

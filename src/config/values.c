@@ -1,8 +1,8 @@
 /* Stores a TOML value in the field of a configuration section's struct, after checking it against the type of the key's
  * property (struct kap_prop). Values from the file, the environment and the API all pass through kap_config_set(),
  * which is declared in config/internal.h. */
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/internal.h"
 #include "lang/pipeline/bind.h"
 

@@ -3,10 +3,10 @@
  * counts of some tasks. */
 #include "history/alert_counts.h"
 
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 #include "stream/runtime/snapshot.h"
 
 #include <stdatomic.h>

@@ -8,10 +8,10 @@
 #include "history/blocks.h"
 
 #include "base/data/binary.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/mem.h"
-#include "base/uuid.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 #include <stdio.h>
 

@@ -6,8 +6,8 @@
 #ifndef KAP_HISTORY_ENTRIES_H
 #define KAP_HISTORY_ENTRIES_H
 
-#include "alerts/state/list.h"
-#include "base/uuid.h"
+#include "alerts/state/listing/list.h"
+#include "base/numbers/uuid.h"
 
 /* The kinds of live updates that are sent to open pages of the web console. */
 enum kap_change_kind {

@@ -7,18 +7,18 @@
  * for the rest. */
 #include "history/history.h"
 
-#include "base/json_member.h"
+#include "base/encoding/json_member.h"
 #include "history/alert_counts.h"
 #include "history/message_texts.h"
 #include "history/blocks.h"
 #include "history/locator.h"
 
-#include "base/activity.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 #include <stdatomic.h>
 

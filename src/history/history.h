@@ -10,8 +10,8 @@
 #ifndef KAP_HISTORY_HISTORY_H
 #define KAP_HISTORY_HISTORY_H
 
-#include "alerts/state/list.h"
-#include "alerts/notify/dispatch.h"
+#include "alerts/state/listing/list.h"
+#include "alerts/notify/dispatcher/dispatch.h"
 #include "history/entries.h"
 #include "history/record_pages.h"
 #include "config/config.h"

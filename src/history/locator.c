@@ -4,10 +4,10 @@
  * watches in each of these locations. */
 #include "history/locator.h"
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/timer.h"
+#include "base/time/duration.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
 #include "stream/engine/watched_series.h"
 #include "alerts/incidents/inventory.h"
 

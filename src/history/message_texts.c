@@ -3,10 +3,10 @@
 #include "history/message_texts.h"
 
 #include "base/data/binary.h"
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 enum { RECORD_VERSION = 1 };
 enum { MAX_PER_SECOND = 100 }; /* Limit of texts stored in a second. In a larger burst they are mostly similar. */

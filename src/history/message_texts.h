@@ -7,7 +7,7 @@
 #ifndef KAP_HISTORY_MESSAGE_TEXTS_H
 #define KAP_HISTORY_MESSAGE_TEXTS_H
 
-#include "alerts/notify/dispatch.h"
+#include "alerts/notify/dispatcher/dispatch.h"
 #include "history/entries.h"
 #include "storage/journal.h"
 

@@ -3,10 +3,10 @@
  * samples. */
 #include "history/point_rate.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "stream/engine/engine.h"
 
 /* The engine's total of points at a monotonic time. */

@@ -6,8 +6,8 @@
 #ifndef KAP_HISTORY_POINT_RATE_H
 #define KAP_HISTORY_POINT_RATE_H
 
-#include "base/stats.h"
-#include "base/loop.h"
+#include "base/daemon/stats.h"
+#include "base/threads/loop.h"
 
 struct kap_point_rate;
 struct kap_engine; /* stream/engine/engine.h */

@@ -4,10 +4,10 @@
  * members get it. */
 #include "history/record_pages.h"
 
+#include "base/containers/map.h"
 #include "base/data/binary.h"
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * phrases in several languages. */
 #include "oncall/absence.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <unicode/uchar.h>
 

@@ -4,7 +4,7 @@
 #ifndef KAP_ONCALL_ABSENCE_H
 #define KAP_ONCALL_ABSENCE_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 /* The kinds of phrases that a remark may contain. A remark is a part of the title that is not a person's name. */
 enum kap_remark {

@@ -4,8 +4,8 @@
 #include "oncall/calendar.h"
 
 #include "oncall/event.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 
 /* The work budget for one calendar, in steps. A step is about one day or time that a recurrence rule examines. The
  * limit exists because the other calendars, and a shutdown of the server, wait while one is parsed. */

@@ -3,8 +3,8 @@
 #include "oncall/calendar_copies.h"
 
 #include "oncall/calendar.h"
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/system/files.h"
+#include "base/memory/mem.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -8,7 +8,7 @@
 #ifndef KAP_ONCALL_CALENDAR_COPIES_H
 #define KAP_ONCALL_CALENDAR_COPIES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Reads a calendar from a regular file of at most KAP_CALENDAR_BYTES into `out`. Error messages do not contain the
  * path. */

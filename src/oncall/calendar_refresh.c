@@ -11,12 +11,12 @@
 #include "oncall/impl.h"
 
 #include "oncall/calendar_copies.h"
-#include "base/blocked_addresses.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/thread.h"
+#include "base/network/blocked_addresses.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/daemon/problems.h"
+#include "base/threads/thread.h"
 #include "config/http_client.h"
 
 #define READ_EVERY_NS (10 * KAP_MINUTE)

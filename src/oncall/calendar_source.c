@@ -2,8 +2,8 @@
  * (calendar_source.h). */
 #include "oncall/calendar_source.h"
 
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
 #include "config/config.h"
 
 /* Returns the text before "://", or an empty string if `calendar` is a path. */

@@ -3,7 +3,7 @@
 #ifndef KAP_ONCALL_CALENDAR_SOURCE_H
 #define KAP_ONCALL_CALENDAR_SOURCE_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Returns whether `calendar` is an http, https, webcal or webcals URL. Any other value that passes
  * kap_calendar_source_check() is the path of a file. */

@@ -6,9 +6,9 @@
  * describes an absence names nobody, except a substitute for the absent person. */
 #include "oncall/directory.h"
 
-#include "base/arena.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/arena.h"
+#include "base/memory/mem.h"
 #include "config/definitions/definitions.h"
 #include "oncall/absence.h"
 

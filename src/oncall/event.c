@@ -6,8 +6,8 @@
  * repetition of the main event with the same UID. */
 #include "oncall/event.h"
 
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 
 /* Limits for a value quoted in a message, for a title, and for the attendees of one event. */
 enum { MAX_QUOTED_BYTES = 60, TITLE_BYTES = 1000, MAX_ATTENDEES = 100 };

@@ -4,9 +4,9 @@
 #include "oncall/feed.h"
 
 #include "oncall/ical.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
 
 /* Returns the start, in UTC, of the month that is `later` months after the month of `time_ns`. */
 static int64_t month_start_ns(int64_t time_ns, int later)

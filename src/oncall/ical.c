@@ -2,8 +2,8 @@
  * and value, and the BEGIN and END lines build a tree of components. */
 #include "oncall/ical.h"
 
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 
 /* --- Lines --- */
 

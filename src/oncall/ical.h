@@ -6,8 +6,8 @@
 #ifndef KAP_ONCALL_ICAL_H
 #define KAP_ONCALL_ICAL_H
 
-#include "base/arena.h"
 #include "base/error.h"
+#include "base/memory/arena.h"
 
 enum { KAP_DAY_S = 86400 };
 

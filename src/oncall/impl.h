@@ -15,8 +15,8 @@
 #ifndef KAP_ONCALL_IMPL_H
 #define KAP_ONCALL_IMPL_H
 
-#include "base/lock.h"
-#include "base/map.h"
+#include "base/threads/lock.h"
+#include "base/containers/map.h"
 #include "oncall/calendar.h"
 #include "oncall/oncall.h"
 #include "oncall/roster.h"

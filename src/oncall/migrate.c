@@ -6,8 +6,8 @@
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
 #include "alerts/silences/time_window.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 
 /* Appends the message "WHY; CONSEQUENCE" to `problems`. The error text is repaired first, because it may have been
  * truncated within a character, and jansson accepts only valid UTF-8. */

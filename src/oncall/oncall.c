@@ -10,9 +10,9 @@
  * lock" is kap_oncall.lock. */
 #include "oncall/impl.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "oncall/migrate.h"
 #include "oncall/read.h"

@@ -12,7 +12,7 @@
 #ifndef KAP_ONCALL_ONCALL_H
 #define KAP_ONCALL_ONCALL_H
 
-#include "alerts/state/topics.h"
+#include "alerts/state/topics/topics.h"
 #include "config/definitions/definitions.h"
 #include "lang/pipeline/host.h"
 

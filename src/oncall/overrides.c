@@ -11,13 +11,13 @@
  * is stored under the key "made", but only if the override overlaps another. */
 #include "oncall/impl.h"
 
-#include "base/time_input.h"
+#include "base/time/time_input.h"
 #include "oncall/read.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/uuid.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,11 +2,11 @@
  * (read.h). */
 #include "oncall/read.h"
 
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/time_input.h"
-#include "base/yaml.h"
+#include "base/encoding/json.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/time_input.h"
 #include "config/definitions/definitions.h"
 
 #include <strings.h>

@@ -3,8 +3,8 @@
 #ifndef KAP_ONCALL_READ_H
 #define KAP_ONCALL_READ_H
 
-#include "base/arena.h"
 #include "base/error.h"
+#include "base/memory/arena.h"
 
 #include <jansson.h>
 

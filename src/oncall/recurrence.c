@@ -4,7 +4,7 @@
  * Sunday. */
 #include "oncall/recurrence.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 enum { MAX_NUMBER = 366, WEEK = 7, THURSDAY = 4 /* Weekday of day 0. */, MAX_QUOTED_BYTES = 40 };
 

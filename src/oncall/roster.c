@@ -6,9 +6,9 @@
  * in order of time. Between two consecutive starts or ends, the open duties with the highest priority form a shift. */
 #include "oncall/roster.h"
 
-#include "base/arena.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/arena.h"
+#include "base/memory/mem.h"
 
 /* Limits for the duties that are open at once, and for a title quoted in a message. */
 enum { MAX_OPEN_DUTIES = 256, MAX_QUOTED_BYTES = 80 };

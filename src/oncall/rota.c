@@ -8,9 +8,9 @@
  * minutes are those of the schedule's time zone. */
 #include "oncall/schedule.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 enum { DAY_S = 86400, WEEK = 7, THURSDAY = 4 /* Weekday of day 0. */ };
 

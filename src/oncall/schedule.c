@@ -2,9 +2,9 @@
  * escalation steps. schedule.h shows the format. */
 #include "oncall/schedule.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "oncall/read.h"
 
 #include <stdio.h>

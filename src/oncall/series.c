@@ -10,8 +10,8 @@
 #include "oncall/event.h"
 
 #include "oncall/recurrence.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 enum {
     /* The work budget of one series, so that one rule cannot use up that of the whole calendar. */

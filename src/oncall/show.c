@@ -15,10 +15,10 @@
 
 #include "oncall/feed.h"
 #include "oncall/read.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 /* How far ahead a schedule is checked for times when nobody is on call. */
 #define GAP_CHECK_NS (30 * 24 * KAP_HOUR)

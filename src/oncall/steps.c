@@ -10,8 +10,8 @@
  * The callbacks and kap_oncall_each_contact() take kap_oncall.lock. The functions that they call run with it held. */
 #include "oncall/impl.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #define SEARCH_AHEAD_NS (400 * 24 * KAP_HOUR) /* How far ahead to search for the next people on call. */
 

@@ -3,8 +3,8 @@
 #include "oncall/zones.h"
 
 #include "oncall/recurrence.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 #include <unicode/ucal.h>
 #include <unicode/ustring.h>

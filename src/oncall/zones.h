@@ -6,7 +6,7 @@
 #define KAP_ONCALL_ZONES_H
 
 #include "oncall/ical.h"
-#include "base/tz.h"
+#include "base/time/tz.h"
 
 struct kap_zones;
 

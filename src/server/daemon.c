@@ -2,12 +2,12 @@
  * kap_daemon_register_part() just before it is created, so that daemon_parts.c can end the modules in reverse order,
  * also after a failed start. daemon_impl.h describes the modules, and lists the other files of the daemon. */
 #include "server/daemon_impl.h"
-#include "api/console/console.h"
-#include "base/activity.h"
-#include "base/blocked_addresses.h"
-#include "base/mem.h"
-#include "base/memory_size.h"
-#include "base/shadow.h"
+#include "api/console/page/console.h"
+#include "base/threads/activity.h"
+#include "base/network/blocked_addresses.h"
+#include "base/memory/mem.h"
+#include "base/system/memory_size.h"
+#include "base/daemon/shadow.h"
 #include "cluster/input/dedup_window.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/tls.h"

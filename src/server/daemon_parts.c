@@ -9,7 +9,7 @@
  * running loop. */
 #include "server/daemon_impl.h"
 
-#include "alerts/handlers/mqtt_clients.h"
+#include "alerts/handlers/brokers/mqtt_clients.h"
 
 void kap_daemon_register_part(struct kap_daemon *d, enum kap_part part)
 {

@@ -7,9 +7,9 @@
 #include "server/daemon_impl.h"
 
 #include "api/http/first_admin.h"
-#include "base/actor.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/actor.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
 #include "cluster/membership/cluster_api.h"
 #include "tasks/load.h"
 

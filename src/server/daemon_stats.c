@@ -2,7 +2,7 @@
  * calls kap_daemon_write_stats() whenever it reports statistics, on a thread other than the control loop's. */
 #include "server/daemon_impl.h"
 
-#include "api/v1/problems.h"
+#include "api/v1/health/problems.h"
 
 /* Writes the statistics of batch queries and of writes to InfluxDB. */
 static void write_batch_and_influxdb_stats(const struct kap_daemon *d, struct kap_stat_writer *w)

@@ -11,10 +11,10 @@
  *    and the process exits. */
 #include "server/daemon_impl.h"
 
-#include "base/duration.h"
-#include "base/pool.h"
-#include "base/stopping.h"
-#include "base/thread.h"
+#include "base/daemon/stopping.h"
+#include "base/threads/pool.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "stream/runtime/jobs.h"
 
 #include <unistd.h>

@@ -6,8 +6,8 @@
  * and a run is one start of a task, identified by its time `run_ns`. */
 #include "config/section_sso.h"
 #include "server/daemon_impl.h"
-#include "base/pool.h"
-#include "base/thread.h"
+#include "base/threads/pool.h"
+#include "base/threads/thread.h"
 #include "inputs/listeners/subscriptions.h"
 #include "cluster/membership/cluster_api.h"
 #include "net/influxdb/queues.h"

@@ -3,8 +3,8 @@
 #include "server/input_log.h"
 
 #include "api/v1/resource.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "config/section_input.h"
 #include "inputs/log/schema.h"
 

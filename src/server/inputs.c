@@ -2,8 +2,8 @@
  * callbacks through which they reach the cluster and the users; `ctx` is the struct kap_inputs there. */
 #include "server/inputs.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/kafka_inputs.h"

@@ -3,8 +3,8 @@
  * end of the file. */
 #include "server/kafka_inputs.h"
 
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 #include "cluster/input/writes.h"
 #include "cluster/log/driver.h"
 #include "cluster/membership/cluster.h"

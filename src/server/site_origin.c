@@ -3,9 +3,9 @@
  * that only 0.4.0 or a later release writes. */
 #include "server/site_origin.h"
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
 #include "config/definitions/overrides.h"
 #include "history/history.h"
 #include "protocol/catalog/catalog.h"

@@ -2,9 +2,9 @@
  * engine, or in a cluster to all members. */
 #include "server/stats.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/timer.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
 #include "cluster/input/writes.h"
 #include "stream/engine/recovery.h"
 #include "tasks/task.h"

@@ -4,7 +4,7 @@
 #ifndef KAP_SERVER_STATS_H
 #define KAP_SERVER_STATS_H
 
-#include "api/v1/stats.h"
+#include "api/v1/metrics/stats.h"
 #include "config/config.h"
 
 struct kap_stats_service;

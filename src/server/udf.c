@@ -2,10 +2,10 @@
  * (udf.h). */
 #include "server/udf.h"
 
-#include "base/duration.h"
-#include "base/files.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/time/duration.h"
 #include "server/registry.h"
 
 /* One [udf.functions.NAME] section. The table `props` describes its keys. */

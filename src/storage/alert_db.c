@@ -6,11 +6,11 @@
  * that one delivery of an event has ended. */
 #include "storage/alert_db.h"
 
-#include "base/activity.h"
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/time/duration.h"
 #include "storage/damage.h"
 #include "storage/db_repair.h"
 #include "storage/write_behind.h"

@@ -13,7 +13,7 @@
 #ifndef KAP_STORAGE_ALERT_DB_H
 #define KAP_STORAGE_ALERT_DB_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "storage/db.h"
 
 struct kap_alert_db;

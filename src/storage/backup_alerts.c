@@ -2,7 +2,7 @@
  * all alerts in one transaction. */
 #include "storage/backup_alerts.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <sqlite3.h>
 

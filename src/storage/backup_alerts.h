@@ -7,7 +7,7 @@
 #define KAP_STORAGE_BACKUP_ALERTS_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 #include <stdbool.h>
 

@@ -2,7 +2,7 @@
  * skips the records that the journal already has, which it recognizes by a hash of their bytes. */
 #include "storage/backup_audit.h"
 
-#include "base/map.h"
+#include "base/containers/map.h"
 
 #include <sqlite3.h>
 

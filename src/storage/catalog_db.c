@@ -3,8 +3,8 @@
  * replaced. */
 #include "storage/catalog_db.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 #include "storage/db_repair.h"
 #include <sqlite3.h>
 

@@ -3,10 +3,10 @@
  * reports, so deleting it clears them. */
 #include "storage/damage.h"
 
-#include "base/buf.h"
-#include "base/files.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <dirent.h>
 #include <errno.h>

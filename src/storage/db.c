@@ -3,12 +3,12 @@
  * later. If the disk rejects a group, its operations without a callback go back into the queue and are retried. */
 #include "storage/db.h"
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/files.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/threads/thread.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "storage/stall.h"
 #include "storage/sync.h"
 #include <endian.h>

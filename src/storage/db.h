@@ -14,7 +14,7 @@
 #define KAP_STORAGE_DB_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_db;
 struct sqlite3;

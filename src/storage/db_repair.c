@@ -4,9 +4,9 @@
  * result code. */
 #include "storage/db_repair.h"
 
-#include "base/buf.h"
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 #include "storage/damage.h"
 #include "storage/salvage.h"
 

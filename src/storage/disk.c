@@ -3,10 +3,10 @@
  * fails and when it recovers. */
 #include "storage/disk.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/timer.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
+#include "base/time/duration.h"
 #include "storage/stall.h"
 
 #include <sys/statvfs.h>

@@ -6,10 +6,10 @@
 #ifndef KAP_STORAGE_DISK_H
 #define KAP_STORAGE_DISK_H
 
-#include "base/buf.h"
-#include "base/clock.h"
-#include "base/loop.h"
-#include "base/stats.h"
+#include "base/containers/buf.h"
+#include "base/daemon/stats.h"
+#include "base/threads/loop.h"
+#include "base/time/clock.h"
 
 struct kap_disk;
 

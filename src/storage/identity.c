@@ -2,10 +2,10 @@
  * (storage/identity.h). */
 #include "storage/identity.h"
 
-#include "base/buf.h"
-#include "base/files.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 #include "storage/damage.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -9,7 +9,7 @@
 #define KAP_STORAGE_IDENTITY_H
 
 #include "base/error.h"
-#include "base/uuid.h"
+#include "base/numbers/uuid.h"
 
 struct kap_identity {
     kap_uuid server_id, cluster_id;

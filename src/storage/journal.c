@@ -3,10 +3,10 @@
  * files without it. */
 #include "storage/journal.h"
 
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "storage/journal_file.h"
 #include "storage/stall.h"
 

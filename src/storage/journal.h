@@ -8,9 +8,9 @@
 #ifndef KAP_STORAGE_JOURNAL_H
 #define KAP_STORAGE_JOURNAL_H
 
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
+#include "base/time/clock.h"
 
 struct kap_journal;
 

@@ -2,8 +2,8 @@
  * ends within a record is truncated. A file with damage elsewhere is rewritten with its intact records. */
 #include "storage/journal_file.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 #include "storage/damage.h"
 
 /* The header of a record: the length of its body, its checksum and its time. */

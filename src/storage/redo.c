@@ -10,8 +10,8 @@
  *    ENTRY_CANCELLED   number of an earlier operation */
 #include "storage/redo.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "storage/damage.h"
 #include "storage/sync.h"

@@ -2,8 +2,8 @@
  * checked, and then renamed over it. */
 #include "storage/restore.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

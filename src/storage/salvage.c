@@ -7,8 +7,8 @@
  *    frame header  page number (0), nonzero for a commit (4), salt (8), checksum (16); the page follows */
 #include "storage/salvage.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "storage/damage.h"
 
 #include <fcntl.h>

@@ -3,8 +3,8 @@
  * records in any order of time and continues after damage, and a spool deletes what it has sent. */
 #include "storage/seglog.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 #include "storage/stall.h"
 #include "storage/sync.h"
 

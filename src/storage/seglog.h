@@ -12,7 +12,7 @@
 #define KAP_STORAGE_SEGLOG_H
 
 #include "base/error.h"
-#include "base/steady_clock.h"
+#include "base/time/steady_clock.h"
 #include "storage/segment.h"
 
 /* Most entries in the time index of a segment. */

@@ -3,8 +3,8 @@
  * record. */
 #include "storage/segment.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <ctype.h>
 #include <dirent.h>

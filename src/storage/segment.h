@@ -7,7 +7,7 @@
 #ifndef KAP_STORAGE_SEGMENT_H
 #define KAP_STORAGE_SEGMENT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_segment_record {
     struct kap_str bytes; /* The whole record, including its header. */

@@ -6,7 +6,7 @@
 #ifndef KAP_STORAGE_STALL_H
 #define KAP_STORAGE_STALL_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #include <stdbool.h>
 

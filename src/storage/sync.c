@@ -2,9 +2,9 @@
  * again. */
 #include "storage/sync.h"
 
-#include "base/files.h"
-#include "base/log.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/system/files.h"
 #include "storage/stall.h"
 
 #include <errno.h>

@@ -5,8 +5,8 @@
 #ifndef KAP_STORAGE_SYNC_H
 #define KAP_STORAGE_SYNC_H
 
-#include "base/duration.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 #include <stdbool.h>
 

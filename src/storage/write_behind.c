@@ -11,11 +11,11 @@
  * older ones. */
 #include "storage/write_behind.h"
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/free_list.h"
-#include "base/thread.h"
+#include "base/time/duration.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/memory/free_list.h"
+#include "base/threads/thread.h"
 #include "storage/redo.h"
 #include "storage/stall.h"
 #include "storage/sync.h"

@@ -1,8 +1,8 @@
 /* Reduces the statistics of a task's nodes to a short summary for lists of tasks, as described in activity.h. */
 #include "tasks/activity.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "tasks/internal.h"
 
 /* Returns whether the node is where data enter the task, such as from() or query(): its only parent is the root of the

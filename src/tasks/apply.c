@@ -7,10 +7,10 @@
  * terms run, reload and waiting task. */
 #include "tasks/internal.h"
 
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
+#include "base/threads/thread.h"
 
 #include <assert.h>
 

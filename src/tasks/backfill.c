@@ -16,11 +16,11 @@
  * only during a read. internal.h declares the functions. */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/time/duration.h"
+#include "base/threads/lock_order.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/recovery.h"

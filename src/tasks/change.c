@@ -6,10 +6,10 @@
  * request. */
 #include "tasks/internal.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/uuid.h"
-#include "stream/nodes/query_prom.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "stream/nodes/sources/query_prom.h"
 
 enum kap_status kap_definition_check_id(const char *what, struct kap_str id, struct kap_error *err)
 {

@@ -3,12 +3,12 @@
 #include "tasks/checkpoint.h"
 
 #include "base/data/binary.h"
-#include "base/files.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/snappy.h"
+#include "base/system/files.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/encoding/percent.h"
+#include "base/encoding/snappy.h"
 #include "storage/damage.h"
 #include "base/version.h"
 

@@ -19,7 +19,7 @@
 #ifndef KAP_TASKS_CHECKPOINT_H
 #define KAP_TASKS_CHECKPOINT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -8,9 +8,9 @@
  * internal.h declares the functions. */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "inputs/log/log.h"
 #include "stream/runtime/lookback.h"
 

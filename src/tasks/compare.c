@@ -2,9 +2,9 @@
  * database with a retention policy, from which a task reads. */
 #include "tasks/compare.h"
 
-#include "base/diff.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/text/diff.h"
 #include "lang/tick/tick.h"
 #include "tasks/rule_files.h"
 

@@ -7,7 +7,7 @@
 #ifndef KAP_TASKS_COMPARE_H
 #define KAP_TASKS_COMPARE_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <jansson.h>
 

@@ -1,7 +1,7 @@
 /* Parses the text form of a database and retention policy, such as "telegraf"."autogen" (dbrp.h). */
 #include "tasks/dbrp.h"
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <string.h>
 

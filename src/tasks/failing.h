@@ -5,7 +5,7 @@
 #ifndef KAP_TASKS_FAILING_H
 #define KAP_TASKS_FAILING_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_tasks;
 

@@ -1,8 +1,8 @@
 /* Finds the unknown keys of a task file, and what the stored task would lose through them (file_keys.h). */
 #include "tasks/file_keys.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "lang/tick/tick.h"
 #include "tasks/compare.h"
 

@@ -4,7 +4,7 @@
 #ifndef KAP_TASKS_FILE_KEYS_H
 #define KAP_TASKS_FILE_KEYS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <jansson.h>
 

@@ -1,8 +1,8 @@
 /* Reads the YAML and JSON files that define a task, and converts them to the form that the API accepts (files.h). */
 #include "tasks/files.h"
 
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
 #include "config/definitions/references.h"
 #include "lang/tick/tick.h"
 #include "tasks/dbrp.h"

@@ -8,9 +8,9 @@
  *     DIR/rules/FILE.yml                 the task FILE.ALERT for each Prometheus alerting rule */
 #include "tasks/internal.h"
 
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "config/definitions/references.h"
 #include "tasks/compare.h"
 #include "tasks/file_keys.h"

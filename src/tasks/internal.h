@@ -23,7 +23,7 @@
 #ifndef KAP_TASKS_INTERNAL_H
 #define KAP_TASKS_INTERNAL_H
 
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "config/definitions/files.h"
 #include "stream/engine/engine.h"
 #include "tasks/checkpoint.h"
@@ -31,8 +31,8 @@
 #include "tasks/lifecycle.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
-#include "base/lock.h"
-#include "base/timer.h"
+#include "base/threads/lock.h"
+#include "base/threads/timer.h"
 
 #include <jansson.h>
 #include <semaphore.h>

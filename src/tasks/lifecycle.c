@@ -2,7 +2,7 @@
  * states and the functions. */
 #include "tasks/lifecycle.h"
 
-#include "base/lock_order.h"
+#include "base/threads/lock_order.h"
 #include "tasks/internal.h"
 
 #include <assert.h>

@@ -6,7 +6,7 @@
 #ifndef KAP_TASKS_LIFECYCLE_H
 #define KAP_TASKS_LIFECYCLE_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_tasks;
 struct kap_task_entry;

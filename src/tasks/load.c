@@ -3,10 +3,10 @@
  * have no file any more, and writes the new manifest. */
 #include "tasks/load.h"
 
-#include "base/files.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 #include "config/definitions/files.h"
 #include "storage/damage.h"
 

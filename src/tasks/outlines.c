@@ -2,10 +2,10 @@
  * summary of its alert nodes, is made on first use and cached in its definition. */
 #include "tasks/outlines.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
-#include "stream/nodes/query.h"
-#include "stream/nodes/query_prom.h"
+#include "stream/nodes/sources/query.h"
+#include "stream/nodes/sources/query_prom.h"
 #include "tasks/internal.h"
 
 /* Evaluates the script without a lock, and caches its outline in the definition unless another thread was faster. */

@@ -4,7 +4,7 @@
 #ifndef KAP_TASKS_OUTLINES_H
 #define KAP_TASKS_OUTLINES_H
 
-#include "stream/nodes/alert_outline.h"
+#include "stream/nodes/alert/alert_outline.h"
 #include "tasks/task.h"
 
 /* Calls fn() with the outline of each alert node that names a topic, in all tasks. No lock is held during the call. The

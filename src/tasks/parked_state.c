@@ -5,9 +5,9 @@
  * enabling an unchanged task discards the state, as users expect. internal.h declares the functions. */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/lock_order.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
+#include "base/time/duration.h"
 
 #include <assert.h>
 

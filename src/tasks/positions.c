@@ -12,8 +12,8 @@
 #include "tasks/internal.h"
 
 #include "base/data/binary.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 

@@ -2,9 +2,9 @@
  * the API requests that create and update definitions. internal.h declares the functions. */
 #include "tasks/internal.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "stream/nodes/alert_outline.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "stream/nodes/alert/alert_outline.h"
 
 /* The "file" of a request is cut to this length. */
 enum { FILE_BYTES = 1024 };

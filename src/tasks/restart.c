@@ -6,11 +6,11 @@
  * due. internal.h and failing.h declare the functions. */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
+#include "base/daemon/quarantine.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
+#include "base/time/duration.h"
 
 #include <assert.h>
 

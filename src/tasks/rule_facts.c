@@ -3,8 +3,8 @@
  * by a stub instead of being asked for their options. */
 #include "tasks/rule_facts.h"
 
-#include "base/map.h"
-#include "stream/nodes/alert_facts.h"
+#include "base/containers/map.h"
+#include "stream/nodes/alert/alert_facts.h"
 #include "stream/nodes/udf.h"
 #include "tasks/internal.h"
 

@@ -4,7 +4,7 @@
 #ifndef KAP_TASKS_RULE_FACTS_H
 #define KAP_TASKS_RULE_FACTS_H
 
-#include "alerts/notify/report.h"
+#include "alerts/notify/content/report.h"
 
 struct kap_map;
 struct kap_tasks;

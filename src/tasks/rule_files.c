@@ -3,16 +3,16 @@
  * end it makes the IDs of the tasks unique. */
 #include "tasks/rule_files.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/name_set.h"
-#include "base/prom_duration.h"
-#include "base/text.h"
-#include "base/yaml.h"
+#include "base/containers/name_set.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/prom_duration.h"
 #include "config/definitions/definitions.h"
 #include "lang/template/prometheus.h"
 #include "lang/tick/tick.h"
-#include "stream/nodes/rule.h"
+#include "stream/nodes/prometheus_rule/rule.h"
 
 #include <ctype.h>
 

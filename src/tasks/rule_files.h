@@ -6,8 +6,8 @@
 #ifndef KAP_TASKS_RULE_FILES_H
 #define KAP_TASKS_RULE_FILES_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
+#include "base/memory/arena.h"
 
 #include <jansson.h>
 

@@ -3,12 +3,12 @@
  * settings of its nodes are read. */
 #include "tasks/rule_files.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/prom_duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/prom_duration.h"
 #include "lang/tick/tick.h"
-#include "stream/nodes/query_prom.h"
-#include "stream/nodes/rule.h"
+#include "stream/nodes/prometheus_rule/rule.h"
+#include "stream/nodes/sources/query_prom.h"
 
 /* The first line of each generated script. Stored tasks are recognized by it, so it must not change. */
 #define FIRST_LINE "// Generated from a rule file.\n"

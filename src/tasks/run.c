@@ -6,9 +6,9 @@
  * which those from task.h take themselves if they start or stop a task. */
 #include "tasks/internal.h"
 
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/point_set.h"

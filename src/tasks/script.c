@@ -3,7 +3,7 @@
 #include "tasks/internal.h"
 
 #include "config/definitions/overrides.h"
-#include "stream/nodes/from.h"
+#include "stream/nodes/sources/from.h"
 
 enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err)
 {

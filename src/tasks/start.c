@@ -17,12 +17,12 @@
  * the measurements that a task's graph reads. */
 #include "tasks/internal.h"
 
-#include "base/activity.h"
-#include "base/duration.h"
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/pool.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/threads/lock_order.h"
+#include "base/threads/pool.h"
+#include "base/time/duration.h"
 
 #include "inputs/backfill/sources.h"
 #include "stream/engine/input_buffer.h"

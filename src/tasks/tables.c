@@ -3,7 +3,7 @@
  * keep a pointer to an entry. internal.h and task.h describe them. */
 #include "tasks/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static struct kap_map *get_table(const struct kap_tasks *t, enum kap_definition_kind kind)
 {

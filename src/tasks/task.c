@@ -2,7 +2,7 @@
  * all tasks, and freeing it. task.h describes the module and these functions. */
 #include "tasks/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static void free_all(struct kap_tasks *t)
 {

@@ -23,8 +23,8 @@
 #ifndef KAP_TASKS_TASK_H
 #define KAP_TASKS_TASK_H
 
-#include "base/clock.h"
-#include "base/json.h"
+#include "base/time/clock.h"
+#include "base/encoding/json.h"
 #include "lang/pipeline/host.h"
 #include "stream/engine/engine.h"
 #include "config/definitions/definitions.h"

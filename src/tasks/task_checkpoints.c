@@ -14,13 +14,13 @@
  * Deleting a task discards its state. That of a disabled task is kept for a minute (parked_state.c). */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/files.h"
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/system/files.h"
+#include "base/threads/lock_order.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "inputs/log/log.h"
-#include "base/stopping.h"
+#include "base/daemon/stopping.h"
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 

@@ -3,9 +3,9 @@
  * updates and reloads its tasks. Requests run under the change lock. */
 #include "tasks/internal.h"
 
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 
 /* The kap_change_fn that creates a template. */
 static enum kap_status create_template(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,

@@ -12,11 +12,11 @@
  * history. internal.h and task.h declare the functions. */
 #include "tasks/internal.h"
 
-#include "base/base64.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 
 #include <zlib.h>
 

@@ -3,11 +3,11 @@
  * options of the request. */
 #include "tasks/internal.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/percent.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 #include "lang/pipeline/dot.h"
 #include "tasks/activity.h"
 

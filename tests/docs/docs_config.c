@@ -2,7 +2,7 @@
  *
  *     docs_config PAGE SAMPLE              writes docs/reference/configuration.md and etc/kapacitor.conf
  *     docs_config PAGE SAMPLE --check      fails when one of them differs from the tables */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/internal.h"
 #include "config/section.h"
 #include "server/registry.h"

@@ -5,8 +5,8 @@
  *
  * What no table says, an example above all, stands in DOCS/handlers/parts/KIND.md and becomes the end of the page;
  * parts/README.md is the beginning of the list. */
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/bind.h"
 #include "alerts/handlers/handlers.h"
 

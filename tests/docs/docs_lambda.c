@@ -2,8 +2,8 @@
  * of the code, so the page is always current.
  *   docs_lambda FILE          rewrites the file
  *   docs_lambda -check FILE   fails if it would change */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/internal.h"
 #include "lang/tick/tick.h"
 

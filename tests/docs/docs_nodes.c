@@ -9,9 +9,9 @@
  * brings; then
  * "// output of NODE" with what the node emits and what leaves the task. "file:///etc/kapacitor" stands for
  * DOCS/nodes/examples. */
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "base/data/line.h"
 #include "lang/pipeline/bind.h"
 #include "stream/runtime/offline_runner.h"

@@ -3,12 +3,12 @@
  *
  * It also fails if a descriptor lacks a mark that its name or description calls for. */
 #include "alerts/handlers/handlers.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "config/config.h"
 #include "server/registry.h"
 #include "server/routes.h"
-#include "api/console/console.h"
+#include "api/console/page/console.h"
 #include "stream/nodes/nodes.h"
 
 #include <fnmatch.h>

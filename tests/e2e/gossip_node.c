@@ -4,9 +4,9 @@
  *
  * Prints a line for each event. Commands on standard input: members, stats, join ADDRESS:PORT, tag KEY=VALUE,
  * leave, quit. Ends by itself when standard input does. */
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/time/duration.h"
 #include "net/gossip/net.h"
 #include <openssl/evp.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Whatever another member's beacon says, a member leads again soon after the beacons have ended. */
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "protocol/replicated_log/health.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 /* Calendars: any bytes give one error, or entries within the range and shifts in order. */
 #include "oncall/roster.h"
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #include <stdlib.h>
 

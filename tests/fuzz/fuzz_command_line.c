@@ -1,5 +1,5 @@
 /* Any arguments, one in each line of the input, select either no form or one whose command exists. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/ctl.h"
 
 #include <assert.h>

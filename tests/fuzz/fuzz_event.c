@@ -1,7 +1,7 @@
 /* The binary form of events, as it comes from other members and from the outbox: whatever can be read is written again
  * to the same bytes. */
-#include "alerts/state/event.h"
-#include "base/mem.h"
+#include "alerts/state/events/event.h"
+#include "base/memory/mem.h"
 
 #include <assert.h>
 

@@ -1,5 +1,5 @@
 /* Annotated CSV of Flux queries: however the text is cut, the same tables come out or the same mistake is found. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/influxdb/flux.h"
 
 #include <stdlib.h>

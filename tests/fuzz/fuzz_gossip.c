@@ -1,7 +1,7 @@
 /* Everything that can arrive on the gossip port: datagrams, requests and answers on streams, plain and sealed, in
  * pieces, at a core that has members. The first byte chooses the way in, the rest is what a peer sent. */
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "net/gossip/swim.h"
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* InfluxQL: whatever parses is printed as a query that parses again and prints the same, but for the time
  * bounds that are added once more. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/influxql/influxql.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Inhibitions and their matchers: any bytes give an error, or a stored form that is read back unchanged. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/definitions/inhibitions.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

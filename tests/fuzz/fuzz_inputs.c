@@ -6,7 +6,7 @@
 #include "inputs/listeners/opentsdb.h"
 #include "inputs/scraping/prometheus.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <assert.h>
 

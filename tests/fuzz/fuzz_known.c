@@ -1,7 +1,7 @@
 /* The known points of another member: whatever is read can be searched, added to, and copied again. The bytes are marks too. */
 #include "cluster/input/dedup_window.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <assert.h>
 

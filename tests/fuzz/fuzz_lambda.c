@@ -1,7 +1,7 @@
 /* Lambda expressions against a naive oracle: the bytes choose an expression and the types of its fields; the compiled
  * form and a tree walk that knows the rules only must agree on the value, or both fail. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include <math.h>
 #include <stdio.h>

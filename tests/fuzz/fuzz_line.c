@@ -1,6 +1,6 @@
 /* Line protocol. Whatever the body, all parsers give the same points or the same error, and points that are written
  * as lines and read again are the same points. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/packed.h"
 
 #include <stdint.h>

@@ -1,8 +1,8 @@
 /* Changes of the configuration through the API: lines of "SECTION[/ELEMENT] JSON". Any text costs one error at most; what is
  * in effect can always be shown as JSON, and what is stored gives the same configuration after a restart. */
 #include "../unit/temp.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "config/definitions/overrides.h"
 

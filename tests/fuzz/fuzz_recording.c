@@ -1,5 +1,5 @@
 /* Recording files of both kinds: a damaged one costs an error, never a crash or an endless loop. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "tasks/offline/replay/recording.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The first line is a secret, a header and a URL, and the rest is a response. Hiding a long secret never makes that longer. */
-#include "base/mem.h"
-#include "base/redact.h"
+#include "base/memory/mem.h"
+#include "base/text/redact.h"
 
 #include <assert.h>
 

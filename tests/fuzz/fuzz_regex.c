@@ -1,6 +1,6 @@
 /* Regular expressions: "PATTERN\nTEXT". Whatever is accepted must give an answer; a pattern without
  * special characters is a substring search. */
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/lambda/regex.h"
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* Answers of InfluxDB: however the text is cut, the same series come out or the same mistake is found. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/influxdb/rejected_lines.h"
 #include "net/influxdb/split_lines.h"
 #include "net/influxdb/query.h"

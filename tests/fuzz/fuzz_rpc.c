@@ -1,7 +1,7 @@
 /* Everything that a peer can send on the RPC port, past the socket: frames, hellos, failures, and the messages of
  * each channel at a core that has members and content. The first byte chooses the way in, the rest is what came. */
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "protocol/members/member.h"
 #include "protocol/replicated_log/impl.h"
 #include "net/rpc/compression.h"

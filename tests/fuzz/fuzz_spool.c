@@ -1,6 +1,6 @@
 /* Records of writes that wait on disk: whatever a disk gives back is read without harm, and what is read was written so. The
  * input is taken as it is, and as the content of a record whose sum is right. */
-#include "base/gzip.h"
+#include "base/encoding/gzip.h"
 #include "base/data/binary.h"
 #include "net/influxdb/spool_record.h"
 

@@ -2,11 +2,11 @@
  * steps, each a byte (enum step) and a text with its length before it. Whatever they were, the table can then be listed and
  * reviewed, and a row that it writes is read again to the same bytes. */
 #include "alerts/handlers/handlers.h"
-#include "alerts/state/topics.h"
+#include "alerts/state/topics/topics.h"
 #include "base/data/binary.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* Message templates, as text and with HTML escaping: parse, and render over data of every kind.
  */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/template/alertmanager.h"
 #include <stdlib.h>
 

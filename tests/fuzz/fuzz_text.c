@@ -1,6 +1,6 @@
 /* Files that people save: any bytes give a text or one error; a text is UTF-8 with line feeds, and stays as it is. */
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* TICKscript: whatever parses is formatted into text of the same tokens, and evaluates
  * without harm. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/pipeline/dot.h"

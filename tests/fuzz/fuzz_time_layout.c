@@ -1,5 +1,5 @@
 /* Times in a layout of Go. The input is the layout, a line break and the text. A parsed time survives RFC 3339. */
-#include "base/gotime.h"
+#include "base/time/gotime.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* TOML: any bytes give a tree or one error; what is read has its kinds and places right. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/toml.h"
 
 #include <stdlib.h>

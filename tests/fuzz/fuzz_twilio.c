@@ -1,6 +1,6 @@
 /* Any form of a callback is read without being accepted, and any text fits into a call. */
-#include "alerts/handlers/twilio_signature.h"
-#include "alerts/handlers/twiml.h"
+#include "alerts/handlers/phone/twilio_signature.h"
+#include "alerts/handlers/phone/twiml.h"
 
 #include <assert.h>
 

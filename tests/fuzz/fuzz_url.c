@@ -1,8 +1,8 @@
 /* The parts of any URL or address are the whole text, and whatever is encoded is decoded again. */
-#include "base/address.h"
-#include "base/base64.h"
-#include "base/percent.h"
-#include "base/url.h"
+#include "base/encoding/base64.h"
+#include "base/encoding/percent.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
 
 #include <assert.h>
 

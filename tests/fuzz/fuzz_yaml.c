@@ -1,6 +1,6 @@
 /* YAML: any bytes give a tree or one error; a tree that is written reads the same. */
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
 
 #include <stdlib.h>
 

@@ -4,8 +4,8 @@
  *     growth [NAME]        prints NAME, things, bytes of text, bytes of memory at the most */
 #include "readers.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 
 #include <malloc.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Readers of what programs send. */
 #include "readers.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/remote_write.h"
 #include "base/data/result.h"
 #include "net/influxdb/flux.h"

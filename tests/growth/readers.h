@@ -2,7 +2,7 @@
 #ifndef GROWTH_READERS_H
 #define GROWTH_READERS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 struct reader {

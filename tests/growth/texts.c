@@ -1,7 +1,7 @@
 /* Texts of any size for each reader, in the forms in which its users have large ones. */
 #include "readers.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdio.h>
 

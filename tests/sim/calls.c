@@ -1,7 +1,7 @@
 /* The replicas of a task make each external call once, and all continue with the same response. */
 #include "members_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "protocol/replicated_log/calls.h"
 #include "../unit/test.h"
 #include <stdarg.h>

@@ -6,7 +6,7 @@
  * KAP_SEED is the first run, KAP_SEEDS how many. One that breaks something is run again with its history. */
 #include "net.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "protocol/catalog/catalog.h"
 #include "../unit/test.h"
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include <stdio.h>
 
 static void rearm(struct cluster_member *m)

@@ -2,7 +2,7 @@
 #include "members.h"
 
 #include "../unit/test.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include <stdarg.h>
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "members_impl.h"
 
 #include "../unit/test.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 enum { SOURCES = 4, ALL_MESSAGES = 1, LARGE_MESSAGES = 1400 };
 

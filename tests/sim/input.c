@@ -1,8 +1,8 @@
 /* Members count each point once and in order, whatever happens to one of them after the other. */
 #include "members.h"
 
-#include "base/mem.h"
-#include "base/timeouts.h"
+#include "base/memory/mem.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/replicated_log/input.h"
 #include "../unit/test.h"
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 #include "members_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include <stdio.h>
 
 enum { KIND = 9 };

@@ -10,7 +10,7 @@
 #define KAP_TESTS_SIM_MEMBERS_H
 
 #include "net.h"
-#include "alerts/notify/reachability.h"
+#include "alerts/notify/dispatcher/reachability.h"
 #include "protocol/replicated_log/health.h"
 
 enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };

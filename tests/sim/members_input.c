@@ -3,8 +3,8 @@
  * that member is reached, and is tried again otherwise. No point is ever forgotten. */
 #include "members_impl.h"
 
-#include "base/mem.h"
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
+#include "base/memory/mem.h"
 #include "protocol/members/state_source.h"
 #include "protocol/replicated_log/input.h"
 

@@ -3,8 +3,8 @@
  * separately. */
 #include "members_impl.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/offline_runner.h"

@@ -1,7 +1,7 @@
 /* The points of a simulation, and the clients that write them to the members. */
 #include "members_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdlib.h>
 

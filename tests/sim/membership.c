@@ -4,7 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include "cluster.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "../unit/test.h"
 #include <math.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "net.h"
-#include "base/heap.h"
-#include "base/mem.h"
+#include "base/containers/heap.h"
+#include "base/memory/mem.h"
 #include <stdio.h>
 
 enum { SOCKET_BUFFER = 512, HISTORY = 400, LINE_BYTES = 200 };

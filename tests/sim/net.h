@@ -18,10 +18,10 @@
 #ifndef KAP_TESTS_SIM_NET_H
 #define KAP_TESTS_SIM_NET_H
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/random.h"
-#include "base/str.h"
+#include "base/numbers/random.h"
+#include "base/text/str.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 struct sim;
 

@@ -2,7 +2,7 @@
  * once and in order. */
 #include "members.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "../unit/test.h"
 #include <stdarg.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  *     churn [distinct series]          ends with 1 and says why when it does not
  *
  * Time is the data's: the clock of the engine stands at the time of the points that are written. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"

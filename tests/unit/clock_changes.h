@@ -4,8 +4,8 @@
 
 #include "seeded.h"
 
-#include "base/duration.h"
-#include "base/tz.h"
+#include "base/time/duration.h"
+#include "base/time/tz.h"
 
 #define DAY_S INT64_C(86400)
 

@@ -4,7 +4,7 @@
 
 #include "test.h"
 
-#include "base/random.h"
+#include "base/numbers/random.h"
 
 static int64_t running_seed;
 

@@ -3,8 +3,8 @@
 #include "alerts/handlers/util.h"
 
 #include "alerts/notify/spec.h"
-#include "base/number.h"
-#include "base/percent.h"
+#include "base/encoding/percent.h"
+#include "base/numbers/number.h"
 
 /* --- Templates --- */
 

@@ -9,12 +9,12 @@
 #ifndef KAP_ALERTS_HANDLERS_UTIL_H
 #define KAP_ALERTS_HANDLERS_UTIL_H
 
-#include "alerts/notify/event_template.h"
+#include "alerts/notify/content/event_template.h"
 #include "alerts/notify/handler.h"
-#include "base/json_member.h"
-#include "alerts/handlers/limits.h"
-#include "base/mem.h"
-#include "base/name_set.h"
+#include "base/encoding/json_member.h"
+#include "alerts/handlers/formatting/limits.h"
+#include "base/memory/mem.h"
+#include "base/containers/name_set.h"
 #include "lang/template/template.h"
 
 #include <jansson.h>

@@ -8,7 +8,7 @@
  * are. */
 #include "alerts/incidents/incidents_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdio.h>
 

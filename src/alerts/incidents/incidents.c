@@ -5,8 +5,8 @@
 #include "alerts/incidents/incidents_impl.h"
 
 #include "base/data/binary.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 
 #include <stdlib.h>
 

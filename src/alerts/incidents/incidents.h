@@ -15,7 +15,7 @@
 #ifndef KAP_ALERTS_INCIDENTS_INCIDENTS_H
 #define KAP_ALERTS_INCIDENTS_INCIDENTS_H
 
-#include "alerts/state/list.h"
+#include "alerts/state/listing/list.h"
 
 /* The number of hexadecimal digits in an incident's ID, and the most locations of one episode. */
 enum { KAP_INCIDENT_ID_LEN = 16, KAP_LOCATIONS_MAX = 8 };

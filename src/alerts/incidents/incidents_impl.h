@@ -9,9 +9,9 @@
 
 #include "alerts/incidents/incidents.h"
 
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/table.h"
+#include "base/containers/table.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 /* Episodes that begin within this time of each other may be one incident. */
 #define INCIDENT_WINDOW_NS (5 * KAP_MINUTE)

@@ -3,9 +3,9 @@
  * hosts share. */
 #include "alerts/incidents/inventory.h"
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 /* The most tags that name hosts, the most candidate tags of one host, the most hosts, and the fewest hosts that make a
  * location. */

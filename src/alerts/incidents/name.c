@@ -3,7 +3,7 @@
  * in which an alert is open, and its rule is the task that raised it, or its topic if it has no task. */
 #include "alerts/incidents/incidents_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* The most rules that are counted, and the most rules or incidents that a text names. */
 enum { RULES_MAX = 64, NAMED_MAX = 4 };

@@ -3,8 +3,8 @@
  * text {"kind": .., "options": {..}}, from which a handler can be created again. */
 #include "alerts/notify/destination.h"
 
-#include "alerts/notify/event_template.h"
-#include "base/mem.h"
+#include "alerts/notify/content/event_template.h"
+#include "base/memory/mem.h"
 
 #include <strings.h>
 

@@ -2,7 +2,7 @@
  * escalation_steps.h explains them. */
 #include "alerts/notify/escalation_steps.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 struct kap_steps *kap_steps_new(void)
 {

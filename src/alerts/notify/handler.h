@@ -4,7 +4,7 @@
 #ifndef KAP_ALERTS_NOTIFY_HANDLER_H
 #define KAP_ALERTS_NOTIFY_HANDLER_H
 
-#include "alerts/state/event.h"
+#include "alerts/state/events/event.h"
 #include "lang/pipeline/handler.h"
 
 #endif

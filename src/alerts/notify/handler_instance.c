@@ -2,13 +2,13 @@
  * the result. */
 #include "alerts/notify/handler_instance.h"
 #include "alerts/notify/destination.h"
-#include "alerts/notify/event_template.h"
+#include "alerts/notify/content/event_template.h"
 #include <stdatomic.h>
 
-#include "alerts/notify/group_texts.h"
+#include "alerts/notify/content/group_texts.h"
 #include "alerts/notify/service.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 
 /* Allocates a handler with one reference and the defaults of its type. */
 static struct kap_handler *allocate_handler(const struct kap_handler_type *type, struct kap_str id,

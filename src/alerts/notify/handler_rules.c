@@ -2,10 +2,10 @@
  * describes them. */
 #include "alerts/notify/handler_rules.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/time_input.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/time_input.h"
 
 #include <strings.h>
 

@@ -10,7 +10,7 @@
 #define KAP_ALERTS_NOTIFY_HANDLER_RULES_H
 
 #include "alerts/silences/time_window.h"
-#include "base/sym.h"
+#include "base/containers/sym.h"
 #include "lang/pipeline/handler.h"
 
 /* The size of a time zone's name, and the maximum number of labels in "by". */

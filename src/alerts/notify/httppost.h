@@ -5,7 +5,7 @@
 #define KAP_ALERTS_NOTIFY_HTTPPOST_H
 
 #include "alerts/notify/handler.h"
-#include "base/name_set.h"
+#include "base/containers/name_set.h"
 
 #define KAP_HTTPPOST_TEMPLATE_BYTES (1024 * 1024) /* Maximum size of a template file. */
 

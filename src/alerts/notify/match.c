@@ -3,7 +3,7 @@
  * event gets a substitute value, so that a missing tag causes no error. */
 #include "alerts/notify/match.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include "lang/tick/tick.h"
 

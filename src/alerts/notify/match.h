@@ -9,7 +9,7 @@
 #ifndef KAP_ALERTS_NOTIFY_MATCH_H
 #define KAP_ALERTS_NOTIFY_MATCH_H
 
-#include "alerts/state/event.h"
+#include "alerts/state/events/event.h"
 
 struct kap_match;
 

@@ -2,8 +2,8 @@
  * periodic check counts how long each has been unused. */
 #include "alerts/notify/retired_handlers.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <stdatomic.h>
 

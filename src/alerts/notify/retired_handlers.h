@@ -7,7 +7,7 @@
 #define KAP_ALERTS_NOTIFY_RETIRED_HANDLERS_H
 
 #include "alerts/notify/handler_instance.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 
 struct kap_retired {
     struct kap_map *handlers; /* The retired handlers by topic and ID. NULL until the first one is added. */

@@ -2,10 +2,10 @@
  * Go types, because they are those of Kapacitor 1.5.7, which tools may parse. */
 #include "alerts/notify/spec.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/pipeline/bind.h"
 
 #include <yaml.h>

@@ -11,7 +11,7 @@
 
 #include "alerts/notify/handler.h"
 #include "alerts/notify/handler_rules.h"
-#include "base/json.h"
+#include "base/encoding/json.h"
 
 #include <jansson.h>
 

@@ -3,8 +3,8 @@
  * its tags. */
 #include "alerts/silences/matcher.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "base/data/tags.h"
 #include "lang/lambda/regex.h"
 

@@ -11,8 +11,8 @@
 #ifndef KAP_ALERTS_SILENCES_MATCHER_H
 #define KAP_ALERTS_SILENCES_MATCHER_H
 
-#include "alerts/state/event.h"
-#include "base/json.h"
+#include "alerts/state/events/event.h"
+#include "base/encoding/json.h"
 
 #include <jansson.h>
 

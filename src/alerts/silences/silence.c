@@ -2,11 +2,11 @@
  * against events. silence.h shows the format. */
 #include "alerts/silences/silence.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/uuid.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
 #include "base/data/tags.h"
 
 #define LATEST_NS (INT64_C(9214646399) * KAP_S) /* The latest time that can be stored: the end of the year 2261. */

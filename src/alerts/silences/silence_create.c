@@ -2,9 +2,9 @@
  * event lacks counts as empty, so a condition that accepts the empty string also matches all events without that tag.
  * Such a silence would suppress nearly all alerts by accident. */
 #include "alerts/silences/silence.h"
-#include "base/author.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/daemon/author.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 enum { COMMENT_BYTES = 64 << 10 }; /* The maximum length of a new comment. Stored ones may be longer. */
 

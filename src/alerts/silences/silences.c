@@ -3,10 +3,10 @@
  * a map by topic and event ID. A silence with patterns is found through an index of the set. */
 #include "alerts/silences/silences.h"
 
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 #include <stdatomic.h>
 

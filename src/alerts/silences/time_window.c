@@ -3,10 +3,10 @@
  * the text, with the white space before it. If it finds nothing, the text is unchanged. */
 #include "alerts/silences/time_window.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 #include <strings.h>
 

@@ -6,8 +6,8 @@
 #ifndef KAP_ALERTS_SILENCES_TIME_WINDOW_H
 #define KAP_ALERTS_SILENCES_TIME_WINDOW_H
 
-#include "base/json.h"
-#include "base/tz.h"
+#include "base/encoding/json.h"
+#include "base/time/tz.h"
 
 struct kap_window {
     unsigned days;              /* The bit 1 << weekday of each day on which the window begins. Sunday is 0. */

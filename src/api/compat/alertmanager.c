@@ -3,10 +3,10 @@
  * defines its labels. Each topic is shown as one receiver and one group. */
 #include "api/compat/alertmanager.h"
 
-#include "alerts/state/inhibitions.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/inhibition/inhibitions.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
 

@@ -8,7 +8,7 @@
 #define KAP_API_COMPAT_ALERTMANAGER_H
 
 #include "alerts/silences/matcher.h"
-#include "alerts/state/topics.h"
+#include "alerts/state/topics/topics.h"
 #include "api/v1/resource.h"
 
 #include <jansson.h>

@@ -6,11 +6,11 @@
  * choose_topic() has the rule. */
 #include "api/compat/alertmanager.h"
 
-#include "alerts/state/labels.h"
-#include "alerts/state/topics.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/events/labels.h"
+#include "alerts/state/topics/topics.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "base/data/point.h"
 #include "api/compat/routes.h"
 #include "cluster/alerts/alerts.h"

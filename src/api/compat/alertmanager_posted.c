@@ -3,11 +3,11 @@
  * event, and its annotations, generatorURL and endsAt as fields. This file reverses that. */
 #include "api/compat/alertmanager.h"
 
-#include "alerts/state/group_event.h"
-#include "alerts/state/labels.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/events/labels.h"
+#include "alerts/state/grouping/group_event.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 
 #include <jansson.h>
 

@@ -4,10 +4,10 @@
  * make in place ends the old silence, and creates one with a new ID. */
 #include "api/compat/alertmanager_silences.h"
 
-#include "api/v1/access.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "api/v1/accounts/access.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
 

@@ -3,8 +3,8 @@
  * conditions on topic, event ID, tags and levels are converted to those. */
 #include "api/compat/alertmanager_silences.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
 

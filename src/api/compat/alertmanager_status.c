@@ -3,8 +3,8 @@
  * topic, and shows our members as peers. */
 #include "api/compat/alertmanager.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "base/version.h"
 #include "api/compat/routes.h"
 #include "cluster/membership/cluster_api.h"

@@ -8,12 +8,12 @@
  *
  * NAME is the name of an [[influxdb]] section. ?database= and ?retention-policy= select some of its queues. With
  * ?refused=true, DELETE and the export apply to the points that InfluxDB has refused, instead of the queued ones. */
-#include "api/v1/proxy.h"
+#include "api/v1/forwarding/proxy.h"
 #include "api/v1/resource.h"
 
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "net/influxdb/queues.h"
 #include "api/compat/routes.h"
 

@@ -4,12 +4,12 @@
  * ("store") that the task queries. */
 #include "api/compat/prometheus.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "base/version.h"
 #include "net/prometheus/client.h"
-#include "stream/nodes/query_prom.h"
+#include "stream/nodes/sources/query_prom.h"
 #include "tasks/task.h"
 #include "api/compat/routes.h"
 

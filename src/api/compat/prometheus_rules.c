@@ -6,14 +6,14 @@
  * table. */
 #include "api/compat/prometheus.h"
 
-#include "api/v1/problem_checks.h"
-#include "api/v1/proxy.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "api/v1/forwarding/proxy.h"
+#include "api/v1/health/problem_checks.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "stream/engine/engine.h"
-#include "stream/nodes/query_prom.h"
-#include "stream/nodes/rule.h"
+#include "stream/nodes/prometheus_rule/rule.h"
+#include "stream/nodes/sources/query_prom.h"
 #include "stream/runtime/instance.h"
 #include "tasks/task.h"
 

@@ -5,9 +5,9 @@
 #include "api/v1/resource.h"
 #include "api/v1/write.h"
 
-#include "base/json_member.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "api/compat/routes.h"
 

@@ -6,8 +6,8 @@
  *    POST /api/v3/write_lp?db=DB&precision=auto|nanosecond|..   errors: {"error":"..","data":..} */
 #include "api/v1/write.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "api/compat/routes.h"
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE)

@@ -5,7 +5,7 @@
  * The choice of status matters: Prometheus repeats a request after 429 or 5xx, and drops it after 400. */
 #include "api/v1/write.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/remote_write.h"
 #include "api/compat/routes.h"
 

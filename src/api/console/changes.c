@@ -4,11 +4,11 @@
 #include "api/console/changes.h"
 
 #include "api/v1/resource.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/lock.h"
-#include "base/mem.h"
-#include "base/timer.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/threads/lock.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
 #include "api/console/routes.h"
 #include "cluster/membership/cluster_api.h"
 

@@ -8,7 +8,7 @@
 #define KAP_API_CONSOLE_CHANGES_H
 
 #include "history/entries.h"
-#include "base/json.h"
+#include "base/encoding/json.h"
 
 struct kap_changes;
 

@@ -1,14 +1,14 @@
 /* GET /alerts/history: lists the past level changes of alerts, newest first, with filters and paging. This member's
  * changes come from its history on disk (history/history.h). They are merged with those of the other members, and a
  * change that several members have is listed once. The route runs in the `http call` pool and may wait. */
-#include "api/v1/merged_list.h"
-#include "api/console/alert_select.h"
+#include "api/v1/forwarding/merged_list.h"
+#include "api/console/alerts/alert_select.h"
 #include "api/v1/resource.h"
 
-#include "alerts/state/filter.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/listing/filter.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "api/console/routes.h"
 #include "history/history.h"
 

@@ -8,18 +8,18 @@
  * POST /oncall/test/PERSON sends a test message to each contact of a person. The routes run in the `http call` pool. */
 #include "oncall/oncall.h"
 
-#include "api/v1/access.h"
+#include "api/v1/accounts/access.h"
 #include "api/v1/validation.h"
-#include "base/author.h"
+#include "base/daemon/author.h"
 #include "oncall/read.h"
 #include "oncall/calendar_source.h"
 #include "oncall/schedule.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "api/console/handler_test.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "api/console/handlers/handler_test.h"
 #include "api/console/routes.h"
 
 /* The path segment of each kind of definition, indexed by enum kap_oncall_kind. */

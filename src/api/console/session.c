@@ -8,11 +8,11 @@
  * The two routes that check a password start on the connection's thread and must not block there. They leave the check
  * and the response to a thread for password checks (kap_request_check_password()). */
 #include "api/v1/resource.h"
-#include "base/actor.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/daemon/actor.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
 #include "base/version.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/config.h"

@@ -4,9 +4,9 @@
 #include "api/http/admission.h"
 
 #include "api/http/request.h"
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <assert.h>
 

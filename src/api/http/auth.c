@@ -4,8 +4,8 @@
 
 #include "api/http/jwt.h"
 #include "api/http/sso.h"
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
 #include "config/definitions/users.h"
 #include "config/section_sso.h"
 #include "api/http/cookie.h"

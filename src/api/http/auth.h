@@ -11,7 +11,7 @@
 #define KAP_API_HTTP_AUTH_H
 
 #include "api/http/httpd.h"
-#include "base/clock.h"
+#include "base/time/clock.h"
 
 struct kap_users; /* Defined in config/definitions/users.h. */
 struct kap_auth;

@@ -2,8 +2,8 @@
  * ORDINARY_BYTES of each request are charged to the ordinary budget, and the rest to the large one. */
 #include "api/http/bodies.h"
 
-#include "base/mem.h"
-#include "base/lock.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 
 /* The length of the free list, and the range of buffer sizes that it accepts. */
 enum { FREE_LIST_MAX = 4, MIN_REUSED_BYTES = 64 << 10, MAX_REUSED_BYTES = 2 << 20 };

@@ -10,7 +10,7 @@
 #ifndef KAP_API_HTTP_BODIES_H
 #define KAP_API_HTTP_BODIES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <stdbool.h>
 

@@ -2,8 +2,8 @@
  * (certificate.h). */
 #include "api/http/certificate.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -3,10 +3,10 @@
 #include "api/http/connections.h"
 
 #include "api/http/request.h"
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,7 +1,7 @@
 /* Parses the Cookie header of a request ("a=1; b=2"), and looks up the user of its session cookie (cookie.h). */
 #include "api/http/cookie.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "config/definitions/sessions.h"
 
 struct kap_str kap_request_cookie(struct kap_request *rq, const char *name)

@@ -2,8 +2,8 @@
  * needs one, it logs how to create one by hand. */
 #include "api/http/first_admin.h"
 
-#include "base/actor.h"
-#include "base/log.h"
+#include "base/daemon/actor.h"
+#include "base/logging/log.h"
 #include "config/definitions/users.h"
 #include "config/section_sso.h"
 

@@ -1,8 +1,8 @@
 /* Refuses requests whose URI or headers do not fit into the buffer of their connection (header_limit.h). */
 #include "api/http/header_limit.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 
 enum {
     /* The bytes that the library's index takes for each header, cookie and parameter. */

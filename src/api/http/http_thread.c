@@ -3,13 +3,13 @@
 #include "api/http/http_thread.h"
 
 #include "api/http/admission.h"
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/thread.h"
-#include "base/wakeups.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/threads/wakeups.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <errno.h>
 #include <limits.h>

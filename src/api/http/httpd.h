@@ -16,11 +16,11 @@
 #ifndef KAP_API_HTTP_HTTPD_H
 #define KAP_API_HTTP_HTTPD_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/memory/arena.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 #include "lang/pipeline/host.h"
-#include "base/url.h"
+#include "base/network/url.h"
 #include <stdatomic.h>
 
 struct kap_httpd;

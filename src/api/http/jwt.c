@@ -2,9 +2,9 @@
  * HMAC of the first two parts. */
 #include "api/http/jwt.h"
 
-#include "base/base64.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
 
 #include <jansson.h>
 #include <openssl/crypto.h>

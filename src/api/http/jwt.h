@@ -3,9 +3,9 @@
 #ifndef KAP_API_HTTP_JWT_H
 #define KAP_API_HTTP_JWT_H
 
-#include "base/arena.h"
 #include "base/error.h"
-#include "base/str.h"
+#include "base/memory/arena.h"
+#include "base/text/str.h"
 
 #include <jansson.h>
 #include <stdint.h>

@@ -3,9 +3,9 @@
  * server is known. */
 #include "api/http/origin.h"
 
-#include "base/address.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
 #include "lang/pipeline/descriptor.h"
 
 #include <arpa/inet.h>

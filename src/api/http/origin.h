@@ -16,7 +16,7 @@
 #ifndef KAP_API_HTTP_ORIGIN_H
 #define KAP_API_HTTP_ORIGIN_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <stdbool.h>
 

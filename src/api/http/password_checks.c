@@ -3,11 +3,11 @@
  * a result that is due, or else runs the newest check whose client has a free slot. */
 #include "api/http/password_checks.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <string.h>
 #include <sys/resource.h>

@@ -4,11 +4,11 @@
 #include "api/http/request.h"
 
 #include "api/http/origin.h"
-#include "base/clock.h"
-#include "base/gzip.h"
-#include "base/json_member.h"
-#include "base/cidr.h"
-#include "base/mem.h"
+#include "base/time/clock.h"
+#include "base/encoding/gzip.h"
+#include "base/encoding/json_member.h"
+#include "base/network/cidr.h"
+#include "base/memory/mem.h"
 #include "config/definitions/users.h"
 
 #include <arpa/inet.h>

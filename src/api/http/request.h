@@ -12,8 +12,8 @@
 #include "api/http/password_checks.h"
 #include "api/http/http_thread.h"
 #include "api/http/httpd.h"
-#include "base/uuid.h"
-#include "base/lock.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/lock.h"
 
 #include <microhttpd.h>
 #include <netinet/in.h>

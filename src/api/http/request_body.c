@@ -3,8 +3,8 @@
  * that process it as it arrives (struct kap_intake). request.h declares the functions. */
 #include "api/http/request.h"
 
-#include "base/gzip.h"
-#include "base/mem.h"
+#include "base/encoding/gzip.h"
+#include "base/memory/mem.h"
 
 #include <strings.h>
 

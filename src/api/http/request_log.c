@@ -2,11 +2,11 @@
  * links redacted. */
 #include "api/http/request.h"
 
-#include "base/clock.h"
-#include "base/gotime.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/percent.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/gotime.h"
 
 #include <strings.h>
 

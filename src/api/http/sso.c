@@ -4,9 +4,9 @@
 
 #include "api/http/jwt.h"
 #include "api/http/request.h"
-#include "base/cidr.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/network/cidr.h"
 #include "config/section_sso.h"
 
 #include <openssl/crypto.h>

@@ -2,7 +2,7 @@
  * ignored, as in Kapacitor 1.5.7, so that clients of other versions keep working. But they are usually typing errors,
  * so the response names them in a warning header, and in its error message if it has one. */
 #include "api/http/request.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <jansson.h>
 

@@ -7,10 +7,10 @@
 #define KAP_API_V1_API_H
 
 #include "api/http/httpd.h"
-#include "base/clock.h"
-#include "base/members.h"
-#include "base/stats.h"
-#include "base/uuid.h"
+#include "base/daemon/members.h"
+#include "base/daemon/stats.h"
+#include "base/numbers/uuid.h"
+#include "base/time/clock.h"
 #include "history/entries.h"
 
 struct kap_json;            /* base/json.h */

@@ -5,8 +5,8 @@
  * paths are /config, /config/SECTION and /config/SECTION/ELEMENT. */
 #include "api/v1/resource.h"
 
-#include "base/json_member.h"
-#include "base/percent.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
 #include "config/config.h"
 #include "config/definitions/overrides.h"
 

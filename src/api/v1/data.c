@@ -3,7 +3,7 @@
 #include "api/v1/resource.h"
 
 #include "base/data/block.h"
-#include "base/json_member.h"
+#include "base/encoding/json_member.h"
 #include "stream/engine/engine.h"
 #include "net/influxdb/query.h"
 

@@ -1,8 +1,8 @@
 /* /alerts/dead-letters: lists, replays (sends again) and deletes dead letters. A dead letter is an alert event whose
  * delivery to a handler was given up. Each member of a cluster stores its own, but any member serves requests for those
  * of all members. */
-#include "api/v1/merged_list.h"
-#include "api/v1/proxy.h"
+#include "api/v1/forwarding/merged_list.h"
+#include "api/v1/forwarding/proxy.h"
 #include "api/v1/resource.h"
 #include "cluster/alerts/alerts_api.h"
 

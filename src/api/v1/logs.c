@@ -6,14 +6,14 @@
  *
  * The format is logfmt, or JSON if the client accepts it. In JSON, the tags and the fields of a logged point are nested
  * objects. */
-#include "api/v1/proxy.h"
+#include "api/v1/forwarding/proxy.h"
 #include "api/v1/resource.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 /* The limit of unsent output for one client. Further lines are dropped, and a logfmt client gets a line with their
  * number. */

@@ -2,8 +2,8 @@
  * "/options/to/0", whose *steps* are object keys or array indexes. The error texts follow those of Kapacitor 1.5.7. */
 #include "api/v1/patch.h"
 
-#include "base/mem.h"
-#include "base/str.h"
+#include "base/memory/mem.h"
+#include "base/text/str.h"
 
 #define MAX_OPERATIONS 1000
 

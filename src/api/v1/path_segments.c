@@ -3,8 +3,8 @@
 #include "api/v1/path_segments.h"
 
 #include "api/http/request.h"
-#include "base/percent.h"
-#include "base/url.h"
+#include "base/encoding/percent.h"
+#include "base/network/url.h"
 
 static struct kap_str skip_bytes(struct kap_str s, size_t n)
 {

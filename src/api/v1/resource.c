@@ -2,11 +2,11 @@
  * imitate those of Go's libraries, so that clients get the same messages as from Kapacitor 1.5.7. */
 #include "api/v1/resource.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 #include <jansson.h>
 

@@ -5,7 +5,7 @@
 #define KAP_API_V1_RESOURCE_H
 
 #include "api/v1/api.h"
-#include "base/json.h"
+#include "base/encoding/json.h"
 
 /* The tables of routes, which the daemon registers with the HTTP server. Each ends with a NULL method. */
 extern const struct kap_route kap_routes_basic[], kap_routes_write[], kap_routes_tasks[], kap_routes_templates[],

@@ -3,13 +3,13 @@
  *   POST /scripts/check  Parses and evaluates a script. Returns its errors and warnings with their positions, its
  *                        tunable values, its databases, its type, and where its alerts would go.
  *   GET  /scripts/words  Returns the words of the language. */
-#include "api/v1/recording.h"
+#include "api/v1/offline/recording.h"
 
-#include "base/json_member.h"
-#include "alerts/state/topics.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "alerts/state/topics/topics.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/graph.h"
-#include "stream/nodes/alert_fields.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 

@@ -3,8 +3,8 @@
  * server/backup.c. */
 #include "api/v1/resource.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 #include <jansson.h>
 

@@ -3,15 +3,15 @@
  *
  * This file only reads the parameters of requests, and forwards a request to another member of the cluster if the task
  * runs there. tasks/task.h parses the bodies, does the work, and writes the JSON of the responses. */
-#include "api/v1/cluster_activity.h"
-#include "api/v1/access.h"
-#include "api/v1/proxy.h"
-#include "api/v1/proxy_rpc.h"
+#include "api/v1/cluster/cluster_activity.h"
+#include "api/v1/accounts/access.h"
+#include "api/v1/forwarding/proxy.h"
+#include "api/v1/forwarding/proxy_rpc.h"
 #include "api/v1/resource.h"
 #include "api/v1/validation.h"
-#include "base/actor.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/daemon/actor.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
 #include "tasks/offline/replay/replay.h"

@@ -3,12 +3,12 @@
  * of a handler. */
 #include "api/v1/resource.h"
 
-#include "alerts/state/topics.h"
-#include "api/v1/access.h"
+#include "alerts/state/topics/topics.h"
+#include "api/v1/accounts/access.h"
 #include "api/v1/patch.h"
 #include "api/v1/path_segments.h"
 #include "api/v1/validation.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "cluster/alerts/alerts_api.h"
 #include "config/definitions/handlers.h"
 #include "lang/pipeline/handler.h"

@@ -4,10 +4,10 @@
  * Prometheus server, the *store*. */
 #include "api/v1/validation.h"
 
-#include "api/v1/recording.h"
+#include "api/v1/offline/recording.h"
 #include "api/validation/validation.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/definitions/overrides.h"
 #include "net/prometheus/client.h"
 #include "tasks/rule_files.h"

@@ -8,11 +8,11 @@
  * refused as a whole. */
 #include "api/v1/write.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
 #include "config/config.h"

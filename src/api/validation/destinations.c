@@ -3,9 +3,9 @@
  * a destination, because users who may only read get them too. */
 #include "api/validation/internal.h"
 
-#include "alerts/handlers/mail.h"
+#include "alerts/handlers/mail/mail.h"
 #include "alerts/notify/service.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "config/config.h"
 
 /* For each kind of handler, the option with its destination, and another one that can replace it. The service's section

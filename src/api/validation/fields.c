@@ -4,9 +4,9 @@
  * For each name, it walks up from the node that reads it. It says nothing if it meets a node that may set any field. */
 #include "api/validation/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "stream/nodes/aggregates/reduce.h"
 #include "stream/nodes/nodes.h"
-#include "stream/nodes/reduce.h"
 #include "stream/runtime/node.h"
 
 /* The walk ends after this number of nodes, so that the time grows linearly with a long script. */

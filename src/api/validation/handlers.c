@@ -4,13 +4,13 @@
 #include "api/validation/internal.h"
 
 #include "alerts/handlers/handlers.h"
-#include "alerts/notify/event_template.h"
-#include "alerts/notify/group_texts.h"
+#include "alerts/notify/content/event_template.h"
+#include "alerts/notify/content/group_texts.h"
 #include "alerts/notify/service.h"
-#include "alerts/state/routing.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/topics/routing.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/config.h"
 
 const char *kap_suggest_handler_kind(const char *kind)

@@ -9,9 +9,9 @@
 #define KAP_API_VALIDATION_INTERNAL_H
 
 #include "api/validation/validation.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "lang/tick/tick.h"
-#include "stream/nodes/alert_outline.h"
+#include "stream/nodes/alert/alert_outline.h"
 
 /* The definition that a finding is about. */
 struct subject {

@@ -7,7 +7,7 @@
  * certain is reported. */
 #include "api/validation/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/regex.h"
 
 /* The possible results of a condition when some of its values are unknown. */

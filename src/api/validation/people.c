@@ -6,7 +6,7 @@
  * not contain. */
 #include "api/validation/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "oncall/oncall.h"
 #include "oncall/schedule.h"
 

@@ -3,11 +3,11 @@
  * and warnings) to the struct validation. */
 #include "api/validation/internal.h"
 
-#include "alerts/state/topics.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/topics/topics.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/config.h"
-#include "stream/nodes/alert_fields.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
 

@@ -8,9 +8,9 @@
  * which summarize their topic, tags and event IDs. */
 #include "api/validation/internal.h"
 
-#include "alerts/state/routing.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "alerts/state/topics/routing.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "tasks/outlines.h"
 
 /* The maximum number of stored tasks that are reported for dropping the tags of one handler. */

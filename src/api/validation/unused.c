@@ -3,8 +3,8 @@
  * one of several. */
 #include "api/validation/internal.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "oncall/oncall.h"
 #include "oncall/schedule.h"
 

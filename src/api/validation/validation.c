@@ -2,8 +2,8 @@
  * warnings). validation.h shows both formats, and the other files of this folder check one kind of definition each. */
 #include "api/validation/internal.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -11,9 +11,9 @@
 #ifndef KAP_BASE_DATA_BINARY_H
 #define KAP_BASE_DATA_BINARY_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/value.h"
+#include "base/memory/arena.h"
 
 #include <endian.h>
 

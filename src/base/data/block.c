@@ -2,7 +2,7 @@
  * in a growing array, and their fields and strings in the block's arena. */
 #include "base/data/block.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 struct kap_block *kap_block_new(const struct kap_sym *name, const struct kap_tags *tags, bool by_name)
 {

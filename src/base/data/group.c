@@ -6,11 +6,11 @@
  * them. */
 #include "base/data/group.h"
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/group_census.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
-#include "base/table.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
+#include "base/containers/table.h"
 #include "base/data/tags_private.h"
 
 /* An interned list of dimensions. There is one for each distinct list, and for each measurement if that is a dimension.

@@ -6,7 +6,7 @@
 #ifndef KAP_BASE_DATA_JSON_SPLIT_H
 #define KAP_BASE_DATA_JSON_SPLIT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_json_split {
     /* Size limit of one document, or 0 for no limit. */

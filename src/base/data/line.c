@@ -11,7 +11,7 @@
 #include "base/data/cell.h"
 #include "base/data/line_private.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdio.h>
 

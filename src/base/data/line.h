@@ -15,10 +15,10 @@
 #ifndef KAP_BASE_DATA_LINE_H
 #define KAP_BASE_DATA_LINE_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/point.h"
 #include "base/data/series.h"
+#include "base/memory/arena.h"
 
 /* Longest series key (the measurement and tags of a line), in bytes. */
 #define KAP_LINE_KEY_MAX 65535

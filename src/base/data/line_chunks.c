@@ -6,7 +6,7 @@
  * only while a chunk is parsed. */
 #include "base/data/line_private.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/line_message.h"
 
 enum { REST_KEPT_BYTES = 64 << 10 }; /* A larger buffer for incomplete lines is freed after the body. */

@@ -18,7 +18,7 @@
 #include "base/data/line_private.h"
 #include "base/data/line_sorted.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #ifdef __SSE2__
 #include <emmintrin.h>

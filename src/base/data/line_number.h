@@ -8,7 +8,7 @@
 #ifndef KAP_BASE_DATA_LINE_NUMBER_H
 #define KAP_BASE_DATA_LINE_NUMBER_H
 
-#include "base/number.h"
+#include "base/numbers/number.h"
 #include "base/data/value.h"
 
 #include <string.h>

@@ -11,7 +11,7 @@
 #ifndef KAP_BASE_DATA_LINE_PRIVATE_H
 #define KAP_BASE_DATA_LINE_PRIVATE_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/line.h"
 
 #include <stdatomic.h>

@@ -9,8 +9,8 @@
 #include "base/data/line_private.h"
 #include "base/data/line_sorted.h"
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -6,7 +6,7 @@
  * Sets are published in the family with a compare-and-swap, without a lock. */
 #include "base/data/line_sorted.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/line_private.h"
 
 #include <assert.h>

@@ -4,8 +4,8 @@
  * which characters must be escaped in which part of a line. */
 #include "base/data/line.h"
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 
 #include <math.h>
 

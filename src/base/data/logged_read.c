@@ -8,7 +8,7 @@
  * only when a point needs it. */
 #include "base/data/logged.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/line_private.h"

@@ -11,7 +11,7 @@
  * and shape. The previous point would give slightly smaller differences, but readers could then skip no block. */
 #include "base/data/logged.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/logged_float.h"

@@ -6,7 +6,7 @@
  *    90-9f         small array      c4-c6  bin 8 to 32    d9-db  str 8 to 32
  *    a0-bf         short string     ca, cb float 32, 64   c7-c9, d4-d8  extension */
 #include "base/data/msgpack.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* --- Reading --- */
 

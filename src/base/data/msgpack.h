@@ -11,7 +11,7 @@
 #ifndef KAP_BASE_DATA_MSGPACK_H
 #define KAP_BASE_DATA_MSGPACK_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/value.h"
 
 /* KAP_MSGPACK_MORE means that the input is incomplete. KAP_MSGPACK_BAD means that no further bytes can make it

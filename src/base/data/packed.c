@@ -7,8 +7,8 @@
  * time and shape as the previous one and the next series index, so its head is the single byte NEXT_SERIES. */
 #include "base/data/packed.h"
 
-#include "base/prefetch.h"
-#include "base/mem.h"
+#include "base/memory/prefetch.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/cell.h"
 #include "base/data/line_private.h"

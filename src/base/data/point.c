@@ -2,7 +2,7 @@
  * then the text of its strings. */
 #include "base/data/point.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 const struct kap_value *kap_point_field(const struct kap_point *p, const struct kap_sym *key)
 {

@@ -9,9 +9,9 @@
 #ifndef KAP_BASE_DATA_POINT_H
 #define KAP_BASE_DATA_POINT_H
 
-#include "base/arena.h"
 #include "base/data/group.h"
 #include "base/data/value.h"
+#include "base/memory/arena.h"
 
 struct kap_field {
     const struct kap_sym *key;

@@ -4,7 +4,7 @@
 #ifndef KAP_BASE_DATA_PROTOBUF_H
 #define KAP_BASE_DATA_PROTOBUF_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 #include <stdint.h>
 #include <string.h>

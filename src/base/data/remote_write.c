@@ -4,9 +4,9 @@
  * predicts, which usually saves that work. */
 #include "base/data/remote_write.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "base/data/line_private.h"
 #include "base/data/protobuf.h"
 

@@ -5,7 +5,7 @@
  * Version 2.0 stores each string once in a symbol table, and labels refer to it by index. Version 1.0 repeats the
  * strings in every series. A small request can therefore become very large, which is why the output has a size limit.
  * Functions that return bool return false for malformed input. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/protobuf.h"
 #include "base/data/remote_write.h"

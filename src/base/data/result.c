@@ -3,10 +3,10 @@
  * point. */
 #include "base/data/result.h"
 
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/sort.h"
+#include "base/containers/sort.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/gotime.h"
 
 #include <math.h>
 

@@ -12,7 +12,7 @@
 #ifndef KAP_BASE_DATA_RESULT_H
 #define KAP_BASE_DATA_RESULT_H
 
-#include "base/json.h"
+#include "base/encoding/json.h"
 #include "base/data/point.h"
 
 struct kap_row {

@@ -6,13 +6,13 @@
  * readers need no reference count on each series. */
 #include "base/data/series.h"
 
-#include "base/buf.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
-#include "base/table.h"
+#include "base/containers/buf.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
+#include "base/containers/table.h"
 #include "base/data/tags_private.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 /* An epoch, which all pins taken during it share. An epoch ends when series are evicted. These series are freed once
  * neither this epoch nor an earlier one is pinned. */

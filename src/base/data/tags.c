@@ -3,8 +3,8 @@
 #include "base/data/tags_private.h"
 #include <stdatomic.h>
 
-#include "base/mem.h"
-#include "base/small_alloc.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 
 static struct kap_tags empty = { .refs = 1 };
 const struct kap_tags *const kap_tags_empty = &empty;

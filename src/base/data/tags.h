@@ -4,7 +4,7 @@
 #ifndef KAP_BASE_DATA_TAGS_H
 #define KAP_BASE_DATA_TAGS_H
 
-#include "base/sym.h"
+#include "base/containers/sym.h"
 
 struct kap_tag {
     const struct kap_sym *key;

@@ -4,7 +4,7 @@
 #ifndef KAP_BASE_DATA_VALUE_H
 #define KAP_BASE_DATA_VALUE_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_regex;
 

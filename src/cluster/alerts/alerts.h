@@ -11,15 +11,15 @@
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_H
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
-#include "alerts/notify/dispatch.h"
-#include "alerts/state/topics.h"
+#include "alerts/notify/dispatcher/dispatch.h"
+#include "alerts/state/topics/topics.h"
 #include "alerts/silences/silences.h"
-#include "base/liveness.h"
+#include "base/daemon/liveness.h"
 #include "config/config.h"
 #include "cluster/log/driver.h"
 #include "cluster/membership/cluster.h"
 #include "history/history.h"
-#include "base/loop.h"
+#include "base/threads/loop.h"
 #include "config/definitions/overrides.h"
 
 #define KAP_TASK_ALERTS_TOPIC "kapacitor" /* The topic of the alerts about the server's own problems. */

@@ -4,8 +4,8 @@
  * call to the control loop for data that belongs to it. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 /* --- Pending deliveries --- */
 

@@ -8,7 +8,7 @@
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_API_H
 #define KAP_CLUSTER_ALERTS_ALERTS_API_H
 
-#include "alerts/notify/dispatch.h"
+#include "alerts/notify/dispatcher/dispatch.h"
 
 struct kap_alerts;
 struct kap_json; /* Defined in base/json.h. */

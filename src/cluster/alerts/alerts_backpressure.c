@@ -8,7 +8,7 @@
  * members have it too. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "base/stopping.h"
+#include "base/daemon/stopping.h"
 
 /* Maximum number of pending events that exist only in this member's memory. With fast handlers, events are never
  * stored, so this limits how far tasks are ahead of the handlers. With slow handlers, tasks wait until the events are

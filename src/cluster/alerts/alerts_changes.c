@@ -9,8 +9,8 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
-#include "alerts/state/group_event.h"
-#include "base/mem.h"
+#include "alerts/state/grouping/group_event.h"
+#include "base/memory/mem.h"
 
 /* Interval for checking the silences that end with their alerts, as a silence may name an alert that never changes
  * again. */

@@ -26,7 +26,7 @@
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 #define KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 
-#include "alerts/notify/failing_events.h"
+#include "alerts/notify/dispatcher/failing_events.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/alerts/backlog.h"
@@ -34,7 +34,7 @@
 #include "protocol/replicated_log/replog.h"
 #include "storage/alert_db.h"
 #include "config/definitions/silences.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 /* A list of events that are linked by their `next`. It holds a reference to each. */
 struct events {

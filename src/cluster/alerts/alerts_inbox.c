@@ -7,11 +7,11 @@
  * alerts_api.h and alerts_impl.h document them. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "alerts/state/group_event.h"
-#include "alerts/state/rule.h"
-#include "base/duration.h"
-#include "base/prefetch.h"
-#include "base/mem.h"
+#include "alerts/state/grouping/group_event.h"
+#include "alerts/state/events/rule.h"
+#include "base/time/duration.h"
+#include "base/memory/prefetch.h"
+#include "base/memory/mem.h"
 
 /* Tasks wait once the inbox has this many events. The loop processes them within milliseconds. */
 #define INBOX_EVENTS_MAX 128

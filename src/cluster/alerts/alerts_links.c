@@ -4,12 +4,12 @@
  * own locks. alerts_impl.h and alerts.h document the exported functions. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "alerts/notify/link.h"
-#include "alerts/state/receivers.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/url.h"
+#include "alerts/notify/content/link.h"
+#include "alerts/state/table/receivers.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/time/duration.h"
 #include "config/definitions/action_links.h"
 #include "config/definitions/overrides.h"
 #include "tasks/rule_facts.h"

@@ -8,8 +8,8 @@
  * functions. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "tasks/task.h"
 
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)

@@ -10,8 +10,8 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
-#include "alerts/state/group_event.h"
-#include "base/mem.h"
+#include "alerts/state/grouping/group_event.h"
+#include "base/memory/mem.h"
 
 /* --- Events and rows --- */
 

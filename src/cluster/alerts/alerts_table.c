@@ -10,8 +10,8 @@
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/notify/destination.h"
-#include "alerts/state/threads.h"
-#include "base/mem.h"
+#include "alerts/state/table/threads.h"
+#include "base/memory/mem.h"
 #include "tasks/task.h"
 
 #include <stdatomic.h>

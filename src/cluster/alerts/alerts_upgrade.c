@@ -7,9 +7,9 @@
  * converts everything. alerts_impl.h declares both. */
 #include "cluster/alerts/alerts_impl.h"
 
-#include "base/activity.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 #include "storage/damage.h"
 #include "stream/runtime/snapshot.h"
 

@@ -2,7 +2,7 @@
  * applies only while the backlog is long. */
 #include "cluster/alerts/backlog.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* The smallest allowance of a period. */
 enum { ALLOWANCE_MIN = KAP_BACKLOG_MAX / 4 };

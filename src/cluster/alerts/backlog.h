@@ -7,7 +7,7 @@
 #ifndef KAP_CLUSTER_ALERTS_BACKLOG_H
 #define KAP_CLUSTER_ALERTS_BACKLOG_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #include <stdbool.h>
 #include <stdint.h>

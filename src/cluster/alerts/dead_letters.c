@@ -2,11 +2,11 @@
  * letter. Its event stays in the database on disk, and is read for a replay. */
 #include "cluster/alerts/dead_letters.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
+#include "base/daemon/quarantine.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 struct letter {
     uint64_t id;

@@ -8,8 +8,8 @@
 #ifndef KAP_CLUSTER_ALERTS_DEAD_LETTERS_H
 #define KAP_CLUSTER_ALERTS_DEAD_LETTERS_H
 
-#include "alerts/notify/dispatch.h"
-#include "base/json.h"
+#include "alerts/notify/dispatcher/dispatch.h"
+#include "base/encoding/json.h"
 #include "storage/alert_db.h"
 
 enum { KAP_DEAD_LETTERS_MAX = 10000 };

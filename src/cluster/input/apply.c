@@ -8,15 +8,15 @@
  * that it has missed. The input log is this member's record of its points on disk. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
-#include "base/thread.h"
-#include "base/wakeups.h"
+#include "base/daemon/quarantine.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/threads/wakeups.h"
 #include "cluster/input/entries.h"
 #include "inputs/log/log.h"
 #include "stream/engine/messages.h"
-#include "stream/nodes/sideload_reload.h"
+#include "stream/nodes/sideload/sideload_reload.h"
 
 enum {
     FULL_BYTES = 8 << 20,    /* When this many bytes are queued, the leader is asked to add no more entries. */

@@ -4,7 +4,7 @@
  * an unconfirmed write are released by recording a lower count. */
 #include "cluster/input/arrivals.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <assert.h>
 

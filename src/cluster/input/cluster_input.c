@@ -9,11 +9,11 @@
  * only it has. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "cluster/input/sideload_offers.h"
 
-#include "base/thread.h"
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
+#include "base/threads/thread.h"
 #include "cluster/side_effects/standby.h"
 #include "inputs/log/log.h"
 

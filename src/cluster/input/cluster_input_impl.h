@@ -35,11 +35,11 @@
 #ifndef KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
 #define KAP_CLUSTER_INPUT_CLUSTER_INPUT_IMPL_H
 
-#include "base/activity.h"
+#include "base/containers/map.h"
 #include "base/data/binary.h"
-#include "base/lock.h"
-#include "base/map.h"
-#include "base/random.h"
+#include "base/numbers/random.h"
+#include "base/threads/activity.h"
+#include "base/threads/lock.h"
 #include "cluster/input/arrivals.h"
 #include "cluster/input/cluster_input.h"
 #include "protocol/replicated_log/input.h"

@@ -4,8 +4,8 @@
  * declare the functions. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
 
 void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points)
 {

@@ -6,8 +6,8 @@
  * default settings has no definition. Within a definition, "forward" is true if it is missing. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
 
 #include <jansson.h>
 

@@ -3,7 +3,7 @@
 #include "cluster/input/dedup_markers.h"
 
 #include "base/data/binary.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static const struct kap_dedup_marker default_marker;
 

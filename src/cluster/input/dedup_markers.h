@@ -7,7 +7,7 @@
 #ifndef KAP_CLUSTER_INPUT_DEDUP_MARKERS_H
 #define KAP_CLUSTER_INPUT_DEDUP_MARKERS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* These numbers are part of the protocol. */
 enum kap_dedup_marker_kind {

@@ -7,8 +7,8 @@
  * input log. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "inputs/log/feed.h"
 #include "tasks/checkpoint.h"
 

@@ -5,7 +5,7 @@
  * replicated log, expressed as a time. dedup_window_impl.h describes the layout. */
 #include "cluster/input/dedup_window_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #ifndef KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 #define KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "cluster/input/hashes.h"
 
 #define KAP_DEDUP_WINDOW_NS (15 * KAP_MINUTE)

@@ -12,7 +12,7 @@
  *   own. */
 #include "cluster/input/dedup_window_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* A cursor over a batch, which is at one chunk of its points. The functions below take an index `i` within that
  * chunk. */

@@ -7,7 +7,7 @@
  *   format 2  MAGIC, versions, head, block..., (number of a block's notes, note...)..., newest time... */
 #include "cluster/input/dedup_window_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #define MAGIC KAP_STR("known 2\n")
 

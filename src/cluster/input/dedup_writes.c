@@ -8,7 +8,7 @@
  * log, expressed as a time. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/services.h"
 
 /* Returns the marker of a point, without its number. `is_dated` means that the server has assigned the point's time. */

@@ -10,7 +10,7 @@
  *   control           CONTROL_FLAG   subject    its kind as a digit   the wall clock */
 #include "cluster/input/entries.h"
 
-#include "base/random.h"
+#include "base/numbers/random.h"
 #include "cluster/input/cluster_input_impl.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
 #ifndef KAP_CLUSTER_INPUT_ENTRIES_H
 #define KAP_CLUSTER_INPUT_ENTRIES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "stream/engine/control_entries.h"
 
 enum cluster_input_entry_kind {

@@ -3,7 +3,7 @@
  * stored and sent to other members, so they must not change. */
 #include "cluster/input/hashes.h"
 
-#include "base/prefetch.h"
+#include "base/memory/prefetch.h"
 
 enum { FETCH_AHEAD = 64 }; /* By how many points the prefetch is ahead. */
 

@@ -17,8 +17,8 @@
  * declares them, and has the state of a merge. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "inputs/log/log.h"
 
 /* Pause before the members are asked again. */

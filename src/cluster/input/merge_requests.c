@@ -12,7 +12,7 @@
  * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/packed.h"
 #include "inputs/log/feed.h"
 

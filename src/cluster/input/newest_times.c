@@ -2,7 +2,7 @@
  * table to find its elements. Series that have left the dedup window are dropped when the array is full. */
 #include "cluster/input/newest_times.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <assert.h>
 

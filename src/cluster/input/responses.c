@@ -7,8 +7,8 @@
  * control loop. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
+#include "base/memory/mem.h"
 #include "inputs/log/feed.h"
 #include "protocol/replicated_log/calls.h"
 

@@ -2,11 +2,11 @@
  * those with protocol 6, have no say. */
 #include "cluster/input/sideload_offers.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/pb.h"
+#include "base/encoding/pb.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "cluster/input/cluster_input_impl.h"
-#include "stream/nodes/sideload_reload.h"
+#include "stream/nodes/sideload/sideload_reload.h"
 
 /* Fills in this member's offer, whose values are allocated in `arena`. `is_caller` means that this member asks itself. */
 static void make_offer(const struct kap_cluster_input *o, const Kap__Rpc__SideloadQuery *query, bool is_caller,

@@ -7,7 +7,7 @@
 #ifndef KAP_CLUSTER_INPUT_SIDELOAD_OFFERS_H
 #define KAP_CLUSTER_INPUT_SIDELOAD_OFFERS_H
 
-#include "stream/nodes/sideload_source.h"
+#include "stream/nodes/sideload/sideload_source.h"
 
 struct kap_cluster_input;
 

@@ -6,13 +6,13 @@
  * cluster_input_read_sideloads() (cluster_input_impl.h) serves its RPC, and apply.c applies its entry. */
 #include "cluster/input/cluster_input_impl.h"
 
+#include "base/containers/map.h"
+#include "base/daemon/timeouts.h"
 #include "base/data/binary.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/pb.h"
-#include "base/thread.h"
-#include "base/timeouts.h"
-#include "stream/nodes/sideload_reload.h"
+#include "base/encoding/pb.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "stream/nodes/sideload/sideload_reload.h"
 
 /* Appends the key, the name and the hash of a folder to a list, unless the folder could not be read. */
 static void add_hash(void *hashes, const struct kap_sideload_source *source, uint64_t files_hash)

@@ -11,7 +11,7 @@
  * cluster_input_add_trailer() changes the digest of a write that needs its own. */
 #include "cluster/input/cluster_input_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #define HAS_BOOKMARK (1u << 31) /* This bit of the size is set if there is a bookmark. */
 enum {

@@ -9,12 +9,12 @@
  * joins one resubmits the points that only it has. */
 #include "cluster/input/cluster_input_impl.h"
 
+#include "base/daemon/quarantine.h"
 #include "base/data/binary.h"
 #include "base/data/packed.h"
-#include "base/lock_order.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
-#include "base/wakeups.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
+#include "base/threads/wakeups.h"
 #include "cluster/input/entries.h"
 
 #include <assert.h>

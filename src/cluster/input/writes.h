@@ -7,7 +7,7 @@
 #define KAP_CLUSTER_INPUT_WRITES_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_input; /* Defined in stream/engine/engine.h. */
 struct kap_write;

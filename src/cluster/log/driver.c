@@ -1,11 +1,11 @@
 /* Connects the replicated log to the network, the clock and the server's log. driver.h documents the functions. */
 #include "cluster/log/driver.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/wakeups.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/threads/wakeups.h"
+#include "base/time/duration.h"
 #include "protocol/replicated_log/health.h"
 #include "storage/stall.h"
 

@@ -12,8 +12,8 @@
 #ifndef KAP_CLUSTER_LOG_DRIVER_H
 #define KAP_CLUSTER_LOG_DRIVER_H
 
-#include "base/liveness.h"
-#include "base/loop.h"
+#include "base/daemon/liveness.h"
+#include "base/threads/loop.h"
 #include "cluster/membership/cluster.h"
 #include "config/config.h"
 

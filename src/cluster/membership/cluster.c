@@ -6,8 +6,8 @@
  * in a callback of its own, because the state machines must not be re-entered from their outputs. It also publishes
  * liveness, the placement (which members run each task) and the clocks for other threads, under the cluster's lock. */
 #include "cluster/membership/cluster_impl.h"
-#include "base/mem.h"
-#include "base/timeouts.h"
+#include "base/memory/mem.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/members/keyring.h"
 #include "storage/stall.h"
 #include <stdio.h>

@@ -15,13 +15,13 @@
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 
-#include "base/members.h"
-#include "base/stats.h"
+#include "base/daemon/members.h"
+#include "base/daemon/stats.h"
 #include "protocol/catalog/catalog.h"
-#include "base/liveness.h"
+#include "base/daemon/liveness.h"
 #include "protocol/members/placement.h"
 #include "config/config.h"
-#include "base/loop.h"
+#include "base/threads/loop.h"
 #include "storage/identity.h"
 
 struct kap_cluster;

@@ -4,8 +4,8 @@
  * document the exported functions. */
 #include "cluster/membership/cluster_impl.h"
 
-#include "base/address.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
 #include "net/gossip/addr.h"
 
 #include <strings.h>

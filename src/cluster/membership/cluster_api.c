@@ -3,10 +3,10 @@
  * loop. So each puts its arguments and results into a small struct, and runs a function named .._on_loop there.
  * kap_cluster_command_finished() and kap_cluster_get_member_status() (cluster_impl.h) run on that loop themselves. */
 #include "cluster/membership/cluster_impl.h"
-#include "base/address.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/shadow.h"
+#include "base/network/address.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/daemon/shadow.h"
 #include "cluster/membership/http_client.h"
 #include <jansson.h>
 #include <stdio.h>

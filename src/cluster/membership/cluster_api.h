@@ -7,8 +7,8 @@
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_API_H
 
 #include "base/error.h"
-#include "base/str.h"
-#include "base/uuid.h"
+#include "base/numbers/uuid.h"
+#include "base/text/str.h"
 
 struct kap_buf;
 struct kap_cluster;

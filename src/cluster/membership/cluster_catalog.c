@@ -6,7 +6,7 @@
  * kap_cluster_copy_definitions() (cluster.h) copies that file for a backup. Everything but the latter and on_stored()
  * runs on the control loop. */
 #include "cluster/membership/cluster_impl.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "storage/stall.h"
 #include <jansson.h>
 

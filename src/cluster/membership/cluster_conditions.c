@@ -4,7 +4,7 @@
  * document the exported functions. */
 #include "cluster/membership/cluster_impl.h"
 
-#include "base/base64.h"
+#include "base/encoding/base64.h"
 
 #include <stdatomic.h>
 

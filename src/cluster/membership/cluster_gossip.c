@@ -4,9 +4,9 @@
  * kept with the replicated definitions as a key ring (protocol/members/keyring.h). cluster_impl.h documents the
  * exported functions. Everything runs on the control loop. */
 #include "cluster/membership/cluster_impl.h"
-#include "base/base64.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "protocol/members/keyring.h"
 #include <openssl/crypto.h>
 #include <netinet/in.h>

@@ -13,8 +13,8 @@
 #include "net/rpc/tls.h"
 #include "cluster/membership/cluster.h"
 #include "storage/catalog_db.h"
-#include "base/duration.h"
-#include "base/lock.h"
+#include "base/time/duration.h"
+#include "base/threads/lock.h"
 
 /* A link that times out sooner than this after it came up is short-lived. */
 #define KAP_CLUSTER_STABLE_LINK_NS (15 * KAP_S)

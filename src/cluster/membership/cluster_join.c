@@ -8,9 +8,9 @@
  * checks these addresses by HTTP and reports such servers. */
 #include "cluster/membership/cluster_impl.h"
 
-#include "base/address.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/time/duration.h"
 #include "cluster/membership/http_client.h"
 
 #include <jansson.h>

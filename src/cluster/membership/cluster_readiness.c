@@ -8,8 +8,8 @@
  * have found their catalogs of definitions equal. */
 #include "cluster/membership/cluster_impl.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "protocol/catalog/outline.h"
 
 /* A member that agrees with one other member waits this long to agree with all. */

@@ -15,11 +15,11 @@
  * recovery. */
 #include "cluster/membership/cluster_impl.h"
 
-#include "base/files.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/shadow.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/daemon/shadow.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 #include "storage/damage.h"

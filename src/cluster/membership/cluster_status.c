@@ -3,14 +3,14 @@
  * functions are called on other threads. They read what the cluster publishes under its lock, or run a function named
  * .._on_loop on the control loop and wait for it. */
 #include "cluster/membership/cluster_impl.h"
-#include "base/address.h"
-#include "base/base64.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/network/address.h"
+#include "base/encoding/base64.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/daemon/problems.h"
 #include "base/version.h"
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/members/keyring.h"
 #include <openssl/crypto.h>
 #include <stdio.h>

@@ -2,11 +2,11 @@
  * to the control loop, so each operation runs there while its caller waits. A definition that has caused crashes is
  * quarantined (base/quarantine.h), and this file hides it from the registry. */
 #include "cluster/membership/definitions.h"
-#include "base/map.h"
-#include "base/actor.h"
-#include "base/mem.h"
-#include "base/lock.h"
-#include "base/quarantine.h"
+#include "base/containers/map.h"
+#include "base/daemon/actor.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/daemon/quarantine.h"
 #include "config/definitions/users.h"
 
 struct kap_catalog_definitions {

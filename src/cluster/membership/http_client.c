@@ -1,9 +1,9 @@
 /* Implements the blocking HTTP client of http_client.h on top of net/http/client.h. It also tracks whether a failed request may have reached the endpoint, so that the caller
  * knows whether another member can safely repeat it. */
 #include "cluster/membership/http_client.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/redact.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/text/redact.h"
 #include "base/version.h"
 #include "net/http/client.h"
 #include <curl/curl.h>

@@ -2,8 +2,8 @@
  * admin, and joins or leaves a cluster. */
 #include "cluster/membership/open_port.h"
 
-#include "base/log.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
 #include "cluster/membership/cluster_impl.h"
 
 /* Returns whether another cluster needs a join token or the shared secret to add this server. The admin of the

@@ -3,11 +3,11 @@
  * on a condition variable. */
 #include "cluster/membership/peers.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/pool.h"
-#include "base/stopping.h"
-#include "base/thread.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/threads/pool.h"
+#include "base/daemon/stopping.h"
+#include "base/threads/thread.h"
 #include "net/rpc/wire.h"
 #include "cluster/membership/cluster_impl.h"
 

@@ -11,7 +11,7 @@
 #ifndef KAP_CLUSTER_RECORDS_RECORDS_H
 #define KAP_CLUSTER_RECORDS_RECORDS_H
 
-#include "base/clock.h"
+#include "base/time/clock.h"
 #include "history/record_pages.h"
 
 struct kap_peers; /* Defined in cluster/membership/peers.h. */

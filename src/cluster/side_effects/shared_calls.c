@@ -4,9 +4,9 @@
  * this member has to make the call. */
 #include "cluster/side_effects/shared_calls.h"
 
-#include "base/lock.h"
-#include "base/mem.h"
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 #include "protocol/replicated_log/calls.h"
 
 #define CANCEL_POLL_NS (100 * KAP_MS) /* How often a waiting thread checks kap_shared_call_spec.cancel. */

@@ -7,7 +7,7 @@
 #ifndef KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
 #define KAP_CLUSTER_SIDE_EFFECTS_SHARED_CALLS_H
 
-#include "base/shared_call.h"
+#include "base/daemon/shared_call.h"
 #include "cluster/log/driver.h"
 #include "cluster/membership/peers.h"
 

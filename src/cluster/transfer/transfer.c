@@ -9,10 +9,10 @@
  * that log, expressed as a time. A run is one version of an enabled task. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/lock_order.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock_order.h"
+#include "base/threads/thread.h"
 #include "net/rpc/wire.h"
 
 #include <assert.h>

@@ -7,7 +7,7 @@
  * The replicas of a template's tasks receive a state from another member instead, as there may be thousands of them. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #define RUN_END_WAIT_NS (1 * KAP_S) /* How long to wait for other members to get ready, and for a replica to stop. */
 /* Timeout of a status request. An unreachable member must not keep this one from proposing its entry. */

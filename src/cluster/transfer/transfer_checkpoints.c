@@ -9,7 +9,7 @@
  * view. A member that joins a view gets in sync by a merge. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/rpc/wire.h"
 
 /* The write rate that is assumed when waiting for the receiver to store a checkpoint. */

@@ -32,14 +32,14 @@
 #ifndef KAP_CLUSTER_TRANSFER_TRANSFER_IMPL_H
 #define KAP_CLUSTER_TRANSFER_TRANSFER_IMPL_H
 
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
 #include "cluster/transfer/transfer.h"
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/ordered_input.h"
 #include "inputs/log/feed.h"
 #include "protocol/members/state_source.h"
 #include "tasks/task.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 #include <stdatomic.h>
 
 /* Default timeout of an RPC. */

@@ -10,8 +10,8 @@
  * member, and these await their state from there. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "net/rpc/wire.h"
 #include "tasks/checkpoint.h"
 

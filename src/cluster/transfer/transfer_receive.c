@@ -15,8 +15,8 @@
  * - Outputs: the alerts and requests of a task. A replay does not repeat those that the cluster knows were made. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 

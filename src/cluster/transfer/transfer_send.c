@@ -12,8 +12,8 @@
  * backfill is its reading of past points before it starts. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/mem.h"
-#include "base/pool.h"
+#include "base/memory/mem.h"
+#include "base/threads/pool.h"
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 

@@ -3,7 +3,7 @@
  * exported functions. They block, so they must not run on the control loop. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/rpc/wire.h"
 
 /* Maximum number of tasks in one status request. */

@@ -3,9 +3,9 @@
  * first kept in memory, and stored later. */
 #include "config/definitions/action_links.h"
 
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "config/definitions/users_impl.h"
 
 /* Prefixes of the IDs of keys and of use counts. No valid user name begins with them. */

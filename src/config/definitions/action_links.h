@@ -8,8 +8,8 @@
 #ifndef KAP_CONFIG_DEFINITIONS_ACTION_LINKS_H
 #define KAP_CONFIG_DEFINITIONS_ACTION_LINKS_H
 
-#include "alerts/notify/action_link.h"
-#include "alerts/state/table.h"
+#include "alerts/notify/content/action_link.h"
+#include "alerts/state/table/table.h"
 #include "config/definitions/users.h"
 
 #define KAP_ACTION_LINK_VALID_S INT64_C(604800) /* A link is valid for 7 days. */

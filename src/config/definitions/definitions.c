@@ -7,9 +7,9 @@
  * task blocks, and configuration overrides and database settings, which are reread as a whole. */
 #include "config/definitions/definitions.h"
 
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 
 #include <stdatomic.h>
 

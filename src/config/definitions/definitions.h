@@ -13,7 +13,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_DEFINITIONS_H
 #define KAP_CONFIG_DEFINITIONS_DEFINITIONS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 enum kap_definition_kind {

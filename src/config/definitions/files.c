@@ -2,11 +2,11 @@
  * YAML documents at lines of "---" or "...", and each document is then parsed into a JSON object by base/yaml.h. */
 #include "config/definitions/files.h"
 
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "base/time_input.h"
-#include "base/yaml.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/time_input.h"
+#include "base/encoding/yaml.h"
 #include "alerts/handlers/handlers.h"
 #include "lang/pipeline/bind.h"
 

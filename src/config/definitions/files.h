@@ -7,7 +7,7 @@
 #define KAP_CONFIG_DEFINITIONS_FILES_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 #include <jansson.h>
 

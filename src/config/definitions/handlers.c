@@ -4,8 +4,8 @@
 #include "config/definitions/handlers.h"
 
 #include "alerts/handlers/handlers.h"
-#include "base/mem.h"
-#include "base/lock.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 #include "config/definitions/files.h"
 #include "config/definitions/references.h"
 

@@ -7,7 +7,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_HANDLERS_H
 #define KAP_CONFIG_DEFINITIONS_HANDLERS_H
 
-#include "alerts/state/topics.h"
+#include "alerts/state/topics/topics.h"
 #include "config/definitions/definitions.h"
 
 struct kap_topic_handlers;

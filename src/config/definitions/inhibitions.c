@@ -2,9 +2,9 @@
  * ones to the alert table. */
 #include "config/definitions/inhibitions.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
 #include "config/definitions/files.h"
 
 /* --- Parsing --- */

@@ -8,7 +8,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_INHIBITIONS_H
 #define KAP_CONFIG_DEFINITIONS_INHIBITIONS_H
 
-#include "alerts/state/inhibitions.h"
+#include "alerts/state/inhibition/inhibitions.h"
 #include "config/definitions/definitions.h"
 
 /* Parses an inhibition from a JSON object. The object may repeat `id`, and may have a single string in place of a list.

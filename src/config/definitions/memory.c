@@ -3,8 +3,8 @@
  * calling thread. */
 #include "config/definitions/definitions.h"
 
-#include "base/lock.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 
 struct entry {
     char *id, *json;

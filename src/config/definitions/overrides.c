@@ -3,10 +3,10 @@
  * member, the configuration is rebuilt from the base and all overrides, and published by an atomic pointer. */
 #include "config/definitions/overrides.h"
 
-#include "base/json.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
 
 #include <ctype.h>
 #include <jansson.h>

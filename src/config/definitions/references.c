@@ -2,9 +2,9 @@
  * replaces them by the content of the file or environment variable. */
 #include "config/definitions/references.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 
 #include <stdlib.h>
 #include <strings.h>

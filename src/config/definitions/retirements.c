@@ -1,10 +1,10 @@
 /* Implements config/definitions/retirements.h, which stores retirements of hosts and passes them to the tasks. */
 #include "config/definitions/retirements.h"
 
-#include "base/actor.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/daemon/actor.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 
 #define KEPT_NS (KAP_HOUR * 24 * 7)
 

@@ -5,7 +5,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
 #define KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
 
-#include "alerts/state/retirements.h"
+#include "alerts/state/lifecycle/retirements.h"
 #include "config/definitions/definitions.h"
 
 /* Connects the registry of definitions to the set that tasks read. */

@@ -3,8 +3,8 @@
  * deleted at the next login of any user. */
 #include "config/definitions/sessions.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "config/definitions/users_impl.h"
 
 #define SESSION_PREFIX "_ses:" /* No valid user name begins with this prefix. */

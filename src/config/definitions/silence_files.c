@@ -2,11 +2,11 @@
  * ("file form"), and keeps the stored silences equal to the files in the load directory. */
 #include "config/definitions/silence_files.h"
 
-#include "base/clock.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/gotime.h"
 #include "config/definitions/silences.h"
 
 #include <strings.h>

@@ -4,11 +4,11 @@
  * had seen, so it never applies when the alert opens again later, or after it has become worse. */
 #include "config/definitions/silences.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "config/definitions/silence_files.h"
 
 #define KEEP_EXPIRED_NS (24 * KAP_HOUR) /* How long a silence is kept after it has expired. */

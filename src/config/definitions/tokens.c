@@ -3,8 +3,8 @@
  * "token": {..}}. The empty "db" makes release 0.3.0 keep the entry, without accepting a login by it. */
 #include "config/definitions/tokens.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "config/definitions/users_impl.h"
 
 static char *make_id(struct kap_str secret)

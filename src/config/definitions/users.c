@@ -4,10 +4,10 @@
  * the map. */
 #include "config/definitions/users_impl.h"
 
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 
 #include <crypt.h>
 #include <jansson.h>

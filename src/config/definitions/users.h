@@ -15,7 +15,7 @@
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_H
 #define KAP_CONFIG_DEFINITIONS_USERS_H
 
-#include "base/arena.h"
+#include "base/memory/arena.h"
 #include "config/definitions/definitions.h"
 
 struct kap_users;

@@ -13,9 +13,9 @@
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 #define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "config/definitions/users.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 #include <jansson.h>
 #include <openssl/sha.h>

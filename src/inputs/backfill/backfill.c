@@ -5,8 +5,8 @@
  * script, a second run starts empty for the nodes that lost their state, and the two states are merged at the end. */
 #include "inputs/backfill/backfill.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "inputs/backfill/log_source.h"
 #include "inputs/backfill/sources.h"
 #include "stream/engine/input_buffer.h"

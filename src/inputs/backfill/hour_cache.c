@@ -3,10 +3,10 @@
  * its latest use. */
 #include "inputs/backfill/hour_cache.h"
 
-#include "base/duration.h"
-#include "base/files.h"
-#include "base/gzip.h"
-#include "base/mem.h"
+#include "base/encoding/gzip.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/time/duration.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -2,9 +2,9 @@
  * the log, which calls a function for every point of the query's measurements in a range of time. */
 #include "inputs/backfill/log_source.h"
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 

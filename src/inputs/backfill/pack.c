@@ -2,7 +2,7 @@
  * format. */
 #include "inputs/backfill/pack.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <math.h>
 

@@ -2,9 +2,9 @@
  * series by time with a heap of cursors. */
 #include "inputs/backfill/points.h"
 
-#include "base/heap.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/heap.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/util.h"
 
 /* The packed points of one series, sorted by time. A set may have several entries for the same series. */

@@ -4,8 +4,8 @@
  * skipped. */
 #include "inputs/backfill/reader.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "inputs/backfill/hour_cache.h"
 #include "inputs/backfill/log_source.h"
 #include "inputs/backfill/select.h"

@@ -2,8 +2,8 @@
  * that query than versions 1 and 2, so it is tried second if the first one is refused. */
 #include "inputs/backfill/schema.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "net/influxdb/query.h"
 
 struct field {

@@ -2,8 +2,8 @@
  * queried and when only the needed ones. */
 #include "inputs/backfill/select.h"
 
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 #include "inputs/backfill/condition.h"
 
 /* By default, this many points must all have had a needed field before queries name only those fields. */

@@ -2,9 +2,9 @@
  * (sources.h). Overlapping sources are merged, so that no point is read twice. */
 #include "inputs/backfill/sources.h"
 
-#include "base/mem.h"
-#include "stream/nodes/from.h"
-#include "stream/nodes/stats.h"
+#include "base/memory/mem.h"
+#include "stream/nodes/deadman/stats.h"
+#include "stream/nodes/sources/from.h"
 #include "stream/runtime/plan.h"
 
 /* Returns whether `a` includes the measurement of `b`. A source without a measurement includes all of its database and

@@ -5,9 +5,9 @@
  * selects the fraction. */
 #include "inputs/batch/impl.h"
 
-#include "alerts/state/evaluations.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "alerts/state/lifecycle/evaluations.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/runtime/lookback.h"
 #include "stream/runtime/instance.h"

@@ -11,9 +11,9 @@
 #ifndef KAP_INPUTS_BATCH_BATCH_H
 #define KAP_INPUTS_BATCH_BATCH_H
 
-#include "base/clock.h"
-#include "base/cron.h"
-#include "base/shared_call.h"
+#include "base/time/clock.h"
+#include "base/time/cron.h"
+#include "base/daemon/shared_call.h"
 #include "stream/engine/engine.h"
 #include "net/influxdb/query.h"
 

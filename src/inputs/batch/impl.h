@@ -14,10 +14,10 @@
 #ifndef KAP_INPUTS_BATCH_IMPL_H
 #define KAP_INPUTS_BATCH_IMPL_H
 
-#include "base/heap.h"
-#include "base/map.h"
-#include "base/pool.h"
-#include "base/thread.h"
+#include "base/containers/heap.h"
+#include "base/containers/map.h"
+#include "base/threads/pool.h"
+#include "base/threads/thread.h"
 #include "inputs/batch/batch.h"
 #include "inputs/batch/source.h"
 #include "inputs/batch/store.h"

@@ -7,9 +7,9 @@
  * notice an outage at different times, and agree only through the shared call of each tick. */
 #include "inputs/batch/impl.h"
 
-#include "alerts/state/evaluations.h"
-#include "base/mem.h"
-#include "stream/nodes/query_prom.h"
+#include "alerts/state/lifecycle/evaluations.h"
+#include "base/memory/mem.h"
+#include "stream/nodes/sources/query_prom.h"
 
 enum {
     /* An evaluation stays valid for this many intervals, like the alerts that Prometheus posts. */

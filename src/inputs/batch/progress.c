@@ -6,7 +6,7 @@
 #include "inputs/batch/impl.h"
 
 #include "base/data/binary.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* A report may sync the disk, so a pause follows each one. It grows with each completed query and each byte in the
  * report, up to a limit. */

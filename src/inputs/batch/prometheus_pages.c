@@ -2,7 +2,7 @@
  * prometheus_pages.h. */
 #include "inputs/batch/prometheus_pages.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Initial number of ticks in a page, and its divisor after a failed request. Prometheus allows up to 11,000 steps. */
 enum { PAGE_TICKS = 1024, SHRINK_FACTOR = 4 };

@@ -6,10 +6,10 @@
  * structures and the other terms. */
 #include "inputs/batch/impl.h"
 
-#include "base/gotime.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/runtime/instance.h"
 

@@ -10,9 +10,9 @@
  * One thread, the watcher, follows the clock and reports stores that fail or are slow. It never waits for a store. */
 #include "inputs/batch/impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/engine/ordered_input.h"
 
 #include <assert.h>

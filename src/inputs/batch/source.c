@@ -2,14 +2,14 @@
  * query. source.h describes the interface. */
 #include "inputs/batch/source.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "inputs/batch/prometheus_pages.h"
 #include "net/influxdb/flux.h"
-#include "stream/nodes/query_flux.h"
-#include "stream/nodes/query_prom.h"
-#include "stream/nodes/rule.h"
+#include "stream/nodes/sources/query_flux.h"
+#include "stream/nodes/sources/query_prom.h"
+#include "stream/nodes/prometheus_rule/rule.h"
 
 #include <stdio.h>
 

@@ -10,11 +10,11 @@
 #ifndef KAP_INPUTS_BATCH_SOURCE_H
 #define KAP_INPUTS_BATCH_SOURCE_H
 
-#include "base/buf.h"
-#include "base/cron.h"
+#include "base/containers/buf.h"
+#include "base/time/cron.h"
 #include "net/influxdb/query.h"
 #include "net/prometheus/client.h"
-#include "stream/nodes/query.h"
+#include "stream/nodes/sources/query.h"
 
 struct kap_batch_source;
 

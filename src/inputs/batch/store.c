@@ -2,7 +2,7 @@
  * explains the rules and terms. */
 #include "inputs/batch/store.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/http/client.h"
 
 #include <assert.h>

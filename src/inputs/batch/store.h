@@ -9,7 +9,7 @@
 #ifndef KAP_INPUTS_BATCH_STORE_H
 #define KAP_INPUTS_BATCH_STORE_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 /* Maximum of concurrent queries per store. 2,000 tasks with an interval of 30 s need them all if a response takes a
  * second. */

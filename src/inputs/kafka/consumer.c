@@ -6,13 +6,13 @@
  * the probes of the others fail. */
 #include "inputs/kafka/consumer.h"
 
-#include "alerts/handlers/kafka.h"
-#include "base/clock.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "base/timer.h"
+#include "alerts/handlers/brokers/kafka.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/threads/thread.h"
+#include "base/threads/timer.h"
+#include "base/time/clock.h"
 #include "inputs/kafka/offsets.h"
 #include "inputs/kafka/partitions.h"
 

@@ -2,7 +2,7 @@
  * offsets.h. */
 #include "inputs/kafka/offsets.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 
 void kap_offsets_add(struct kap_buf *offsets, int32_t partition, int64_t offset)

@@ -4,7 +4,7 @@
 #ifndef KAP_INPUTS_KAFKA_OFFSETS_H
 #define KAP_INPUTS_KAFKA_OFFSETS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Appends a pair to the list. */
 void kap_offsets_add(struct kap_buf *offsets, int32_t partition, int64_t offset);

@@ -2,7 +2,7 @@
  * probes of their end offsets. partitions.h explains the rules. */
 #include "inputs/kafka/partitions.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* A message with a future timestamp keeps the time of the previous one. Otherwise a host whose clock is ahead would
  * block its partition. */

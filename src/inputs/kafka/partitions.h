@@ -11,7 +11,7 @@
 #ifndef KAP_INPUTS_KAFKA_PARTITIONS_H
 #define KAP_INPUTS_KAFKA_PARTITIONS_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 /* A partition is unreachable after this time without a successful probe. */
 #define KAP_PARTITION_SILENT_NS (2500 * KAP_MS)

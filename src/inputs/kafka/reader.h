@@ -12,7 +12,7 @@
 #ifndef KAP_INPUTS_KAFKA_READER_H
 #define KAP_INPUTS_KAFKA_READER_H
 
-#include "base/stats.h"
+#include "base/daemon/stats.h"
 #include "config/definitions/overrides.h"
 #include "inputs/kafka/section.h"
 #include "inputs/log/log.h"

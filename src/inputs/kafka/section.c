@@ -2,7 +2,7 @@
  * defaults and validation. See section.h. */
 #include "inputs/kafka/section.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* Resolves the bind addresses of the TCP and UDP inputs, and finds the port of a bound socket. See address.h. */
 #include "inputs/listeners/address.h"
 
-#include "base/address.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
 
 #include <arpa/inet.h>
 #include <unistd.h>

@@ -3,7 +3,7 @@
 #define KAP_INPUTS_LISTENERS_ADDRESS_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 #include <netdb.h>
 #include <sys/socket.h>

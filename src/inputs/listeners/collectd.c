@@ -4,10 +4,10 @@
  * set a name or the time for the VALUES parts that follow. */
 #include "inputs/listeners/collectd.h"
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
 
 #include <dirent.h>
 #include <math.h>

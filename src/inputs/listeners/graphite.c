@@ -4,8 +4,8 @@
  * path, and a template such as ".host.measurement.field" gives each part of the path its role. */
 #include "inputs/listeners/graphite.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <math.h>
 

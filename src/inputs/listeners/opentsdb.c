@@ -3,9 +3,9 @@
  * own. */
 #include "inputs/listeners/opentsdb.h"
 
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/mem.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <jansson.h>
 #include <math.h>

@@ -2,7 +2,7 @@
  * would make the line invalid: empty names and duplicate tags. See reading.h. */
 #include "inputs/listeners/reading.h"
 
-#include "base/number.h"
+#include "base/numbers/number.h"
 #include "base/data/line.h"
 
 static bool has_key_and_value(const struct kap_reading_tag *t)

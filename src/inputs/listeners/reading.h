@@ -4,7 +4,7 @@
 #ifndef KAP_INPUTS_LISTENERS_READING_H
 #define KAP_INPUTS_LISTENERS_READING_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_reading_tag {
     struct kap_str key, value; /* A tag with an empty key or value is omitted. */

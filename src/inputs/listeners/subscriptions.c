@@ -8,16 +8,16 @@
  * configuration. */
 #include "inputs/listeners/subscriptions.h"
 
-#include "base/address.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/shadow.h"
-#include "base/thread.h"
-#include "base/timer.h"
-#include "base/uuid.h"
+#include "base/containers/map.h"
+#include "base/daemon/shadow.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/lock.h"
+#include "base/threads/thread.h"
+#include "base/threads/timer.h"
+#include "base/time/duration.h"
 #include "net/influxdb/subscribe.h"
 
 #define RETRY_MIN_NS INT64_C(1000000000)

@@ -19,8 +19,8 @@
 #ifndef KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 #define KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 
-#include "base/arena.h"
-#include "base/uuid.h"
+#include "base/memory/arena.h"
+#include "base/numbers/uuid.h"
 #include "config/config.h"
 #include "inputs/listeners/udp.h"
 

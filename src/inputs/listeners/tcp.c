@@ -2,10 +2,10 @@
  * received bytes to the protocol's parser, and writes the resulting points to the engine or the cluster. */
 #include "inputs/listeners/tcp.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "inputs/listeners/address.h"
 
 #include <errno.h>

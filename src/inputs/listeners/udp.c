@@ -3,11 +3,11 @@
  * cluster. So reading continues while a write blocks. */
 #include "inputs/listeners/udp.h"
 
-#include "base/address.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "base/timer.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/threads/thread.h"
+#include "base/threads/timer.h"
 #include "inputs/listeners/address.h"
 
 #include <errno.h>

@@ -9,7 +9,7 @@
 #ifndef KAP_INPUTS_LOG_BOOKMARKS_H
 #define KAP_INPUTS_LOG_BOOKMARKS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Appends an encoded bookmark to `out`. */
 void kap_bookmark_write(struct kap_buf *out, struct kap_str name, struct kap_str value);

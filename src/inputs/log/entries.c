@@ -3,7 +3,7 @@
  * their time ranges (*spans*), so readers can skip what they do not need. */
 #include "inputs/log/entries.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "inputs/log/bookmarks.h"
 

@@ -2,8 +2,8 @@
  * (stream/engine/recovery.h) with log.h and reader.h, and works out which range of the log tasks have to replay. */
 #include "inputs/log/feed.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 
 #define MARGIN_NS (30 * KAP_S) /* Time allowed for writing the checkpoints of all tasks. */
 /* kap_input_log_read_span() reads only the newest segments, up to about this size. */

@@ -3,7 +3,7 @@
  * sealed. */
 #include "inputs/log/files.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "storage/damage.h"
 
 /* A start checks every entry in this many of the newest bytes. Of older segments it reads only the summaries. */

@@ -13,8 +13,8 @@
 #ifndef KAP_INPUTS_LOG_LOG_H
 #define KAP_INPUTS_LOG_LOG_H
 
-#include "base/clock.h"
 #include "base/data/line.h"
+#include "base/time/clock.h"
 
 enum {
     /* The rate limit. While the input is above this average, no points are logged. */

@@ -2,7 +2,7 @@
  * describes its format. */
 #include "inputs/log/old_journal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "base/data/packed.h"
 #include "inputs/log/own_series.h"

@@ -2,8 +2,8 @@
  * own_series.h describes the interface. */
 #include "inputs/log/own_series.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 void kap_own_series_init(struct kap_own_series *s)
 {

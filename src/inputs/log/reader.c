@@ -3,8 +3,8 @@
  * points are skipped without decoding them. */
 #include "inputs/log/reader.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/threads/activity.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "inputs/log/entries.h"
 

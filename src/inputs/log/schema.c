@@ -2,9 +2,9 @@
  * first merges the dictionaries of names of all segments by measurement, and then writes them sorted by name. */
 #include "inputs/log/schema.h"
 
-#include "base/json_member.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "inputs/log/own_series.h"
 #include "inputs/log/reader.h"
 

@@ -4,7 +4,7 @@
 #ifndef KAP_INPUTS_LOG_SCHEMA_H
 #define KAP_INPUTS_LOG_SCHEMA_H
 
-#include "base/json.h"
+#include "base/encoding/json.h"
 
 struct kap_log_schema_query {
     /* Filters. An empty one matches every name. */

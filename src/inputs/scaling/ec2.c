@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_SetDesiredCapacity.html */
 #include "inputs/scaling/scaling.h"
 
-#include "base/percent.h"
+#include "base/encoding/percent.h"
 #include "inputs/scraping/aws.h"
 
 static void parse_capacity(void *ctx, struct kap_str text)

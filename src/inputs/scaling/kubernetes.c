@@ -4,8 +4,8 @@
  * https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/deployment-v1/ */
 #include "inputs/scaling/scaling.h"
 
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
 #include "inputs/scraping/kubernetes.h"
 
 /* Gets the target's scale subresource, or patches it if `patch` is not empty. The caller owns the JSON response in

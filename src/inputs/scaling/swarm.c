@@ -3,9 +3,9 @@
  * https://docs.docker.com/reference/api/engine/ */
 #include "inputs/scaling/scaling.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/encoding/percent.h"
 #include "inputs/scraping/discovery.h"
 #include "config/http_client.h"
 

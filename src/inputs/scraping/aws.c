@@ -2,8 +2,8 @@
  * aws.h; the credentials come from aws_credentials.c. */
 #include "inputs/scraping/aws.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 #include <expat.h>

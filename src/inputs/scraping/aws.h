@@ -10,7 +10,7 @@
 #ifndef KAP_INPUTS_SCRAPING_AWS_H
 #define KAP_INPUTS_SCRAPING_AWS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "inputs/scraping/discovery.h"
 
 /* One [[ec2]] section of the configuration. discovery_ec2.c describes its options. */

@@ -3,12 +3,12 @@
  * gives the order. Nothing is cached. */
 #include "inputs/scraping/aws.h"
 
-#include "base/address.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "base/url.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 #include <arpa/inet.h>

@@ -4,10 +4,10 @@
  * https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html */
 #include "inputs/scraping/aws.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/text.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 enum { TOKEN_BYTES = 65536 };

@@ -3,14 +3,14 @@
  * cheaply, such as files, are also polled between the regular updates. */
 #include "inputs/scraping/discoveries.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/pool.h"
-#include "base/problems.h"
-#include "base/timer.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/threads/pool.h"
+#include "base/threads/timer.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 /* Interval for polling the fingerprint of a source. */
 #define WATCH_NS KAP_S

@@ -2,8 +2,8 @@
  * checking the ID of a configuration section. See discovery.h. */
 #include "inputs/scraping/discovery.h"
 
-#include "base/address.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
 
 void kap_found_init(struct kap_found *f)
 {

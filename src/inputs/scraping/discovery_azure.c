@@ -6,11 +6,11 @@
  * - https://learn.microsoft.com/en-us/rest/api/compute/virtual-machine-scale-set-vms/list */
 #include "inputs/scraping/discovery.h"
 
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/containers/buf.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 #define REQUEST_TIMEOUT_NS (30 * KAP_S)

@@ -3,10 +3,10 @@
  * https://developer.hashicorp.com/consul/api-docs/catalog */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 /* One [[consul]] section. `props` describes its options. */

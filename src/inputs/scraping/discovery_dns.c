@@ -3,8 +3,8 @@
  * Queries use the system's resolver, with the servers and search domains of /etc/resolv.conf. */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <arpa/inet.h>
 #include <arpa/nameser.h>

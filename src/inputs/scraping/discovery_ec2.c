@@ -3,9 +3,9 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html */
 #include "inputs/scraping/aws.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 /* The context of add_instance(). */
 struct lookup {

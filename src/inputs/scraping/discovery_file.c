@@ -3,10 +3,10 @@
  *     [{"targets": ["host:port"], "labels": {"name": "value"}}] */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
 
 #include <glob.h>
 #include <sys/stat.h>

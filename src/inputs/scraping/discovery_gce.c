@@ -4,9 +4,9 @@
  * https://cloud.google.com/compute/docs/reference/rest/v1/instances/list */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/encoding/percent.h"
 #include "inputs/scraping/google.h"
 #include "config/http_client.h"
 

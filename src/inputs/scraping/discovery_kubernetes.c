@@ -3,13 +3,13 @@
  * listed. See core/v1 in https://kubernetes.io/docs/reference/kubernetes-api/ */
 #include "inputs/scraping/kubernetes.h"
 
-#include "base/address.h"
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/containers/buf.h"
+#include "base/containers/map.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 /* --- The targets of each kind of object --- */

@@ -3,8 +3,8 @@
  * https://mesosphere.github.io/marathon/api-console/index.html */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 /* One [[marathon]] section. `props` describes its options. */

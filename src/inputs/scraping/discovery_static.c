@@ -2,7 +2,7 @@
  * It is the simplest implementation of the interface in discovery.h. */
 #include "inputs/scraping/discovery.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* One [[static-discovery]] section. `props` describes its options. */
 struct discovery {

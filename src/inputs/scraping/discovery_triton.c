@@ -3,8 +3,8 @@
  * https://github.com/joyent/rfd/blob/master/rfd/0027/README.md */
 #include "inputs/scraping/discovery.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 /* One [[triton]] section. `props` describes its options. */

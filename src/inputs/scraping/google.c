@@ -2,11 +2,11 @@
  * instance's metadata server. google.h says which of them is used. */
 #include "inputs/scraping/google.h"
 
-#include "base/base64.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/base64.h"
+#include "base/encoding/json_member.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 #include <openssl/evp.h>

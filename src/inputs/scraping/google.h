@@ -8,9 +8,9 @@
 #ifndef KAP_INPUTS_SCRAPING_GOOGLE_H
 #define KAP_INPUTS_SCRAPING_GOOGLE_H
 
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
+#include "base/time/clock.h"
 
 #include <stdatomic.h>
 

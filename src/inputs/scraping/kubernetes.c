@@ -3,9 +3,9 @@
  * runs. */
 #include "inputs/scraping/kubernetes.h"
 
-#include "base/address.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/time/duration.h"
 #include "config/http_client.h"
 
 #include <errno.h>

@@ -3,9 +3,9 @@
  * remove a token and the following blanks from the start of `*s`. */
 #include "inputs/scraping/prometheus.h"
 
-#include "base/arena.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/arena.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <math.h>
 

@@ -3,9 +3,9 @@
  * breadth-first. */
 #include "inputs/scraping/zookeeper.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 
 #include <time.h>
 #define THREADED /* Makes the ZooKeeper library's header declare its synchronous API. */

@@ -4,7 +4,7 @@
 #ifndef KAP_LANG_INFLUXQL_AST_H
 #define KAP_LANG_INFLUXQL_AST_H
 
-#include "base/arena.h"
+#include "base/memory/arena.h"
 #include "lang/influxql/influxql.h"
 
 /* The types of tokens. */

@@ -7,7 +7,7 @@
  *
  * ql_select_check() (ast.h) validates the statement as it is written. kap_influxql_check_interval() (influxql.h) later
  * checks that its functions suit the dimensions that the task has set. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/influxql/ast.h"
 
 static bool is_call(const struct ql_expr *e, const char *name)

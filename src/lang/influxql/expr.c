@@ -6,8 +6,8 @@
  * expression/ if one comes next, and ql_parse_path() a dotted name such as db.rp.cpu. */
 #include "lang/influxql/parser.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/lambda/regex.h"
 
 #include <ctype.h>

@@ -8,9 +8,9 @@
 #ifndef KAP_LANG_INFLUXQL_INFLUXQL_H
 #define KAP_LANG_INFLUXQL_INFLUXQL_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/value.h"
+#include "base/memory/arena.h"
 
 /* Maximum length of a query's text. */
 #define KAP_INFLUXQL_MAX_BYTES (64 * 1024)

@@ -5,7 +5,7 @@
  * ast.h declares the tokens and the exported functions. ql_lex() returns the next token. ql_lex_regex() is for places
  * where a '/' starts a regular expression; it returns that, or QL_EOF if no '/' comes next. ql_find_keyword() returns a
  * reserved word in upper case or NULL, and ql_op_text() the spelling of an operator. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/influxql/ast.h"
 
 static const char *const keywords[] = {

@@ -5,7 +5,7 @@
  * frees. kap_influxql_next_statement() only splits the first statement off a text, without validating it. */
 #include "lang/influxql/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Consumes the tokens up to the next semicolon without checking them, and returns their text. */
 static struct kap_str skip_statement(struct ql_parser *p)

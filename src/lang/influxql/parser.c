@@ -2,7 +2,7 @@
  * their positions match those of InfluxDB's parser, including its off-by-one positions. */
 #include "lang/influxql/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <ctype.h>
 

@@ -3,9 +3,9 @@
  *
  * kap_influxql_print() and kap_influxql_print_at() (influxql.h) append the whole query, the latter with now() replaced
  * by a given time. ql_expr_print() and ql_ident_print() (ast.h) append one expression or identifier. */
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/number.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "lang/influxql/ast.h"
 
 /* Appends `s` with newlines, backslashes and the character `quote` escaped. */

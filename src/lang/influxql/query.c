@@ -2,7 +2,7 @@
  * their alignment and the fill option. influxql.h declares the functions. The getters report what the query reads
  * (measurements, databases, time zone), whether it writes with INTO, and which columns InfluxDB's response will have.
  * The setters only store their values, which take effect when print.c prints the query. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/influxql/ast.h"
 
 const struct kap_influxql_source *kap_influxql_sources(const struct kap_influxql *q, size_t *n)

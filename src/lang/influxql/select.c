@@ -6,8 +6,8 @@
  * up an option of fill() by its name. */
 #include "lang/influxql/parser.h"
 
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 
 #include <limits.h>
 

@@ -6,10 +6,10 @@
  *
  * internal.h declares that function and two helpers for error messages. kap_lnode_format() appends the text of a node,
  * and kap_lnode_add_error_prefix() says in which arguments of the enclosing calls the node is. */
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 #include "lang/lambda/internal.h"
 
 struct checker {

@@ -1,9 +1,9 @@
 /* Prints the syntax tree of a TICKscript expression (expr.h) as one line of source text, copies trees, and creates
  * literals. Literals are printed as they were written where the tree has recorded that. */
 #include "lang/lambda/expr.h"
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/number.h"
+#include "base/containers/buf.h"
+#include "base/time/duration.h"
+#include "base/numbers/number.h"
 #include "lang/lambda/regex.h"
 
 const char *kap_op_text(enum kap_op op)

@@ -8,8 +8,8 @@
 #ifndef KAP_LANG_LAMBDA_EXPR_H
 #define KAP_LANG_LAMBDA_EXPR_H
 
-#include "base/arena.h"
 #include "base/data/value.h"
+#include "base/memory/arena.h"
 
 enum kap_expr_kind {
     KAP_EXPR_LITERAL,    /* A float, int, string, bool, duration or regex, in `value`. */

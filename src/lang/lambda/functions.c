@@ -6,12 +6,12 @@
  * kap_code_call() (internal.h) runs a call in a compiled expression: it evaluates the arguments, calls the
  * implementation, and records a failure in the evaluation `r`. */
 #include "lang/lambda/functions.h"
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/power.h"
+#include "base/containers/buf.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/numbers/power.h"
 #include "lang/lambda/functions_str.h"
 #include "lang/lambda/internal.h"
 #include <math.h>

@@ -7,8 +7,8 @@
  * from `args`, or sets `err` and returns false. New strings are allocated in the scratch arena of the evaluation
  * `r`. */
 #include "lang/lambda/functions_str.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/internal.h"
 #include <locale.h>
 #include <pthread.h>

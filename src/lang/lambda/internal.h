@@ -16,7 +16,7 @@
 #ifndef KAP_LANG_LAMBDA_INTERNAL_H
 #define KAP_LANG_LAMBDA_INTERNAL_H
 
-#include "base/random.h"
+#include "base/numbers/random.h"
 #include "base/data/rows.h"
 #include "lang/lambda/functions.h"
 #include "lang/lambda/lambda.h"

@@ -3,8 +3,8 @@
  * "spec"), and runs it. A few specs are cached. internal.h explains the data structures, and declares
  * kap_lambda_select_spec(), which finds or generates the spec for the current types. */
 #include "lang/lambda/lambda.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/internal.h"
 #include <math.h>
 

@@ -12,7 +12,7 @@
 #ifndef KAP_LANG_LAMBDA_LAMBDA_H
 #define KAP_LANG_LAMBDA_LAMBDA_H
 
-#include "base/clock.h"
+#include "base/time/clock.h"
 #include "base/error.h"
 #include "base/data/point.h"
 #include "lang/lambda/expr.h"

@@ -8,7 +8,7 @@
  * internal.h declares the exported functions. kap_operator_rule_find() returns the rule for an operator and two types,
  * or NULL, and kap_operator_rules() the whole table. kap_op_explain_mismatch() appends the error message for types that
  * have no rule. */
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/lambda/internal.h"
 
 /* The macros below take types as letters: F float, I integer, N an integer converted to float, B boolean, S string. For

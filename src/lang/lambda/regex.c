@@ -4,8 +4,8 @@
  * because that can take a second and a script is parsed several times. A "pair" is the start and end offset of a match
  * or of one of its capture groups. */
 #include "lang/lambda/regex.h"
-#include "base/lock.h"
-#include "base/mem.h"
+#include "base/threads/lock.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/linear.h"
 #include "lang/lambda/regex_scan.h"
 #include <pthread.h>

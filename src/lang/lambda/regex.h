@@ -10,7 +10,7 @@
 #ifndef KAP_LANG_LAMBDA_REGEX_H
 #define KAP_LANG_LAMBDA_REGEX_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 struct kap_regex;

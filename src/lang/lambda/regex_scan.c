@@ -5,7 +5,7 @@
  * that PCRE2 might interpret differently from RE2, so that the pattern is left to RE2. They store in `can_be_empty`
  * whether the copied part can match the empty string. */
 #include "lang/lambda/regex_scan.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/linear.h"
 #include <ctype.h>
 #include <unicode/uset.h>

@@ -4,7 +4,7 @@
 #ifndef KAP_LANG_LAMBDA_REGEX_SCAN_H
 #define KAP_LANG_LAMBDA_REGEX_SCAN_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Appends the pattern for RE2: (?<name> becomes (?P<name>, and a Unicode class that RE2 does not know, such as
  * \p{greek}, becomes its ranges. Returns false if the pattern contains \C, which Go rejects. */

@@ -12,7 +12,7 @@
  * the index of a reference or constant among the lambda's values. */
 #include "lang/lambda/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <math.h>
 

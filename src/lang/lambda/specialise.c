@@ -10,7 +10,7 @@
  * internal.h declares the exported functions. Besides kap_lambda_specialise(), kap_code_value() evaluates a node of any
  * type, kap_run_fail() records the first error of an evaluation, and kap_lnode_explain_not_bool() appends the message
  * for a condition that is not boolean. */
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/lambda/internal.h"
 
 /* The code for a subtree, or its type error. */

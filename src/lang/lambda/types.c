@@ -3,8 +3,8 @@
  * function narrows the possibilities. An expression for which no type remains cannot work with any data. A set of types
  * is an unsigned with the bits 1 << kap_type. kap_lambda_types() returns the set for the result, and passes each
  * mistake to a callback. kap_lambda_types_text() prints a set. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/internal.h"
 
 #define SET(type) (1u << (type))

@@ -9,8 +9,8 @@
 
 #include "lang/pipeline/handler.h"
 #include "lang/pipeline/property.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <ctype.h>
 #include <stdio.h>

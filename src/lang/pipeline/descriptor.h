@@ -14,7 +14,7 @@
 #ifndef KAP_LANG_PIPELINE_DESCRIPTOR_H
 #define KAP_LANG_PIPELINE_DESCRIPTOR_H
 
-#include "base/arena.h"
+#include "base/memory/arena.h"
 #include "base/error.h"
 #include "base/data/value.h"
 #include "lang/lambda/expr.h"

@@ -2,8 +2,8 @@
  * children. */
 #include "lang/pipeline/dot.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 /* Returns true for the root node of a batch task. It is omitted, because it only starts the queries and no data pass
  * along its edges. */

@@ -6,8 +6,8 @@
 
 #include "lang/pipeline/handler.h"
 #include "lang/pipeline/json.h"
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <ctype.h>
 

@@ -24,7 +24,7 @@
 #define KAP_LANG_PIPELINE_HANDLER_H
 
 #include <stdatomic.h>
-#include "base/str.h"
+#include "base/text/str.h"
 #include "lang/pipeline/descriptor.h"
 
 struct json_t;    /* jansson */

@@ -2,7 +2,7 @@
  * configured secrets through a task or handler. They read the settings of an object through its table of properties. */
 #include "lang/pipeline/host.h"
 
-#include "base/url.h"
+#include "base/network/url.h"
 #include "lang/pipeline/graph.h"
 #include "lang/pipeline/handler.h"
 

@@ -8,7 +8,7 @@
 #define KAP_LANG_PIPELINE_HOST_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_graph;        /* lang/pipeline/graph.h */
 struct kap_handler_type; /* lang/pipeline/handler.h */

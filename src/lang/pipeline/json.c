@@ -6,9 +6,9 @@
  * arguments come from the method calls that bind.c has recorded in the node. */
 #include "lang/pipeline/json.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/lambda/regex.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"

@@ -4,7 +4,7 @@
 #ifndef KAP_LANG_PIPELINE_JSON_H
 #define KAP_LANG_PIPELINE_JSON_H
 
-#include "base/json.h"
+#include "base/encoding/json.h"
 #include "lang/pipeline/graph.h"
 
 /* Writes the graph, which must not have been passed to kap_graph_settle() yet, in this form:

@@ -6,7 +6,7 @@
 #ifndef KAP_LANG_PIPELINE_PROMETHEUS_STORE_H
 #define KAP_LANG_PIPELINE_PROMETHEUS_STORE_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "lang/pipeline/descriptor.h"
 
 /* The default time between queries. */

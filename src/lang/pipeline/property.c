@@ -8,10 +8,10 @@
  * them. */
 #include "lang/pipeline/property.h"
 
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 
 #include <ctype.h>
 

@@ -6,9 +6,9 @@
  * as the table kap_t_alertmanager_functions (functions.h). */
 #include "lang/template/alertmanager.h"
 
-#include "base/base64.h"
-#include "base/clock.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
 #include "lang/template/functions.h"
 #include "lang/template/times.h"
 

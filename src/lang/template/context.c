@@ -6,7 +6,7 @@
  * of bytes consumed. */
 #include "lang/template/page.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
 
 #include <ctype.h>

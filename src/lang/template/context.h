@@ -8,7 +8,7 @@
 #ifndef KAP_LANG_TEMPLATE_CONTEXT_H
 #define KAP_LANG_TEMPLATE_CONTEXT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* The syntactic construct that a position is in. */
 enum kap_page_state {

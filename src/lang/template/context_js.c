@@ -8,7 +8,7 @@
  * JSON. */
 #include "lang/template/page.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <ctype.h>
 

@@ -4,7 +4,7 @@
  * kap_template_find_node() and kap_template_find_undefined_call() (internal.h) return the first matching node, or NULL.
  * kap_template_has_undefined_call() (template.h) reports the name in such a call, and kap_template_list_defines()
  * returns the name and source of each definition. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
 
 /* Returns the first matching node in the subtree `n`, or NULL. It does not follow {{template}} calls, which can be

@@ -4,7 +4,7 @@
  * `named_references` lists these. The others stay as written, because the analysis treats them like letters.
  *
  * The entry point is kap_template_unescape() (internal.h), which appends the decoded text. */
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
 #include <ctype.h>
 

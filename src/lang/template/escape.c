@@ -7,8 +7,8 @@
  * template ends inside a tag, a script or the like.
  *
  * The escape functions take the context before a node in `*c`, and leave the context after the node there. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/template/context.h"
 #include "lang/template/internal.h"
 

@@ -2,10 +2,10 @@
  * as text, an attribute, a URL, JavaScript or CSS. escape.c chooses the escapers of each {{..}} action, and exec.c
  * applies them through kap_tescape() (internal.h), which appends a value as one escaper encodes it. The escape
  * functions encode special characters, while the filter functions replace an unsafe value as a whole. */
-#include "base/escape.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/percent.h"
+#include "base/encoding/json.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/text/escape.h"
 #include "lang/template/context.h"
 #include "lang/template/internal.h"
 #include <ctype.h>

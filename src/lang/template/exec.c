@@ -10,9 +10,9 @@
  * does the same, with the data of a Prometheus rule as well. kap_template_render_simple() (template.h) is a shortcut
  * for templates with only text and actions such as {{ .Name }}, and returns false for others.
  * kap_template_render_marked() (marks.h) also says which bytes of the output are data. */
-#include "base/buf.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "lang/template/marks.h"
 #include "lang/template/printer.h"
 #include "lang/template/tracker.h"

@@ -4,8 +4,8 @@
  * does not apply to its type. */
 #include "lang/template/fmt.h"
 
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 
 #include <ctype.h>
 #include <math.h>

@@ -7,7 +7,7 @@
  * kap_t_quote(), which appends a Go string literal, and kap_t_is_printable(), which is Go's unicode.IsPrint. */
 #include "lang/template/fmt.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/regex.h"
 
 #include <pthread.h>

@@ -5,7 +5,7 @@
  * (fmt.h), which appends the result to a buffer. */
 #include "lang/template/fmt.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "lang/template/times.h"
 
 static void print_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);

@@ -6,7 +6,7 @@
  * template's flags do not enable that function. */
 #include "lang/template/functions.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* `len X` returns the number of bytes of a string, or of elements of a map or list. */
 static KAP_T_FN(fn_len)

@@ -4,9 +4,9 @@
  * function's result in `*ret`. The functions are exported as the table kap_t_humanize_functions (functions.h). */
 #include "lang/template/functions.h"
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/prom_duration.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/prom_duration.h"
 
 #include <math.h>
 

@@ -4,7 +4,7 @@
  * exported as the table kap_t_string_functions (functions.h). */
 #include "lang/template/functions.h"
 
-#include "base/percent.h"
+#include "base/encoding/percent.h"
 #include "lang/lambda/regex.h"
 
 #include <arpa/inet.h>

@@ -5,8 +5,8 @@
  * escapes it. */
 #include "lang/template/functions.h"
 
-#include "base/escape.h"
-#include "base/percent.h"
+#include "base/encoding/percent.h"
+#include "base/text/escape.h"
 
 KAP_T_FN(kap_fn_print)
 {

@@ -3,8 +3,8 @@
  * `start` is the offset of the token's first byte. */
 #include "lang/template/lex.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #ifndef KAP_LANG_TEMPLATE_LEX_H
 #define KAP_LANG_TEMPLATE_LEX_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 enum token_kind {
     /* Invalid input. The token's `text` is the error message. */

@@ -6,7 +6,7 @@
 #ifndef KAP_LANG_TEMPLATE_MARKS_H
 #define KAP_LANG_TEMPLATE_MARKS_H
 
-#include "base/marked_text.h"
+#include "base/text/marked_text.h"
 #include "lang/template/template.h"
 
 /* Works like kap_template_render(), and sets `ret` to the partial output after a failure too. `known` has the marks of

@@ -7,8 +7,8 @@
  * Alertmanager's methods. */
 #include "lang/template/functions.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/template/times.h"
 
 /* Defines a method without arguments that returns the integer expression `value` as a value of the given kind. */

@@ -1,6 +1,6 @@
 /* Prints a node of a template's syntax tree (internal.h) as source text, in the form that Go uses. Error messages quote
  * it, as in: executing "id" at <.Tags.host>. The entry point is kap_tnode_print() (internal.h). */
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/template/internal.h"
 
 /* Appends the node's field names, as in ".Tags.host". */

@@ -8,7 +8,7 @@
  * of named templates. */
 #include "lang/template/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static enum kap_status parse_text_or_action(struct template_parser *ps, struct kap_tnode **ret);
 

@@ -7,7 +7,7 @@
  *    term     = literal | function | . | nil | .Field | $variable | "(" pipeline ")" */
 #include "lang/template/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Appends the name of a ".Field" token, without its dot, to the node's path. */
 static void add_path(struct template_parser *ps, struct kap_tnode *n, struct kap_str field)

@@ -4,10 +4,10 @@
  * kap_t_prometheus_functions (functions.h). */
 #include "lang/template/prometheus.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/url.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/time/duration.h"
 #include "lang/template/functions.h"
 
 #include <math.h>

@@ -2,10 +2,10 @@
  * kept in a global cache, because the many tasks of an installation have few different template texts.
  * kap_template_find_body() is declared in internal.h. */
 #include "lang/template/template.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 /* Parses a template, and prepares its escaping if it is HTML. Errors that would only occur in rendering are recorded in
  * the template and do not fail the call. Unless the text is too long, `*ret` is set on failure too, so that the caller

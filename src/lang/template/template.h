@@ -14,10 +14,10 @@
 #ifndef KAP_LANG_TEMPLATE_TEMPLATE_H
 #define KAP_LANG_TEMPLATE_TEMPLATE_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/result.h"
 #include "base/data/value.h"
+#include "base/memory/arena.h"
 
 /* The kinds of template values. */
 enum kap_tkind {

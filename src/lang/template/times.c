@@ -2,8 +2,8 @@
  * time in the year 1 is represented by values near INT64_MIN. */
 #include "lang/template/times.h"
 
-#include "base/duration.h"
-#include "base/tz.h"
+#include "base/time/duration.h"
+#include "base/time/tz.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #ifndef KAP_LANG_TEMPLATE_TIMES_H
 #define KAP_LANG_TEMPLATE_TIMES_H
 
-#include "base/gotime.h"
+#include "base/time/gotime.h"
 #include "lang/template/template.h"
 
 #define KAP_T_ZERO_TIME_S INT64_C(-62135596800) /* Go's zero time in Unix seconds. */

@@ -3,7 +3,7 @@
  * host with a '<'. Then the function is called again with the data masked, which shows where the author's ones are. */
 #include "lang/template/tracker.h"
 
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "lang/template/functions.h"
 
 #include <assert.h>

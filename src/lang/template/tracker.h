@@ -4,7 +4,7 @@
 #ifndef KAP_LANG_TEMPLATE_TRACKER_H
 #define KAP_LANG_TEMPLATE_TRACKER_H
 
-#include "base/marked_text.h"
+#include "base/text/marked_text.h"
 #include "lang/template/internal.h"
 
 struct kap_tracker {

@@ -5,10 +5,10 @@
  * are in the given arena, and borrow their strings. Maps are sorted by key, and among equal keys the last one wins.
  * internal.h declares kap_t_typed_map() and the functions that return a value's Go type name, its underlying basic
  * type, and whether {{if}} takes it as true. */
-#include "base/buf.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/sort.h"
+#include "base/containers/buf.h"
+#include "base/containers/sort.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
 #include "lang/template/internal.h"
 #include "lang/template/times.h"
 #include <math.h>

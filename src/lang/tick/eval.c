@@ -1,9 +1,9 @@
 /* Implements kap_tick_eval() of tick.h, which builds a task's graph from a parsed TICKscript. It defines the root node
  * `stream` or `batch`, executes the statements in order, and checks the result. The caller may supply values for the
  * script's variables, as a task does for its template. Expressions are evaluated in eval_expr.c. */
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/tick/ast.h"
 #include "lang/tick/eval.h"
 #include "lang/tick/vars.h"

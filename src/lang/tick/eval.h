@@ -8,7 +8,7 @@
 #ifndef KAP_LANG_TICK_EVAL_H
 #define KAP_LANG_TICK_EVAL_H
 
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "lang/pipeline/bind.h"
 #include "lang/tick/tick.h"
 

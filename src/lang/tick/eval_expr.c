@@ -8,10 +8,10 @@
  * function that may be called directly. */
 #include "lang/tick/eval.h"
 
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 #include "lang/lambda/functions.h"
 #include "lang/tick/ast.h"
 

@@ -1,7 +1,7 @@
 /* Shows users where a TICKscript error is. Given the script and the error message, kap_tick_error_excerpt() prints the
  * line with a caret, and kap_tick_find_mistake() returns the range for an editor (both in tick.h). They also propose
  * corrections for syntax from other languages, such as && for AND. A parameter `at` is a byte offset in the line. */
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/lambda/regex.h"
 #include "lang/tick/lex.h"
 #include "lang/tick/tick.h"

@@ -10,7 +10,7 @@
  *   primary    = literal | reference | identifier | call | "(" operation ")" | ("!" | "-") primary */
 #include "lang/tick/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static struct kap_expr *parse_primary(struct tick_parser *p);
 

@@ -2,8 +2,8 @@
  * line, indented by one step after | or @ and by two after a dot. Comments are kept, and so are line breaks in calls
  * and after operators. `indent` is a number of spaces, and `on_new_line` says that the output is at the start of a
  * line. kap_tick_format_expr() (ast.h) prints a single expression in the same layout. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/tick/ast.h"
 
 #define INDENT_STEP 4 /* Spaces for each level of indentation. */

@@ -6,8 +6,8 @@
  * eval.h declares the exported functions. kap_eval_lambda() resolves a lambda, and "prechecks" it for mistakes that
  * would fail at run time. kap_eval_constant() computes a constant expression. kap_eval_count_text() limits the total
  * size of computed strings, and kap_eval_own_regex() gives the graph a reference to a regex. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include "lang/lambda/regex.h"
 #include "lang/tick/eval.h"

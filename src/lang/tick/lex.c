@@ -3,9 +3,9 @@
  * Unicode code point. */
 #include "lang/tick/lex.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "lang/lambda/regex.h"
 
 #include <pthread.h>

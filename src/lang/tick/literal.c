@@ -3,8 +3,8 @@
  * in parser.h. */
 #include "lang/tick/parser.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 /* Returns `s` with the backslash removed from each escaped `quote`. Other backslashes are kept. */
 static struct kap_str unescape_quote(struct tick_parser *p, struct kap_str s, char quote)

@@ -7,7 +7,7 @@
  * chains start from `stream` or from `batch`, and returns KAP_TASK_INVALID for neither or both. */
 #include "lang/tick/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Parses `var name = expression` or `var name type`. */
 static bool parse_declaration(struct tick_parser *p, struct kap_tick_stmt *s)

@@ -2,7 +2,7 @@
  * recording the first error, and allocating tree nodes. The grammar itself is in parse.c, expr.c and literal.c. */
 #include "lang/tick/parser.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdio.h>
 

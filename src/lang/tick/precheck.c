@@ -5,8 +5,8 @@
  * eval.h declares the entry points. kap_precheck_lambda() checks the types and functions of a lambda.
  * kap_precheck_call() checks the alert templates and the result types of the lambdas in one method call.
  * kap_precheck_nodes() runs the precheck() function of each node's type. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include "lang/template/template.h"
 #include "lang/tick/eval.h"

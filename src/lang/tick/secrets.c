@@ -4,7 +4,7 @@
  * of nodes and handlers. */
 #include "lang/tick/secrets.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
 #include "lang/tick/ast.h"

@@ -5,8 +5,8 @@
 #ifndef KAP_LANG_TICK_SECRETS_H
 #define KAP_LANG_TICK_SECRETS_H
 
-#include "base/buf.h"
-#include "base/map.h"
+#include "base/containers/buf.h"
+#include "base/containers/map.h"
 #include "lang/pipeline/graph.h"
 
 /* Appends the script to `out` with each secret string replaced by '***'. Line numbers do not change. If the script

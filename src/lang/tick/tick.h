@@ -14,7 +14,7 @@
 #ifndef KAP_LANG_TICK_TICK_H
 #define KAP_LANG_TICK_TICK_H
 
-#include "base/json.h"
+#include "base/encoding/json.h"
 #include "lang/pipeline/graph.h"
 
 #include <jansson.h>

@@ -3,8 +3,8 @@
  * as in `.warn(lambda: "usage" > 80)`. */
 #include "lang/tick/ast.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 /* The values that have been found so far. */
 struct search {

@@ -4,8 +4,8 @@
  * contents. */
 #include "lang/tick/vars.h"
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/tick/ast.h"
 
 static const struct {

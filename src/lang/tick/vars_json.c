@@ -9,9 +9,9 @@
  * from a JSON value or text, and sort it by name. kap_tick_vars_json() writes a set. */
 #include "lang/tick/vars.h"
 
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #define MAX_LIST_DEPTH 16 /* Maximum nesting of lists. */
 

@@ -6,7 +6,7 @@
 #include "lang/lambda/functions.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
-#include "base/json_member.h"
+#include "base/encoding/json_member.h"
 
 /* Returns the first sentence of `doc`, which ends at a full stop followed by a space. Returns "" for NULL. */
 static struct kap_str get_first_sentence(const char *doc)

@@ -3,7 +3,7 @@
  * nothing. */
 #include "net/gossip/addr.h"
 
-#include "base/address.h"
+#include "base/network/address.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

@@ -1,7 +1,7 @@
 /* Implements the datagram builder and the queue of gossip broadcasts that broadcast.h describes. The queue is an array
  * sorted by priority. A message that was sent is removed, and inserted again at its lower priority. */
 #include "net/gossip/broadcast.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 void kap_packet_start(struct kap_packet *p, size_t max_bytes)
 {

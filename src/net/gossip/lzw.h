@@ -4,7 +4,7 @@
 #ifndef KAP_NET_GOSSIP_LZW_H
 #define KAP_NET_GOSSIP_LZW_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Appends the decompressed form of `in` to `out`. Returns KAP_EINVAL if the data is damaged, and KAP_ELIMIT if the
  * result is longer than `limit_bytes`. On failure `out` keeps its previous length. */

@@ -5,8 +5,8 @@
  * The core is not reentrant, so an error that occurs inside one of its callbacks is stored and reported from the
  * timer. */
 #include "net/gossip/net.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "net/gossip/addr.h"
 #include <netinet/in.h>
 #include <stdio.h>

@@ -14,7 +14,7 @@
 #define KAP_NET_GOSSIP_NET_H
 
 #include "net/gossip/swim.h"
-#include "base/clock.h"
+#include "base/time/clock.h"
 #include <uv.h>
 
 struct kap_gossip_net;

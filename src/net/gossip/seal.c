@@ -3,8 +3,8 @@
  * optional cluster name in front of a message. */
 #include "net/gossip/seal.h"
 #include "net/gossip/wire.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 

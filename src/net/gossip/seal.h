@@ -16,7 +16,7 @@
 #ifndef KAP_NET_GOSSIP_SEAL_H
 #define KAP_NET_GOSSIP_SEAL_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 enum {
     KAP_SEAL_KEYS = 8, /* Maximum number of keys in a key ring. */

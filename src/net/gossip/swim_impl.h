@@ -21,11 +21,11 @@
 
 #include "net/gossip/broadcast.h"
 #include "net/gossip/swim.h"
-#include "base/arena.h"
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/arena.h"
+#include "base/time/duration.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 
 enum {
     /* Maximum number of accusers that are counted for one suspicion, including the first. */

@@ -8,7 +8,7 @@
 #include "lang/lambda/regex.h"
 #include "net/gossip/swim_impl.h"
 
-#include "base/base64.h"
+#include "base/encoding/base64.h"
 
 /* Serf's size limit for a response. Larger ones are not sent. */
 enum { RESPONSE_BYTES = 1024 };

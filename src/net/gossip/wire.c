@@ -3,7 +3,7 @@
  * CRCs and the search for the end of a message on a TCP stream are coded by hand. */
 #include "net/gossip/wire.h"
 #include "net/gossip/lzw.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include <zlib.h>
 
 /* Describes a struct member by its name and type on the wire. `order_` is the index of the field in the Go struct,

@@ -1,10 +1,10 @@
 /* Implements the blocking HTTP client of client.h with libcurl's easy interface. */
 #include "net/http/client.h"
 
-#include "base/blocked_addresses.h"
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/blocked_addresses.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -7,8 +7,8 @@
 #ifndef KAP_NET_HTTP_CLIENT_H
 #define KAP_NET_HTTP_CLIENT_H
 
-#include "base/buf.h"
-#include "base/http.h"
+#include "base/containers/buf.h"
+#include "base/network/http.h"
 
 /* --- Handles --- */
 

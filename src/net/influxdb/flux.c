@@ -3,9 +3,9 @@
  * the block of the current table. */
 #include "net/influxdb/flux.h"
 
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/gotime.h"
 
 #define LEADING_COLUMNS 3 /* Columns before the data: annotation, result and table number. */
 

@@ -5,10 +5,10 @@
  * and kap_influxdb_end_call() after it. */
 #include "net/influxdb/internal.h"
 
-#include "base/clock.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/redact.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/text/redact.h"
+#include "base/time/clock.h"
 #include "net/http/client.h"
 #include "net/influxdb/query.h"
 

@@ -6,10 +6,10 @@
  * kap_influxdb_settings_unref() drops it. internal.h declares these two. */
 #include "net/influxdb/internal.h"
 
-#include "base/files.h"
-#include "base/mem.h"
-#include "base/shadow.h"
-#include "base/url.h"
+#include "base/daemon/shadow.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/system/files.h"
 #include "net/influxdb/query.h"
 
 #include <errno.h>

@@ -15,7 +15,7 @@
 #ifndef KAP_NET_INFLUXDB_INFLUXDB_H
 #define KAP_NET_INFLUXDB_INFLUXDB_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 #include <stdatomic.h>

@@ -10,10 +10,10 @@
 #ifndef KAP_NET_INFLUXDB_INTERNAL_H
 #define KAP_NET_INFLUXDB_INTERNAL_H
 
-#include "base/steady_clock.h"
+#include "base/time/steady_clock.h"
 #include "net/http/client.h"
 #include "net/influxdb/influxdb.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 #include <curl/curl.h>
 #include <semaphore.h>

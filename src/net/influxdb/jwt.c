@@ -4,8 +4,8 @@
  * the token expires, and the signature is the HMAC-SHA512 of the first two parts. */
 #include "net/influxdb/internal.h"
 
-#include "base/base64.h"
-#include "base/json_member.h"
+#include "base/encoding/base64.h"
+#include "base/encoding/json_member.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

@@ -6,11 +6,11 @@
  * kap_influxdb_set_read_only() makes the client refuse queries that write. */
 #include "net/influxdb/query.h"
 
-#include "base/gotime.h"
-#include "base/duration.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/shadow.h"
+#include "base/time/gotime.h"
+#include "base/time/duration.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/daemon/shadow.h"
 #include "net/http/client.h"
 #include "net/influxdb/flux.h"
 #include "net/influxdb/internal.h"

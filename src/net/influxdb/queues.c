@@ -3,9 +3,9 @@
  * A "target" of a sender is the queue of one database and retention policy. */
 #include "net/influxdb/queues.h"
 
-#include "base/arena.h"
-#include "base/mem.h"
-#include "base/gzip.h"
+#include "base/memory/arena.h"
+#include "base/memory/mem.h"
+#include "base/encoding/gzip.h"
 #include "net/influxdb/split_lines.h"
 #include "net/influxdb/internal.h"
 #include "net/influxdb/spool.h"

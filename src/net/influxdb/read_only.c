@@ -3,7 +3,7 @@
  * mentioned. */
 #include "net/influxdb/read_only.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/influxql/influxql.h"
 
 #include <ctype.h>

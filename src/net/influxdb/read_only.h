@@ -6,7 +6,7 @@
 #define KAP_NET_INFLUXDB_READ_ONLY_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 /* Returns KAP_OK for a single SELECT without INTO, or a single SHOW. Otherwise `err` gives the reason. */
 enum kap_status kap_influxql_check_read_only(struct kap_str text, struct kap_error *err);

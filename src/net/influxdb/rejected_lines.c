@@ -2,7 +2,7 @@
  * response. Each appends every line of the request either to `rejected` or to `others`. */
 #include "net/influxdb/rejected_lines.h"
 
-#include "base/json_member.h"
+#include "base/encoding/json_member.h"
 #include "net/influxdb/split_lines.h"
 
 static const char *find_text(struct kap_str text, struct kap_str part)

@@ -7,7 +7,7 @@
 #ifndef KAP_NET_INFLUXDB_REJECTED_LINES_H
 #define KAP_NET_INFLUXDB_REJECTED_LINES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Appends each of `lines` to `rejected` if the error `response` points to it, and otherwise to `others`, keeping the
  * order. InfluxDB may refuse some of the others in the next attempt. */

@@ -6,8 +6,8 @@
  * result_impl.h declares those. */
 #include "net/influxdb/result_impl.h"
 
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 
 /* Longest plain-text reason that an error message quotes. */
 #define REASON_BYTES 500

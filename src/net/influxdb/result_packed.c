@@ -7,7 +7,7 @@
  * it is incomplete. kap_result_find_msgpack_error() returns the text of an error response. */
 #include "net/influxdb/result_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/msgpack.h"
 
 static enum kap_status fail_as_damaged(struct kap_error *err)

@@ -13,12 +13,12 @@
  * db->lock protects the fields that the thread shares with others. sender_disk.c handles the disk. */
 #include "net/influxdb/internal.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "base/gzip.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/encoding/gzip.h"
 #include "net/influxdb/query.h"
 #include "net/influxdb/write_queue.h"
 

@@ -10,9 +10,9 @@
  * an operator has paused the sender. */
 #include "net/influxdb/internal.h"
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
 #include "net/influxdb/write_queue.h"
 
 #include <dirent.h>

@@ -3,7 +3,7 @@
 #include "net/influxdb/split_lines.h"
 
 #include "base/data/line.h"
-#include "base/number.h"
+#include "base/numbers/number.h"
 
 /* Returns the length of the first line, including its newline. */
 static size_t measure_first_line(struct kap_str s)

@@ -4,7 +4,7 @@
 #ifndef KAP_NET_INFLUXDB_SPLIT_LINES_H
 #define KAP_NET_INFLUXDB_SPLIT_LINES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* Returns the size of the longest run of leading lines that fits in `max_bytes`, but at least that of one line. Sets
  * `*ret_lines` to their number. */

@@ -7,8 +7,8 @@
  * contain no passwords, and those of a later version are left unchanged. */
 #include "net/influxdb/spool.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/system/files.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 
 #include <fcntl.h>

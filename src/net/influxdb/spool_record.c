@@ -2,7 +2,7 @@
  * the offsets here refer to. The encoder leaves the size and the checksum zero, and fills them in at the end. */
 #include "net/influxdb/spool_record.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 
 #include <isa-l.h>

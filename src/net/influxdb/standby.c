@@ -3,9 +3,9 @@
  * write is due, its reported lines are removed, and this member writes the rest. */
 #include "net/influxdb/standby.h"
 
-#include "base/mem.h"
-#include "base/completion.h"
-#include "base/lock.h"
+#include "base/memory/mem.h"
+#include "base/threads/completion.h"
+#include "base/threads/lock.h"
 #include "net/influxdb/split_lines.h"
 
 /* For this long after a report, its `late_ns` extends the deadlines. */

@@ -3,12 +3,12 @@
  * decides about each existing subscription, and then adds the missing ones. */
 #include "net/influxdb/subscribe.h"
 
-#include "base/address.h"
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/url.h"
-#include "base/uuid.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
+#include "base/numbers/random.h"
+#include "base/numbers/uuid.h"
 
 #include <jansson.h>
 

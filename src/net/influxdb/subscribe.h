@@ -15,7 +15,7 @@
 #ifndef KAP_NET_INFLUXDB_SUBSCRIBE_H
 #define KAP_NET_INFLUXDB_SUBSCRIBE_H
 
-#include "base/arena.h"
+#include "base/memory/arena.h"
 #include "net/influxdb/influxdb.h"
 
 struct kap_subscription {

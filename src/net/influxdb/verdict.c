@@ -2,7 +2,7 @@
  * problem, so known phrases in the body take precedence over an error status. */
 #include "net/influxdb/verdict.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <ctype.h>
 

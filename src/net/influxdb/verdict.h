@@ -4,7 +4,7 @@
 #ifndef KAP_NET_INFLUXDB_VERDICT_H
 #define KAP_NET_INFLUXDB_VERDICT_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_write_verdict {
     enum kap_write_outcome {

@@ -2,9 +2,9 @@
  * entries go to a free list that all threads share. */
 #include "net/influxdb/write_entry.h"
 
-#include "base/duration.h"
-#include "base/lock.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/lock.h"
+#include "base/time/duration.h"
 
 void kap_write_range_add(struct kap_write_range *to, const struct kap_write_range *more)
 {

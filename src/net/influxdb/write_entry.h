@@ -4,9 +4,9 @@
 #ifndef KAP_NET_INFLUXDB_WRITE_ENTRY_H
 #define KAP_NET_INFLUXDB_WRITE_ENTRY_H
 
-#include "base/buf.h"
-#include "base/completion.h"
-#include "base/sym.h"
+#include "base/containers/buf.h"
+#include "base/containers/sym.h"
+#include "base/threads/completion.h"
 #include "net/influxdb/spool.h"
 
 struct kap_write_range {

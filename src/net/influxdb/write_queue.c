@@ -13,14 +13,14 @@
  * suspect's points are the cause and are rejected. Otherwise the server is at fault, and both are retried. */
 #include "net/influxdb/write_queue_impl.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "net/http/client.h"
 #include "net/influxdb/rejected_lines.h"
 #include "net/influxdb/split_lines.h"
-#include "base/gzip.h"
+#include "base/encoding/gzip.h"
 #include "net/influxdb/influxdb.h"
 
 #define BACKOFF_MIN_NS (250 * KAP_MS)

@@ -17,9 +17,9 @@
  * stores rejected points. write_queue_impl.h declares those, and describes the fields. */
 #include "net/influxdb/write_queue_impl.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/gzip.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/encoding/gzip.h"
 
 #include <sys/stat.h>
 

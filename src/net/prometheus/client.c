@@ -3,11 +3,11 @@
  * the store is tried. */
 #include "net/prometheus/client.h"
 
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/redact.h"
-#include "base/size.h"
-#include "base/url.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/network/url.h"
+#include "base/numbers/size.h"
+#include "base/text/redact.h"
 #include "net/http/client.h"
 
 #include <assert.h>

@@ -4,7 +4,7 @@
 #ifndef KAP_NET_PROMETHEUS_CLIENT_H
 #define KAP_NET_PROMETHEUS_CLIENT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/pipeline/prometheus_store.h"
 #include "net/prometheus/response.h"
 

@@ -2,10 +2,10 @@
  * the result types scalar, vector and matrix, and recognizes partial responses. */
 #include "net/prometheus/response.h"
 
-#include "base/http.h"
-#include "base/json_member.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/network/http.h"
+#include "base/numbers/number.h"
 #include "lang/pipeline/prometheus_store.h"
 
 #include <math.h>

@@ -2,7 +2,7 @@
 #include "net/rpc/compression.h"
 
 #include "base/data/binary.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <lz4.h>
 

@@ -8,7 +8,7 @@
 #ifndef KAP_NET_RPC_COMPRESSION_H
 #define KAP_NET_RPC_COMPRESSION_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 /* The first version of the protocol that has compressed messages. */
 enum { KAP_RPC_COMPRESSION_PROTOCOL = 7 };

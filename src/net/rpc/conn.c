@@ -10,7 +10,7 @@
  * callback, and kap_rpc_net_unref() frees the service when its last handle is closed. */
 #include "net/rpc/impl.h"
 
-#include "base/address.h"
+#include "base/network/address.h"
 #include "net/rpc/tls.h"
 #include <stdio.h>
 

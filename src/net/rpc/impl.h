@@ -12,10 +12,10 @@
 
 #include "net/rpc/net.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "net/rpc/compression.h"
 
 enum {

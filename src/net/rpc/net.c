@@ -6,12 +6,12 @@
  * impl.h documents the structs, and kap_rpc_net_wake(), which makes the timer fire early. */
 #include "net/rpc/impl.h"
 
-#include "base/address.h"
-#include "base/log.h"
-#include "base/random.h"
-#include "base/timeouts.h"
+#include "base/network/address.h"
+#include "base/logging/log.h"
+#include "base/numbers/random.h"
+#include "base/daemon/timeouts.h"
 #include "base/version.h"
-#include "base/tz.h"
+#include "base/time/tz.h"
 #include "net/gossip/addr.h"
 #include "net/rpc/tls.h"
 

@@ -3,7 +3,7 @@
  * kap_rpc_pack() of wire.h, which appends the encoding of any protobuf message to a buffer. */
 #include "net/rpc/rpc.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 #include <ctype.h>

@@ -16,9 +16,9 @@
 #ifndef KAP_NET_RPC_RPC_H
 #define KAP_NET_RPC_RPC_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
-#include "base/uuid.h"
+#include "base/numbers/uuid.h"
 #include "net/rpc/tls.h"
 
 enum { KAP_IP_BYTES = 46 }; /* Buffer size for an IP address as text, including the NUL. */

@@ -4,8 +4,8 @@
  * buffers. */
 #include "net/rpc/tls.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>

@@ -15,7 +15,7 @@
 #ifndef KAP_NET_RPC_TLS_H
 #define KAP_NET_RPC_TLS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 enum {
     /* The first byte of every TLS connection, which is the type of a handshake record. */

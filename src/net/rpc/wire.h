@@ -3,8 +3,8 @@
 #ifndef KAP_NET_RPC_WIRE_H
 #define KAP_NET_RPC_WIRE_H
 
-#include "base/buf.h"
-#include "base/pb.h"
+#include "base/containers/buf.h"
+#include "base/encoding/pb.h"
 
 /* Appends the protobuf encoding of `m` to `out`. If `out` cannot grow, nothing is appended. Thread-safe. */
 void kap_rpc_pack(struct kap_buf *out, const ProtobufCMessage *m);

@@ -28,10 +28,10 @@
 #ifndef KAP_PROTOCOL_CATALOG_CATALOG_H
 #define KAP_PROTOCOL_CATALOG_CATALOG_H
 
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
-#include "base/uuid.h"
+#include "base/numbers/uuid.h"
+#include "base/time/clock.h"
 
 struct kap_catalog;
 

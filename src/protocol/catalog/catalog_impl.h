@@ -9,9 +9,9 @@
 #ifndef KAP_PROTOCOL_CATALOG_CATALOG_IMPL_H
 #define KAP_PROTOCOL_CATALOG_CATALOG_IMPL_H
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "protocol/catalog/catalog.h"
 #include "protocol/catalog/hlc.h"
 

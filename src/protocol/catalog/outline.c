@@ -4,7 +4,7 @@
  * configuration (catalog.h). */
 #include "protocol/catalog/outline.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdlib.h>
 

@@ -4,11 +4,11 @@
  * proved one, are kept in two small rings, in which a new item overwrites the oldest. */
 #include "protocol/members/join_token.h"
 
-#include "base/buf.h"
-#include "base/lock.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/uuid.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/lock.h"
 
 #include <ctype.h>
 #include <openssl/crypto.h>

@@ -11,8 +11,8 @@
 #ifndef KAP_PROTOCOL_MEMBERS_JOIN_TOKEN_H
 #define KAP_PROTOCOL_MEMBERS_JOIN_TOKEN_H
 
-#include "base/clock.h"
-#include "base/str.h"
+#include "base/text/str.h"
+#include "base/time/clock.h"
 
 enum { KAP_JOIN_TOKEN_LEN = 39, KAP_JOIN_PROOF_BYTES = 32 };
 

@@ -3,7 +3,7 @@
  * moved to the front, where it encrypts, and finally is the only one left. */
 #include "protocol/members/keyring.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 

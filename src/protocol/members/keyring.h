@@ -15,7 +15,7 @@
 #ifndef KAP_PROTOCOL_MEMBERS_KEYRING_H
 #define KAP_PROTOCOL_MEMBERS_KEYRING_H
 
-#include "base/random.h"
+#include "base/numbers/random.h"
 #include "protocol/catalog/catalog.h"
 #include "net/gossip/seal.h"
 

@@ -40,7 +40,7 @@
 #include "protocol/catalog/catalog.h"
 #include "protocol/members/join_token.h"
 #include "net/rpc/rpc.h"
-#include "base/members.h"
+#include "base/daemon/members.h"
 
 struct kap_members;
 

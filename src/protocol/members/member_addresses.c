@@ -7,8 +7,8 @@
  * start it and take in the responses. members_use_address() then puts the result into the member's entry. */
 #include "protocol/members/member_impl.h"
 
-#include "base/address.h"
-#include "base/url.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
 
 #include <stdlib.h>
 

@@ -20,7 +20,7 @@
  * members. */
 #include "protocol/members/member_impl.h"
 
-#include "base/address.h"
+#include "base/network/address.h"
 #include "protocol/members/keyring.h"
 #include "net/rpc/tls.h"
 

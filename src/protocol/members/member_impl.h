@@ -14,7 +14,7 @@
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_IMPL_H
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "protocol/members/member.h"
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"

@@ -10,7 +10,7 @@
 #ifndef KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 #define KAP_PROTOCOL_MEMBERS_MEMBER_JOIN_IMPL_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "protocol/members/member_impl.h"
 #include "protocol/catalog/outline.h"
 

@@ -8,7 +8,7 @@
  * whose address a new server has taken. A round is one query of all seeds. */
 #include "protocol/members/member_join_impl.h"
 
-#include "base/address.h"
+#include "base/network/address.h"
 
 /* For this long after the start, no cluster is formed without the servers that do not respond yet. */
 #define FORM_WAIT_NS (3 * KAP_S)

@@ -1,7 +1,7 @@
 /* Selects the members that run a task or keep a copy of its checkpoint, which is its saved state (placement.h). All
  * results come from one ranking of the members for the task's ID, by rendezvous hashing. */
 #include "protocol/members/placement.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "protocol/members/rendezvous.h"
 
 static void add_member(struct kap_placement *p, struct kap_str id)

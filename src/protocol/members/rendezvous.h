@@ -6,7 +6,7 @@
 #ifndef KAP_PROTOCOL_MEMBERS_RENDEZVOUS_H
 #define KAP_PROTOCOL_MEMBERS_RENDEZVOUS_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 /* Returns the score of a member for a key. It depends on nothing else, so the order of two members does not depend on
  * which other members are known. */

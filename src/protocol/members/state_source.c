@@ -3,7 +3,7 @@
  * that a member that never becomes a donor cannot keep the task from running. */
 #include "protocol/members/state_source.h"
 
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/members/rendezvous.h"
 
 #include <assert.h>

@@ -9,7 +9,7 @@
 #ifndef KAP_PROTOCOL_MEMBERS_STATE_SOURCE_H
 #define KAP_PROTOCOL_MEMBERS_STATE_SOURCE_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 /* What a live member has reported about its replica of the task. */
 enum kap_candidate_status {

@@ -12,7 +12,7 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_CALLS_H
 #define KAP_PROTOCOL_REPLICATED_LOG_CALLS_H
 
-#include "base/shared_call.h"
+#include "base/daemon/shared_call.h"
 #include "protocol/replicated_log/replog.h"
 
 #define KAP_RESPONSES_BYTES ((size_t)64 << 20) /* Limit of the data of all responses that a member keeps. */

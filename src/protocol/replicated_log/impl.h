@@ -70,14 +70,14 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 #define KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 
-#include "base/duration.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/free_list.h"
-#include "base/sym.h"
-#include "base/table.h"
-#include "base/timeouts.h"
+#include "base/time/duration.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/memory/free_list.h"
+#include "base/containers/sym.h"
+#include "base/containers/table.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/replicated_log/health.h"
 #include "protocol/replicated_log/input.h"
 #include "protocol/replicated_log/output_id.h"

@@ -14,7 +14,7 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INPUT_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INPUT_H
 
-#include "base/timeouts.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/replicated_log/replog.h"
 
 /* A proposed write. The driver owns it, and keeps it alive until the callback `on_write_done`. */

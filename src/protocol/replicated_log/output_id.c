@@ -6,8 +6,8 @@
  * describes the latest event that the replicated log has accepted, so an event with a higher ID is new. */
 #include "protocol/replicated_log/output_id.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 /* A data time further in the future than this comes from a wrong clock. It is more than the usual difference between
  * clocks. */

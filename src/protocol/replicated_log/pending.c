@@ -11,7 +11,7 @@
  * and the store_*() functions pass what is due to the driver. */
 #include "protocol/replicated_log/impl.h"
 
-#include "base/small_alloc.h"
+#include "base/memory/small_alloc.h"
 
 struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key)
 {

@@ -22,11 +22,11 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_REPLOG_H
 #define KAP_PROTOCOL_REPLICATED_LOG_REPLOG_H
 
-#include "base/members.h"
-#include "base/buf.h"
-#include "base/clock.h"
+#include "base/daemon/members.h"
+#include "base/containers/buf.h"
+#include "base/time/clock.h"
 #include "base/error.h"
-#include "base/liveness.h"
+#include "base/daemon/liveness.h"
 
 struct kap_replog;
 

@@ -3,8 +3,8 @@
  * expire sooner and have a limit of their own, so they are in a second such list. */
 #include "protocol/replicated_log/responses.h"
 
-#include "base/mem.h"
-#include "base/small_alloc.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 
 /* The data of one response, as an item of the list by age. */
 struct response_data {

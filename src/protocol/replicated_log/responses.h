@@ -7,8 +7,8 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_RESPONSES_H
 #define KAP_PROTOCOL_REPLICATED_LOG_RESPONSES_H
 
-#include "base/table.h"
-#include "base/timeouts.h"
+#include "base/containers/table.h"
+#include "base/daemon/timeouts.h"
 #include "protocol/replicated_log/calls.h"
 
 /* How long the data of a response are kept. The rest of it stays for KAP_RESPONSE_NS. */

@@ -9,7 +9,7 @@
  * of alerts. */
 #include "protocol/replicated_log/impl.h"
 
-#include "base/small_alloc.h"
+#include "base/memory/small_alloc.h"
 
 /* A record that has not changed for this long is idle. Replicas usually lag behind each other by less. */
 #define IDLE_NS (5 * KAP_S)

@@ -9,7 +9,7 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_WIRE_H
 #define KAP_PROTOCOL_REPLICATED_LOG_WIRE_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "protocol/replicated_log/replog.h"
 
 enum { NUMBER_BYTES = 10 }; /* Largest size of an encoded number. */

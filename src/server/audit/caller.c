@@ -1,8 +1,8 @@
 /* Builds the name and address under which the audit records the caller of an HTTP request (caller.h). */
 #include "server/audit/caller.h"
 
-#include "base/actor.h"
-#include "base/mem.h"
+#include "base/daemon/actor.h"
+#include "base/memory/mem.h"
 #include "api/http/request.h"
 
 #include <stdio.h>

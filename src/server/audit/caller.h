@@ -3,7 +3,7 @@
 #ifndef KAP_SERVER_AUDIT_CALLER_H
 #define KAP_SERVER_AUDIT_CALLER_H
 
-#include "base/cidr.h"
+#include "base/network/cidr.h"
 #include "api/http/httpd.h"
 
 struct kap_buf;

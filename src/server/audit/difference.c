@@ -3,8 +3,8 @@
  * the change, and 1 the one after it. */
 #include "server/audit/difference.h"
 
-#include "base/diff.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/text/diff.h"
 #include "config/definitions/users.h"
 #include "server/audit/hide.h"
 

@@ -2,11 +2,11 @@
  * its own records and copies of those of the other members. The context of the routes is a struct kap_api. */
 #include "server/audit/audit.h"
 
-#include "api/v1/merged_list.h"
+#include "api/v1/forwarding/merged_list.h"
 #include "api/v1/resource.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "cluster/records/records.h"
 
 /* The default and the maximum number of records in a response. */

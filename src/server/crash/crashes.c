@@ -3,12 +3,12 @@
  * member, which merges it into its own. After the start, all of this runs on the control loop. */
 #include "server/crash/crashes.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
-#include "base/text.h"
+#include "base/daemon/quarantine.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "base/version.h"
 #include "server/crash/files.h"
 #include "server/crash/list.h"

@@ -3,9 +3,9 @@
  * start. */
 #include "server/crash/files.h"
 
-#include "base/files.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <dirent.h>
 #include <errno.h>

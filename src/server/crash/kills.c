@@ -3,11 +3,11 @@
  * kills plus one to the file in advance, and after a successful restore it resets the count to zero. */
 #include "server/crash/kills.h"
 
+#include "base/daemon/problems.h"
 #include "base/data/binary.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/timer.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
 #include "inputs/log/log.h"
 #include "stream/engine/recovery.h"
 #include "tasks/checkpoint.h"

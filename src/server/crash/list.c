@@ -2,8 +2,8 @@
  * short, so the rule simply compares every pair of crashes. */
 #include "server/crash/list.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 
 /* Maximum length of a string field in a record. */
 enum { TEXT_MAX = 300 };

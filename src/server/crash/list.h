@@ -13,7 +13,7 @@
 #ifndef KAP_SERVER_CRASH_LIST_H
 #define KAP_SERVER_CRASH_LIST_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 #include <jansson.h>
 

@@ -3,7 +3,7 @@
  * kap_crashes. */
 #include "server/crash/crashes.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Handles GET /crashes, which lists the crashes and the names of the quarantined work. */
 static void list_crashes(void *ctx, struct kap_request *rq)

@@ -4,12 +4,12 @@
  * The handlers allocate no memory and take no lock, because the thread may have crashed in malloc(). */
 #include "server/crash/signals.h"
 
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/log_fatal.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "base/uuid.h"
+#include "base/logging/log_fatal.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/thread.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "base/version.h"
 #include "server/crash/list.h"
 

@@ -5,7 +5,7 @@
 #ifndef KAP_SERVER_CRASH_SIGNALS_H
 #define KAP_SERVER_CRASH_SIGNALS_H
 
-#include "base/activity.h"
+#include "base/threads/activity.h"
 
 /* Installs the signal handlers. Called once, on the main thread. `version` appears in the log, and must be a string
  * literal. */

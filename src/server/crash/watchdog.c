@@ -3,12 +3,12 @@
  * hanging one. */
 #include "server/crash/watchdog.h"
 
-#include "base/activity.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/log_fatal.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/logging/log.h"
+#include "base/logging/log_fatal.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "server/crash/signals.h"
 #include "server/systemd_notify.h"
 

@@ -6,7 +6,7 @@
 #ifndef KAP_SERVER_CRASH_WATCHDOG_H
 #define KAP_SERVER_CRASH_WATCHDOG_H
 
-#include "base/loop.h"
+#include "base/threads/loop.h"
 
 struct kap_watchdog;
 

@@ -4,7 +4,7 @@
  * offset is checked before it is used. */
 #include "server/import/bolt.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <errno.h>
 #include <fcntl.h>

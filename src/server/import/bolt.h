@@ -10,7 +10,7 @@
 #define KAP_SERVER_IMPORT_BOLT_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_bolt;
 

@@ -4,7 +4,7 @@
  * Type definitions are such structs too. */
 #include "server/import/gob.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <jansson.h>
 #include <string.h>

@@ -13,7 +13,7 @@
 #define KAP_SERVER_IMPORT_GOB_H
 
 #include "base/error.h"
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct json_t; /* Defined by Jansson. */
 

@@ -4,11 +4,11 @@
  * logged and skipped. */
 #include "server/import/import.h"
 
-#include "base/clock.h"
-#include "base/files.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/time/clock.h"
+#include "base/system/files.h"
+#include "base/logging/log.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "protocol/catalog/catalog.h"
 #include "protocol/catalog/hlc.h"
 #include "cluster/alerts/alerts.h"

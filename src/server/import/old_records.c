@@ -4,9 +4,9 @@
 #include "server/import/old_records.h"
 
 #include "alerts/notify/spec.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "server/import/gob.h"
 #include "config/definitions/users.h"
 

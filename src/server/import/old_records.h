@@ -3,7 +3,7 @@
 #ifndef KAP_SERVER_IMPORT_OLD_RECORDS_H
 #define KAP_SERVER_IMPORT_OLD_RECORDS_H
 
-#include "alerts/state/event.h"
+#include "alerts/state/events/event.h"
 #include "tasks/offline/replay/replay.h"
 
 #include <jansson.h>

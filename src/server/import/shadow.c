@@ -2,9 +2,9 @@
  * member key and the list of members, so that it cannot act as a member of the original cluster. */
 #include "server/import/shadow.h"
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/shadow.h"
+#include "base/daemon/shadow.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "protocol/catalog/catalog.h"
 #include "storage/catalog_db.h"
 

@@ -3,8 +3,8 @@
  * without a failing node. */
 #include "server/monitor/heartbeat_data.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 

@@ -4,12 +4,12 @@
 #include "server/monitor/monitor.h"
 
 #include "api/compat/alertmanager.h"
-#include "api/v1/problem_checks.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/timer.h"
+#include "api/v1/health/problem_checks.h"
+#include "base/containers/map.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/timer.h"
 #include "cluster/alerts/alerts.h"
 
 /* Time between rounds. */

@@ -10,11 +10,11 @@
  * its own only if its memory is *exhausted* before the entry arrives. */
 #include "stream/engine/core.h"
 
+#include "base/daemon/problems.h"
 #include "base/data/group_census.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/memory_size.h"
-#include "base/problems.h"
+#include "base/memory/mem.h"
+#include "base/system/memory_size.h"
+#include "base/time/duration.h"
 #include "stream/engine/control_entries.h"
 #include "stream/runtime/group_lifecycle.h"
 

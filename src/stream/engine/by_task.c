@@ -8,7 +8,7 @@
  * each. */
 #include "stream/engine/core.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Marks the end of the free list in `v`. */
 enum { NONE = UINT32_MAX };

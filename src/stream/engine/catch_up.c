@@ -14,11 +14,11 @@
  * series. */
 #include "stream/engine/catch_up.h"
 
-#include "base/activity.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/pool.h"
-#include "base/thread.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/threads/pool.h"
+#include "base/threads/thread.h"
 #include "stream/runtime/point_set.h"
 
 #include <assert.h>

@@ -2,8 +2,8 @@
  * (control_entries.h). For each kind and subject, a ring holds the latest time spans in which the condition held. */
 #include "stream/engine/control_entries.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/engine/core.h"
 
 /* A server publishes the same entry at most once in this time. */

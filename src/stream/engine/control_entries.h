@@ -10,7 +10,7 @@
 #ifndef KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
 #define KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_engine;
 struct kap_control_entries;

@@ -27,7 +27,7 @@
 #define KAP_STREAM_ENGINE_CORE_H
 
 #include "base/data/line.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/recovery.h"

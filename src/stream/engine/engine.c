@@ -2,9 +2,9 @@
  * the interface, and core.h the structures. */
 #include "stream/engine/core.h"
 
-#include "base/mem.h"
-#include "base/processors.h"
-#include "base/stopping.h"
+#include "base/daemon/stopping.h"
+#include "base/memory/mem.h"
+#include "base/system/processors.h"
 #include "stream/engine/control_entries.h"
 
 #include <stdatomic.h>

@@ -17,7 +17,7 @@
 #ifndef KAP_STREAM_ENGINE_ENGINE_H
 #define KAP_STREAM_ENGINE_ENGINE_H
 
-#include "base/clock.h"
+#include "base/time/clock.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/services.h"
 

@@ -2,8 +2,8 @@
  * copied there first. The JSON is then written on the calling thread. */
 #include "stream/engine/explain.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "stream/engine/core.h"
 
 #include <math.h>

@@ -5,8 +5,8 @@
  * with its own time, and by_task.c lets each task pass through these times. core.h has the declarations. */
 #include "stream/engine/core.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 /* The most points of a write that is joined with others, and of the joined batch. */
 enum { WRITE_POINTS_MAX = 512, BATCH_POINTS_MAX = 2048 };

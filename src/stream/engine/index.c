@@ -6,7 +6,7 @@
  * look-up. */
 #include "stream/engine/core.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* An unordered array of branches. */
 struct list {

@@ -7,13 +7,13 @@
  * start. */
 #include "stream/engine/catch_up.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "base/data/line_message.h"
 #include "base/data/packed.h"
 #include "stream/engine/messages.h"
 #include "base/data/remote_write.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

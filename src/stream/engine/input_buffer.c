@@ -5,7 +5,7 @@
 #include "stream/engine/catch_up.h"
 
 #include "base/data/packed.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/point_set.h"
 
 #include <assert.h>

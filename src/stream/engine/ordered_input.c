@@ -3,7 +3,7 @@
  * a tick is sent to every worker. */
 #include "stream/engine/ordered_input.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/core.h"
 
 #include <stdatomic.h>

@@ -1,9 +1,9 @@
 /* Stores the latest results of httpOut nodes in a map under a mutex; outputs.h describes the interface. A refresh is a
  * message to the task's worker, for which the caller waits only for a limited time. */
 #include "stream/engine/outputs.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 #include "stream/engine/core.h"
 
 #include <stdatomic.h>

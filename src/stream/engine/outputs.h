@@ -3,7 +3,7 @@
 #ifndef KAP_STREAM_ENGINE_OUTPUTS_H
 #define KAP_STREAM_ENGINE_OUTPUTS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_engine;
 struct kap_outputs;

@@ -4,7 +4,7 @@
 #include "stream/engine/catch_up.h"
 
 #include "base/data/packed.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 struct kap_past_input {
     struct kap_engine *engine;

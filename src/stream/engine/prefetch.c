@@ -4,7 +4,7 @@
  * the function. */
 #include "stream/engine/core.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* Only the first nodes of a task are prefetched, as a point may not reach the others. */
 enum { NODES_MAX = 8, CACHE_LINE = 64 };

@@ -3,11 +3,11 @@
  * this file for each of them on the task's worker. */
 #include "stream/engine/catch_up.h"
 
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/timeouts.h"
+#include "base/logging/log.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/daemon/problems.h"
+#include "base/daemon/timeouts.h"
 #include "stream/runtime/point_set.h"
 #include "stream/runtime/lookback.h"
 

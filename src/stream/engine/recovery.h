@@ -14,7 +14,7 @@
 #ifndef KAP_STREAM_ENGINE_RECOVERY_H
 #define KAP_STREAM_ENGINE_RECOVERY_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "base/data/logged.h"
 #include "stream/engine/ordered_input.h"
 

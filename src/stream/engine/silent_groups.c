@@ -1,7 +1,7 @@
 /* Visits all tasks of a worker for the sake of their *silent* groups, which no longer get data. It counts them for the problem GroupsGrow, deletes them in tasks that are short of memory (budget.c), and implements silent_groups.h. */
 #include "stream/engine/silent_groups.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/core.h"
 #include "stream/runtime/group_lifecycle.h"
 

@@ -9,10 +9,10 @@
 #include <assert.h>
 #include <stdatomic.h>
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/quarantine.h"
-#include "base/thread.h"
+#include "base/daemon/quarantine.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 
 #include <time.h>
 

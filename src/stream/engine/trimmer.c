@@ -3,11 +3,11 @@
  * are spaced by their cost. A *calm* server, which uses little processor time, trims sooner. */
 #include "stream/engine/trimmer.h"
 
-#include "alerts/state/event.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
-#include "base/timer.h"
+#include "alerts/state/events/event.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
+#include "base/threads/timer.h"
+#include "base/time/duration.h"
 
 #include <malloc.h>
 #include <stdbool.h>

@@ -2,7 +2,7 @@
  * runs on the task's worker in parts, so that a task with many groups does not block it. */
 #include "stream/engine/watched_series.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/group.h"
 #include "stream/runtime/instance.h"
 

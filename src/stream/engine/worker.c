@@ -14,12 +14,12 @@
  * point by up to 40 ms (GATHER_NS). */
 #include "stream/engine/catch_up.h"
 
-#include "base/activity.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/thread.h"
+#include "base/daemon/problems.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "stream/runtime/group_lifecycle.h"
 
 #include <assert.h>

@@ -9,11 +9,11 @@
  * the replicas emit the same output. */
 #include "stream/nodes/udf.h"
 
+#include "base/daemon/problems.h"
 #include "base/data/binary.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "stream/runtime/agreed_outputs.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"

@@ -4,9 +4,9 @@
 #include "stream/runtime/agreed_outputs.h"
 
 #include "base/data/binary.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/timeouts.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/daemon/timeouts.h"
 #include "stream/runtime/jobs.h"
 #include "stream/runtime/instance.h"
 

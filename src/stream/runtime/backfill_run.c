@@ -10,8 +10,8 @@
  * alerts below it (stream/nodes/alert_warmup.c). */
 #include "stream/runtime/backfill_run.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
 

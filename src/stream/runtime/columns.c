@@ -1,8 +1,8 @@
 /* Implements columns.h: the sets of fields and tags that the nodes of a task read, from which a window derives what it
  * has to store. */
 #include "stream/runtime/columns.h"
-#include "base/mem.h"
-#include "base/sym.h"
+#include "base/memory/mem.h"
+#include "base/containers/sym.h"
 #include "stream/runtime/node.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/snapshot.h"

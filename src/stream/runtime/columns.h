@@ -8,7 +8,7 @@
 #ifndef KAP_STREAM_RUNTIME_COLUMNS_H
 #define KAP_STREAM_RUNTIME_COLUMNS_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/lambda/expr.h"
 #include "lang/pipeline/graph.h"
 

@@ -3,10 +3,10 @@
  * item is started or finished. */
 #include "stream/runtime/delayed_messages.h"
 
-#include "base/activity.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 

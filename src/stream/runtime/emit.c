@@ -11,8 +11,8 @@
 #include "stream/runtime/timing.h"
 #include "stream/runtime/trace.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/threads/activity.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/failing_hosts.h"
 #include "stream/runtime/host_tracker.h"

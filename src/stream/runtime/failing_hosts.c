@@ -1,7 +1,7 @@
 /* Implements failing_hosts.h, which finds the hosts for which all points fail in a node. */
 #include "stream/runtime/failing_hosts.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/group_lifecycle.h"
 
 /* A host is reported when its points have failed for this long. */

@@ -1,9 +1,9 @@
 /* Implements group_lifecycle.h, which deletes the groups of a task that are gone. */
 #include "stream/runtime/group_lifecycle.h"
 
-#include "alerts/state/retirements.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "alerts/state/lifecycle/retirements.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
 #include "stream/runtime/plan.h"
 
 /* Silent groups are reported only if there are REPORTED_MIN of them, because fewer cost too little. The task must also

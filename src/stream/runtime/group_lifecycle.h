@@ -12,7 +12,7 @@
 #ifndef KAP_STREAM_RUNTIME_GROUP_LIFECYCLE_H
 #define KAP_STREAM_RUNTIME_GROUP_LIFECYCLE_H
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 
 /* The ID of the root node's timer that calls kap_lifecycle_check(). */

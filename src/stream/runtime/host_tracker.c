@@ -2,11 +2,11 @@
  * file are timestamps of the data. */
 #include "stream/runtime/host_tracker.h"
 
-#include "alerts/state/retirements.h"
-#include "alerts/state/rule.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
-#include "base/table.h"
+#include "alerts/state/events/rule.h"
+#include "alerts/state/lifecycle/retirements.h"
+#include "base/containers/table.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 #include "stream/runtime/group_lifecycle.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/snapshot.h"

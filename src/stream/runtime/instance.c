@@ -4,7 +4,7 @@
 #include "stream/runtime/plan.h"
 #include "stream/runtime/trace.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/failing_hosts.h"
 #include "stream/runtime/host_tracker.h"
 

@@ -16,11 +16,11 @@
 #ifndef KAP_STREAM_RUNTIME_INSTANCE_H
 #define KAP_STREAM_RUNTIME_INSTANCE_H
 
-#include "base/heap.h"
-#include "base/log.h"
-#include "base/map.h"
+#include "base/containers/heap.h"
+#include "base/logging/log.h"
+#include "base/containers/map.h"
 #include "base/data/block.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 #include "stream/runtime/capture.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/node.h"

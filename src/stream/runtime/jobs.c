@@ -3,10 +3,10 @@
  * the nodes take turns. */
 #include "stream/runtime/jobs.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/pool.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+#include "base/threads/pool.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 
 #include <assert.h>

@@ -6,7 +6,7 @@
 #ifndef KAP_STREAM_RUNTIME_KEPT_NODES_H
 #define KAP_STREAM_RUNTIME_KEPT_NODES_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/pipeline/graph.h"
 
 /* Returns an array that says, for each node index of `g`, whether the snapshot has a usable state for that node. The

@@ -3,7 +3,7 @@
  * parents. */
 #include "stream/runtime/lookback.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/expr.h"
 #include "lang/lambda/functions.h"
 #include "stream/runtime/plan.h"

@@ -21,8 +21,8 @@
 #ifndef KAP_STREAM_RUNTIME_NODE_H
 #define KAP_STREAM_RUNTIME_NODE_H
 
-#include "base/clock.h"
 #include "base/data/point.h"
+#include "base/time/clock.h"
 #include "lang/pipeline/graph.h"
 
 struct kap_node;

@@ -3,9 +3,9 @@
  * loopback points, and output as text. */
 #include "stream/runtime/offline_runner.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "base/data/line.h"
 #include "lang/pipeline/prometheus_store.h"
 #include "stream/runtime/instance.h"

@@ -17,7 +17,7 @@
 #define KAP_STREAM_RUNTIME_OFFLINE_RUNNER_H
 
 #include "base/data/block.h"
-#include "base/log.h"
+#include "base/logging/log.h"
 #include "stream/runtime/capture.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/services.h"

@@ -15,7 +15,7 @@
  * Points are numbered by kap_other_fields.popped plus their index in the window. */
 #include "stream/runtime/other_fields.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
 /* Implements plan.h, which precomputes facts about each node of a task's graph. One pass, parents first, computes what
  * a node inherits from above. A second pass, children first, computes what the nodes below need from it. */
 #include "stream/runtime/plan.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/runtime/node.h"
 

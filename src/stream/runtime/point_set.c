@@ -2,7 +2,7 @@
  * quarters full. */
 #include "stream/runtime/point_set.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdatomic.h>
 

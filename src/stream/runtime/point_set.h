@@ -10,7 +10,7 @@
 #ifndef KAP_STREAM_RUNTIME_POINT_SET_H
 #define KAP_STREAM_RUNTIME_POINT_SET_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/point.h"
 
 struct kap_point_set;

@@ -6,9 +6,9 @@
  * the output equals that for single points. */
 #include "stream/runtime/rows.h"
 
-#include "base/activity.h"
+#include "base/threads/activity.h"
 #include "base/data/line.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"

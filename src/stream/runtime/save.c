@@ -10,7 +10,7 @@
  * ancestors, which identifies the unchanged nodes after an edit of the script. */
 #include "stream/runtime/instance.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/plan.h"

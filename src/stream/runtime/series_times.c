@@ -2,9 +2,9 @@
  * hash table with linear probing, whose slots refer to a dense array of entries. */
 #include "stream/runtime/series_times.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"

@@ -10,9 +10,9 @@
 #ifndef KAP_STREAM_RUNTIME_SERVICES_H
 #define KAP_STREAM_RUNTIME_SERVICES_H
 
-#include "alerts/state/event.h"
+#include "alerts/state/events/event.h"
+#include "base/daemon/shared_call.h"
 #include "base/data/result.h"
-#include "base/shared_call.h"
 #include "lang/pipeline/graph.h"
 
 struct kap_sideload_source; /* stream/nodes/sideload_source.h */

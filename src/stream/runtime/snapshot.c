@@ -1,7 +1,7 @@
 /* Implements snapshot.h, the binary encoding in which nodes save their state. The writing functions come first, and the
  * reading functions mirror them. Lengths and counts take 8 bytes. */
 #include "stream/runtime/snapshot.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/binary.h"
 
 struct kap_snap kap_snap_writer(struct kap_buf *out, uint8_t version)

@@ -10,7 +10,7 @@
 #ifndef KAP_STREAM_RUNTIME_SNAPSHOT_H
 #define KAP_STREAM_RUNTIME_SNAPSHOT_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/point.h"
 #include "lang/lambda/lambda.h"
 

@@ -2,8 +2,8 @@
  * name. */
 #include "stream/runtime/stats.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 
 #include <stdlib.h>
 

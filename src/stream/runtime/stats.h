@@ -7,7 +7,7 @@
 #ifndef KAP_STREAM_RUNTIME_STATS_H
 #define KAP_STREAM_RUNTIME_STATS_H
 
-#include "base/json.h"
+#include "base/encoding/json.h"
 #include "lang/pipeline/graph.h"
 
 /* The traffic on the edge from a node to its child `to`. */

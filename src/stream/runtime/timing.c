@@ -3,7 +3,7 @@
  * messages that were not timed. */
 #include "stream/runtime/timing.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <stdatomic.h>
 #include <time.h>

@@ -2,10 +2,10 @@
  * message is processed, every node has a capture (capture.h) that appends the node's output to the line. */
 #include "stream/runtime/trace.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/instance.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 #include <time.h>
 

@@ -1,8 +1,8 @@
 /* Implements the helpers for node types that util.h describes. Several error texts match those of Kapacitor 1.5.7,
  * which is why they contain Go type names. */
 #include "stream/runtime/util.h"
-#include "base/base64.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/failing_hosts.h"
 

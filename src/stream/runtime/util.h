@@ -5,9 +5,9 @@
 #ifndef KAP_STREAM_RUNTIME_UTIL_H
 #define KAP_STREAM_RUNTIME_UTIL_H
 
+#include "base/containers/name_set.h"
 #include "base/error.h"
-#include "base/gotime.h"
-#include "base/name_set.h"
+#include "base/time/gotime.h"
 #include "lang/lambda/lambda.h"
 #include "stream/runtime/node.h"
 

@@ -3,7 +3,7 @@
  * They run on the worker of the task. */
 #include "stream/runtime/instance.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/util.h"
 
 /* The watchers of one node, which owns this struct. */

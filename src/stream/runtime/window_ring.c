@@ -5,9 +5,9 @@
  * and means of floats, stddev and mode read the whole column each time, so that the replicas of a task agree in the
  * last bits, whenever they started. A test compares all of them with a window that is computed point by point. */
 #include "stream/runtime/window_ring.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/small_alloc.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
 #include "stream/runtime/other_fields.h"
 
 #include <math.h>

@@ -2,8 +2,8 @@
  * file holds the frame of the response as it was received. */
 #include "stream/udf/info.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <stdio.h>
 #include <unistd.h>

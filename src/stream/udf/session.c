@@ -4,11 +4,11 @@
  * are closed. */
 #include "stream/udf/session.h"
 
-#include "base/duration.h"
-#include "base/loop.h"
-#include "base/mem.h"
-#include "base/problems.h"
-#include "base/thread.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+#include "base/threads/loop.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 
 #include <semaphore.h>
 #include <signal.h>

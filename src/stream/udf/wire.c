@@ -2,8 +2,8 @@
  * with protobuf-c. wire.h describes the frames and the interface. */
 #include "stream/udf/wire.h"
 
-#include "base/mem.h"
-#include "base/pb.h"
+#include "base/memory/mem.h"
+#include "base/encoding/pb.h"
 #include "base/data/binary.h"
 #include "stream/udf/udf.pb-c.h"
 

@@ -7,9 +7,9 @@
 #ifndef KAP_STREAM_UDF_WIRE_H
 #define KAP_STREAM_UDF_WIRE_H
 
-#include "base/arena.h"
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/data/point.h"
+#include "base/memory/arena.h"
 
 /* The largest frame that is accepted. It is large because a snapshot or a point cannot be split. */
 #define KAP_UDF_FRAME_BYTES ((size_t)128 << 20)

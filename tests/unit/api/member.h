@@ -7,8 +7,8 @@
 
 #include "alerts/handlers/handlers.h"
 #include "api/v1/api.h"
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster_impl.h"
 #include "cluster/membership/peers.h"

@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/activity.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/threads/activity.h"
 
 static void expect_name(const struct kap_work *w, const char *want)
 {

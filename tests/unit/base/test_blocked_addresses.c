@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/blocked_addresses.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/network/blocked_addresses.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

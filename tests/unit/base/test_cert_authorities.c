@@ -2,7 +2,7 @@
 #include "test.h"
 #include "tls_server.h"
 
-#include "base/http.h"
+#include "base/network/http.h"
 
 #include <signal.h>
 #include <sys/inotify.h>

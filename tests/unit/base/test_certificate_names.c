@@ -4,18 +4,18 @@
 #include "test.h"
 #include "tls_server.h"
 
-#include "alerts/handlers/channel.h"
-#include "alerts/handlers/oauth.h"
-#include "alerts/handlers/smtp_session.h"
-#include "alerts/notify/http_send.h"
-#include "base/log.h"
+#include "alerts/handlers/transport/channel.h"
+#include "alerts/handlers/transport/oauth.h"
+#include "alerts/handlers/mail/smtp_session.h"
+#include "alerts/notify/dispatcher/http_send.h"
+#include "base/logging/log.h"
 #include "client/http.h"
 #include "config/http_client.h"
 #include "net/influxdb/influxdb.h"
 #include "net/prometheus/client.h"
 #include "cluster/membership/http_client.h"
 #ifdef KAP_WITH_KAFKA
-#include "alerts/handlers/kafka.h"
+#include "alerts/handlers/brokers/kafka.h"
 #endif
 
 #include <signal.h>

@@ -1,13 +1,13 @@
 #include "test.h"
-#include "base/arena.h"
-#include "base/heap.h"
-#include "base/map.h"
-#include "base/mem.h"
-#include "base/name_set.h"
-#include "base/random.h"
-#include "base/small_alloc.h"
-#include "base/sym.h"
-#include "base/table.h"
+#include "base/memory/arena.h"
+#include "base/containers/heap.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/containers/name_set.h"
+#include "base/numbers/random.h"
+#include "base/memory/small_alloc.h"
+#include "base/containers/sym.h"
+#include "base/containers/table.h"
 #include <pthread.h>
 #include <stdio.h>
 

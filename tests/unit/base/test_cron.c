@@ -1,5 +1,5 @@
-#include "base/cron.h"
-#include "base/gotime.h"
+#include "base/time/cron.h"
+#include "base/time/gotime.h"
 #include "clock_changes.h"
 
 /* The next times after one, as text: "2020-01-01T00:15:00Z ..". */

@@ -1,8 +1,8 @@
 #include "test.h"
 
-#include "base/diff.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/text/diff.h"
 
 /* One character for each line: "-" and it, "+" and it, " " and it, "@" for what is left out. */
 static void differ(const char *a, const char *b, size_t around, const char *want)

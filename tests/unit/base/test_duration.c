@@ -1,8 +1,8 @@
 #include "test.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/gotime.h"
-#include "base/random.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
+#include "base/numbers/random.h"
 
 static void influx(const char *text, int64_t ns, const char *printed)
 {

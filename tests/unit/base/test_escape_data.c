@@ -1,9 +1,9 @@
 /* Data stay text in chats and stay in their place in URLs, whatever a template does with them. */
 #include "test.h"
 
-#include "alerts/notify/escape_data.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "alerts/notify/content/escape_data.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "lang/template/marks.h"
 
 #define GAP KAP_ZERO_WIDTH_SPACE

@@ -1,7 +1,7 @@
 /* What a file that is written takes the place of, and what programs do whose standard output is closed. */
-#include "base/files.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 #include "test.h"
 
 #include <fcntl.h>

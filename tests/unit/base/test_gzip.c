@@ -1,8 +1,8 @@
 /* What is packed in whatever parts comes out as it was. */
 #include "test.h"
-#include "base/gzip.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/encoding/gzip.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 
 #include <zlib.h>
 

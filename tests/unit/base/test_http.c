@@ -1,7 +1,7 @@
 /* Requests go through a proxy or directly as those of Go programs do, and headers are one line each. */
 #include "alerts/notify/http_sink.h"
 
-#include "base/http.h"
+#include "base/network/http.h"
 #include "test.h"
 
 #include <netdb.h>

@@ -1,5 +1,5 @@
-#include "base/json.h"
-#include "base/mem.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #include <math.h>

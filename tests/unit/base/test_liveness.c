@@ -1,5 +1,5 @@
-#include "base/liveness.h"
-#include "base/timeouts.h"
+#include "base/daemon/liveness.h"
+#include "base/daemon/timeouts.h"
 #include "test.h"
 
 static struct kap_member_life without_link(enum kap_gossip_status gossip, unsigned hard_failures)

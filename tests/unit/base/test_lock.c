@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/activity.h"
-#include "base/lock_order.h"
+#include "base/threads/activity.h"
+#include "base/threads/lock_order.h"
 
 #include <signal.h>
 #include <sys/wait.h>

@@ -1,11 +1,11 @@
 /* Lines that may come with every event: written ten times in a second, and counted. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/log_fatal.h"
-#include "base/log_output.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/logging/log_fatal.h"
+#include "base/logging/log_output.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

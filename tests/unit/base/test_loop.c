@@ -1,6 +1,6 @@
 #include "test.h"
-#include "base/loop.h"
-#include "base/thread.h"
+#include "base/threads/loop.h"
+#include "base/threads/thread.h"
 #include <pthread.h>
 
 struct counter {

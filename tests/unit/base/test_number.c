@@ -1,8 +1,8 @@
 #include "test.h"
-#include "base/number.h"
-#include "base/mem.h"
-#include "base/power.h"
-#include "base/random.h"
+#include "base/numbers/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/power.h"
+#include "base/numbers/random.h"
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /* The list of problems, on a clock that the test moves. */
 #include "test.h"
-#include "base/buf.h"
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/containers/buf.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/daemon/problems.h"
 
 static int64_t now_ns;
 static int64_t read_clock(void *ctx)

@@ -1,10 +1,10 @@
 /* The processors of a process, with folders that are laid out as those of control groups are. */
 #include "storage/dir.h"
 
-#include "base/cgroup.h"
-#include "base/files.h"
-#include "base/processors.h"
-#include "base/random.h"
+#include "base/numbers/random.h"
+#include "base/system/cgroup.h"
+#include "base/system/files.h"
+#include "base/system/processors.h"
 
 #include <limits.h>
 #include <sched.h>

@@ -1,9 +1,9 @@
 /* Secrets are hidden in every spelling that a service may quote them in, and the rest of its message stays. */
 #include "test.h"
 
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/redact.h"
+#include "base/encoding/base64.h"
+#include "base/memory/mem.h"
+#include "base/text/redact.h"
 #include "seeded.h"
 
 static void check(void (*redact)(struct kap_buf *, struct kap_str), const char *secret, const char *text,

@@ -1,5 +1,5 @@
-#include "base/size.h"
-#include "base/mem.h"
+#include "base/numbers/size.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 TEST(sizes_as_people_write_them)

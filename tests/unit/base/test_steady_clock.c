@@ -1,9 +1,9 @@
 /* A clock that is set makes nothing older, over restarts of the server and of the system. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/steady_clock.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/steady_clock.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -1,9 +1,9 @@
 #include "test.h"
-#include "base/json.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/uuid.h"
+#include "base/encoding/json.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/numbers/uuid.h"
 #include <stdio.h>
 #include <unistd.h>
 

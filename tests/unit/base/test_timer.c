@@ -1,8 +1,8 @@
 #include "test.h"
-#include "base/duration.h"
-#include "base/pool.h"
-#include "base/thread.h"
-#include "base/timer.h"
+#include "base/time/duration.h"
+#include "base/threads/pool.h"
+#include "base/threads/thread.h"
+#include "base/threads/timer.h"
 
 #include <stdatomic.h>
 

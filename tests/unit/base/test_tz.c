@@ -1,9 +1,9 @@
 /* Zones by name against the C library's own reading of the same files. */
 #include "clock_changes.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/tz.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/time/tz.h"
 
 #include <time.h>
 

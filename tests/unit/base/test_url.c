@@ -1,11 +1,11 @@
 /* URLs, addresses, percent encoding and base64, compared with libcurl and OpenSSL. */
 #include "seeded.h"
 
-#include "base/address.h"
-#include "base/base64.h"
-#include "base/mem.h"
-#include "base/percent.h"
-#include "base/url.h"
+#include "base/encoding/base64.h"
+#include "base/encoding/percent.h"
+#include "base/memory/mem.h"
+#include "base/network/address.h"
+#include "base/network/url.h"
 
 #include <curl/curl.h>
 #include <openssl/evp.h>

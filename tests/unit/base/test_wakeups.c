@@ -1,7 +1,7 @@
 /* Wake-ups that are deferred to the end of a burst. */
-#include "base/wakeups.h"
+#include "base/threads/wakeups.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 static void count_call(void *count)

@@ -1,9 +1,9 @@
 /* YAML and JSON. */
 #include "test.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "base/text.h"
-#include "base/yaml.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/text/text.h"
+#include "base/encoding/yaml.h"
 
 static char *read(const char *yaml, kap_yaml_is_text_fn is_text)
 {

@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/flags.h"
 
 static bool flag;

@@ -1,7 +1,7 @@
 #include "test.h"
 
 #include "api/http/httpd.h"
-#include "base/log.h"
+#include "base/logging/log.h"
 #include "client/http.h"
 
 #include <stdio.h>

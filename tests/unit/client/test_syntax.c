@@ -1,7 +1,7 @@
 /* Each spelling of a command selects its form, wherever the flags stand. */
 #include "seeded.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "client/ctl.h"
 #include "client/terminal.h"
 

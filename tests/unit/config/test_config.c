@@ -2,8 +2,8 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/httppost.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "lang/pipeline/handler.h"
 #include "test.h"

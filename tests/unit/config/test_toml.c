@@ -1,4 +1,4 @@
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "config/toml.h"
 #include "test.h"
 

@@ -1,8 +1,8 @@
 /* What tasks have alerted is known after a start, however much of the history is gone. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "history/alert_counts.h"
 
 #define DAY (24 * KAP_HOUR)

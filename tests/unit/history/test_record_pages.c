@@ -2,8 +2,8 @@
 #include "storage/dir.h"
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "history/blocks.h"
 
 #define NOW (20000 * 24 * KAP_HOUR)

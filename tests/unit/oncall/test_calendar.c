@@ -1,9 +1,9 @@
 /* Calendars as common programs write them. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "oncall/calendar.h"
 
 #define HEAD "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Test//EN\r\n"

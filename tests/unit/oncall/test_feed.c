@@ -3,8 +3,8 @@
 
 #include "oncall/calendar.h"
 #include "oncall/feed.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 
 #define START_NS (INT64_C(1798761600) * KAP_S) /* 2027-01-01 */
 #define DAY_NS (24 * KAP_HOUR)

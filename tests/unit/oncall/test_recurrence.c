@@ -2,9 +2,9 @@
 #include "seeded.h"
 
 #include "oncall/recurrence.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
 
 static struct kap_recurrence rule_of(const char *start, const char *text)
 {

@@ -2,8 +2,8 @@
 #include "seeded.h"
 
 #include "oncall/roster.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 
 static struct kap_directory *team(void)
 {

@@ -2,9 +2,9 @@
 #include "soak.h"
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "oncall/migrate.h"
 #include "oncall/read.h"
 #include "oncall/schedule.h"

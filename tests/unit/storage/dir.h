@@ -2,7 +2,7 @@
 #ifndef KAP_TESTS_STORE_DIR_H
 #define KAP_TESTS_STORE_DIR_H
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 #include <dirent.h>
 #include <ftw.h>

@@ -1,6 +1,6 @@
 #include "storage/damage.h"
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "dir.h"
 
 #include <glob.h>

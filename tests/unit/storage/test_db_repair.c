@@ -1,10 +1,10 @@
 /* A catalog is damaged at every page, and in its log. A failure prints its seed. */
 #include "storage/catalog_db.h"
 
-#include "base/buf.h"
-#include "base/log.h"
-#include "base/random.h"
-#include "base/text.h"
+#include "base/containers/buf.h"
+#include "base/logging/log.h"
+#include "base/numbers/random.h"
+#include "base/text/text.h"
 #include "dir.h"
 #include "storage/salvage.h"
 

@@ -3,8 +3,8 @@
 #include "test.h"
 #include "dir.h"
 
-#include "base/duration.h"
-#include "base/files.h"
+#include "base/system/files.h"
+#include "base/time/duration.h"
 #include "net/influxdb/spool.h"
 #include "storage/db.h"
 #include "storage/redo.h"

@@ -2,8 +2,8 @@
 #include "test.h"
 #include "dir.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "storage/damage.h"
 #include "storage/journal.h"
 

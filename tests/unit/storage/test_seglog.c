@@ -3,7 +3,7 @@
 #include "test.h"
 #include "dir.h"
 
-#include "base/files.h"
+#include "base/system/files.h"
 #include "storage/seglog.h"
 
 #include <ctype.h>

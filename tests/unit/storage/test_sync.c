@@ -1,8 +1,8 @@
 /* A sync that fails. This program's fdatasync() takes the place of the C library's. */
 #include "test.h"
-#include "base/files.h"
-#include "base/log.h"
-#include "base/problems.h"
+#include "base/system/files.h"
+#include "base/logging/log.h"
+#include "base/daemon/problems.h"
 #include "storage/sync.h"
 
 #include <errno.h>

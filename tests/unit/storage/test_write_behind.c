@@ -1,7 +1,7 @@
 #include "storage/write_behind.h"
 
-#include "base/duration.h"
-#include "base/log.h"
+#include "base/logging/log.h"
+#include "base/time/duration.h"
 #include "dir.h"
 #include "storage/damage.h"
 #include "storage/redo.h"

@@ -1,7 +1,7 @@
 /* For how long the checkpoint of a large state is postponed. */
 #include "storage/dir.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "inputs/log/log.h"
 #include "stream/runtime/services.h"
 #include "tasks/internal.h"

@@ -1,7 +1,7 @@
 /* The transitions in the life cycle of a task, and what other members and users are shown in each state. */
 #include "tasks/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "seeded.h"
 
 enum { RUN = 5, FINGERPRINT = 77 };

@@ -1,8 +1,8 @@
 /* Rule files: their forms, the IDs and scripts of their tasks, and their mistakes. */
 #include "test.h"
 
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "lang/tick/tick.h"
 #include "seeded.h"
 #include "server/registry.h"

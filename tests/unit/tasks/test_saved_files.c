@@ -1,6 +1,6 @@
 /* The samples of this project as other editors and systems save them: the same text, or a message that names the cause. */
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "test.h"
 #include "lang/tick/tick.h"
 

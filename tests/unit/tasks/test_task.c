@@ -1,8 +1,8 @@
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/instance.h"

@@ -1,8 +1,8 @@
 #include "test.h"
 
-#include "base/base64.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/base64.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/internal.h"
 

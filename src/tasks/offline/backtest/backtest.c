@@ -4,11 +4,11 @@
 #include "tasks/offline/backtest/internal.h"
 
 #include "alerts/notify/match.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "net/influxdb/influxdb.h"
-#include "stream/nodes/alert_fields.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "stream/nodes/nodes.h"
 
 /* A query fails if InfluxDB sends nothing for this long. The limit is short because other backtests are waiting. */

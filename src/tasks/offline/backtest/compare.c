@@ -2,8 +2,8 @@
  * has a counterpart if the other rule has an alert with the same ID that overlaps it in time and reaches its level. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 /* The alerts of one rule that have the same ID, in the order of their start. */
 struct alert_list {

@@ -4,8 +4,8 @@
 #include "tasks/offline/backtest/curve.h"
 
 #include "base/data/group.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/nodes/nodes.h"
 
 #include <math.h>

@@ -4,7 +4,7 @@
  * describes the exported functions. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "inputs/batch/source.h"
 #include "inputs/backfill/points.h"
 #include "tasks/offline/replay/recording.h"

@@ -10,7 +10,7 @@
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_INTERNAL_H
 #define KAP_TASKS_OFFLINE_BACKTEST_INTERNAL_H
 
-#include "alerts/state/event.h"
+#include "alerts/state/events/event.h"
 #include "tasks/offline/backtest/backtest.h"
 #include "base/data/block.h"
 #include "lang/tick/tick.h"

@@ -3,8 +3,8 @@
  * which feed.c reads them in the order of time. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "base/data/line.h"
 #include "inputs/backfill/points.h"
 

@@ -3,8 +3,8 @@
  * windows. The points are fetched by inputs/backfill/reader.h. internal.h describes the feed. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "inputs/backfill/sources.h"
 #include "stream/runtime/lookback.h"
 

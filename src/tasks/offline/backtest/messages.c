@@ -3,9 +3,9 @@
  * contains. */
 #include "tasks/offline/backtest/messages.h"
 
-#include "alerts/notify/burst.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "alerts/notify/dispatcher/burst.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 struct kap_messages {
     /* Number of alerts in ten seconds that get a message of their own. */

@@ -6,7 +6,7 @@
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_MESSAGES_H
 #define KAP_TASKS_OFFLINE_BACKTEST_MESSAGES_H
 
-#include "base/str.h"
+#include "base/text/str.h"
 
 struct kap_messages;
 

@@ -3,7 +3,7 @@
  * which only pass events on within the server, keep working. internal.h declares the functions. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/handler.h"
 
 /* Removes the functions with which a handler type sends or checks its setup, unless the type is internal. */

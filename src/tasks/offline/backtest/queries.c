@@ -4,9 +4,9 @@
  * of the nodes. internal.h describes the feed. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "inputs/batch/source.h"
 #include "stream/runtime/lookback.h"
 

@@ -1,10 +1,10 @@
 /* Converts the JSON request of a backtest into the options in struct kap_backtest. request.h shows the format. */
 #include "tasks/offline/backtest/request.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 static enum kap_status read_time(const json_t *tree, const char *key, int64_t *ret, struct kap_error *err)
 {

@@ -4,10 +4,10 @@
  * r[0] has it. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "stream/nodes/alert_fields.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "tasks/offline/backtest/curve.h"
 
 #define ALERTS_MAX 5000 /* Maximum number of alerts that the result lists one by one. */

@@ -8,12 +8,12 @@
 #include "tasks/offline/backtest/curve.h"
 #include "tasks/offline/backtest/messages.h"
 #include "tasks/offline/backtest/topics.h"
-#include "base/log.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
-#include "alerts/state/table.h"
+#include "alerts/state/table/table.h"
 
 struct handler_queue { /* The simulated queue of a handler that combines bursts of alerts into one message. */
     struct kap_messages *messages;

@@ -3,9 +3,9 @@
  * functions. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/mem.h"
-#include "stream/nodes/from.h"
-#include "stream/nodes/query_prom.h"
+#include "base/memory/mem.h"
+#include "stream/nodes/sources/from.h"
+#include "stream/nodes/sources/query_prom.h"
 
 /* --- Vars --- */
 

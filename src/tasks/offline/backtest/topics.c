@@ -2,11 +2,11 @@
  * kap_topics), drives it with the time of the data, and reports every delivery to it as sent. */
 #include "tasks/offline/backtest/topics.h"
 
-#include "alerts/state/group_event.h"
-#include "alerts/state/rule.h"
-#include "alerts/state/topics.h"
-#include "base/map.h"
-#include "base/mem.h"
+#include "alerts/state/events/rule.h"
+#include "alerts/state/grouping/group_event.h"
+#include "alerts/state/topics/topics.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 
 #include <strings.h>
 

@@ -3,9 +3,9 @@
  * internal.h describes the exported functions. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 
 #include <ctype.h>
 #include <math.h>

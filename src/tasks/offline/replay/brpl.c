@@ -3,9 +3,9 @@
  * member in chunks, so that a recording need not fit into memory. */
 #include "tasks/offline/replay/recording.h"
 
-#include "base/gotime.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "base/data/json_split.h"
 #include "lang/pipeline/prometheus_store.h"
 #include "tasks/offline/replay/zip.h"

@@ -5,14 +5,14 @@
 #ifndef KAP_TASKS_OFFLINE_REPLAY_INTERNAL_H
 #define KAP_TASKS_OFFLINE_REPLAY_INTERNAL_H
 
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "stream/runtime/offline_runner.h"
 #include "net/influxdb/query.h"
 #include "tasks/offline/replay/recording.h"
 #include "tasks/offline/replay/replay.h"
 #include "storage/db.h"
 #include "tasks/task.h"
-#include "base/lock.h"
+#include "base/threads/lock.h"
 
 #include <stdatomic.h>
 

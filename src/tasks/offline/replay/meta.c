@@ -4,11 +4,11 @@
  * one. internal.h describes the exported functions. */
 #include "tasks/offline/replay/internal.h"
 
-#include "base/activity.h"
-#include "base/files.h"
-#include "base/json_member.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/threads/activity.h"
 #include "storage/db_repair.h"
 
 #include <dirent.h>

@@ -3,10 +3,10 @@
  * a stop time. Other recordings save the responses to queries, which sources.c sends. */
 #include "tasks/offline/replay/internal.h"
 
-#include "base/mem.h"
-#include "base/thread.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
 #include "stream/engine/engine.h"
-#include "stream/nodes/from.h"
+#include "stream/nodes/sources/from.h"
 #include "stream/runtime/util.h"
 
 /* How long to wait after the stop time for late points, if agents are writing. */

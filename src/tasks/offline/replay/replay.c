@@ -3,11 +3,11 @@
  * the tables of meta.c. r->lock protects the tables and the list of jobs. */
 #include "tasks/offline/replay/internal.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "base/uuid.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 
 #include <errno.h>
 #include <sys/stat.h>

@@ -18,10 +18,10 @@
 #ifndef KAP_TASKS_OFFLINE_REPLAY_REPLAY_H
 #define KAP_TASKS_OFFLINE_REPLAY_REPLAY_H
 
-#include "base/arena.h"
-#include "base/clock.h"
-#include "base/cron.h"
 #include "base/error.h"
+#include "base/memory/arena.h"
+#include "base/time/clock.h"
+#include "base/time/cron.h"
 #include "lang/pipeline/graph.h"
 
 struct kap_engine;   /* stream/engine/engine.h */

@@ -6,10 +6,10 @@
  * data begins when the replay starts. */
 #include "tasks/offline/replay/internal.h"
 
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/thread.h"
-#include "stream/nodes/query_prom.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
+#include "base/threads/thread.h"
+#include "stream/nodes/sources/query_prom.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
 #include "inputs/batch/source.h"

@@ -3,7 +3,7 @@
  * points or as batches. internal.h describes the sinks and the exported functions. */
 #include "tasks/offline/replay/internal.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "inputs/batch/source.h"
 #include "lang/influxql/influxql.h"
 #include "inputs/backfill/schema.h"

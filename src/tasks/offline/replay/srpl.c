@@ -2,8 +2,8 @@
  * database, the retention policy and the point in line protocol. recording.h describes the functions. */
 #include "tasks/offline/replay/recording.h"
 
-#include "base/map.h"
-#include "base/mem.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
 #include "base/data/line.h"
 #include "stream/runtime/offline_runner.h"
 

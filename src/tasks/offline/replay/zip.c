@@ -2,8 +2,8 @@
  * file in an archive. */
 #include "tasks/offline/replay/zip.h"
 
-#include "base/files.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
 
 #include <errno.h>
 #include <fcntl.h>

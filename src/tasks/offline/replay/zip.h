@@ -6,7 +6,7 @@
 #ifndef KAP_TASKS_OFFLINE_REPLAY_ZIP_H
 #define KAP_TASKS_OFFLINE_REPLAY_ZIP_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 
 struct kap_zip_writer;
 

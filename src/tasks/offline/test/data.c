@@ -11,9 +11,9 @@
  * In a response, consecutive lines of the same series form one batch. */
 #include "tasks/offline/test/internal.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
 #include "inputs/batch/source.h"
 #include "base/data/line.h"
 #include "stream/runtime/offline_runner.h"

@@ -2,8 +2,8 @@
  * internal.h describes the exported functions. */
 #include "tasks/offline/test/internal.h"
 
-#include "base/diff.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/text/diff.h"
 
 static struct kap_str trim_end(struct kap_str s)
 {

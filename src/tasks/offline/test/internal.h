@@ -5,7 +5,7 @@
 #ifndef KAP_TASKS_OFFLINE_TEST_INTERNAL_H
 #define KAP_TASKS_OFFLINE_TEST_INTERNAL_H
 
-#include "base/arena.h"
+#include "base/memory/arena.h"
 #include "lang/pipeline/graph.h"
 #include "tasks/offline/test/task_test.h"
 

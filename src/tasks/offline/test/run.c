@@ -4,14 +4,14 @@
  * describes the outputs and the exported functions. */
 #include "tasks/offline/test/internal.h"
 
-#include "alerts/state/event.h"
-#include "alerts/state/topics.h"
-#include "base/gotime.h"
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/number.h"
+#include "alerts/state/events/event.h"
+#include "alerts/state/topics/topics.h"
+#include "base/time/gotime.h"
+#include "base/time/duration.h"
+#include "base/encoding/json.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
 #include "base/data/line.h"
 #include "stream/runtime/offline_runner.h"
 

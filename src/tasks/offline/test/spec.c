@@ -3,11 +3,11 @@
  * many functions is the prefix of their error messages, such as "FILE: case 2". */
 #include "tasks/offline/test/internal.h"
 
-#include "base/yaml.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/encoding/yaml.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "base/data/line.h"
 #include "lang/tick/tick.h"
 

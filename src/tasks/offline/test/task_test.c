@@ -3,10 +3,10 @@
  * the file. internal.h defines the terms. */
 #include "tasks/offline/test/internal.h"
 
-#include "base/files.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/text.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/system/files.h"
+#include "base/text/text.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #ifndef KAP_TASKS_OFFLINE_TEST_TASK_TEST_H
 #define KAP_TASKS_OFFLINE_TEST_TASK_TEST_H
 
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "base/error.h"
 
 struct kap_registry; /* lang/pipeline/descriptor.h */

@@ -3,8 +3,8 @@
  * comments and layout are preserved. internal.h describes the exported functions. */
 #include "tasks/offline/test/internal.h"
 
-#include "base/json.h"
-#include "base/mem.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
 
 #include <yaml.h>
 

@@ -3,12 +3,12 @@
 #include "made.h"
 #include "vendor.h"
 
-#include "alerts/notify/event_template.h"
-#include "alerts/notify/http_send.h"
-#include "alerts/notify/rule_facts.h"
-#include "base/blocked_addresses.h"
-#include "alerts/handlers/mail.h"
-#include "alerts/handlers/markup.h"
+#include "alerts/notify/content/event_template.h"
+#include "alerts/notify/dispatcher/http_send.h"
+#include "alerts/notify/content/rule_facts.h"
+#include "base/network/blocked_addresses.h"
+#include "alerts/handlers/mail/mail.h"
+#include "alerts/handlers/formatting/markup.h"
 
 #define CASE(t, ...) \
     { \

@@ -1,9 +1,9 @@
 /* publish and aggregate, through the registry of topics as the daemon runs them. */
 #include "alerts/state/sample.h"
 
-#include "alerts/state/topics.h"
+#include "alerts/state/topics/topics.h"
 #include "alerts/handlers/handlers.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
 #include "test.h"
 
 #include <stdarg.h>

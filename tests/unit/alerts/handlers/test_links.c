@@ -2,10 +2,10 @@
 #include "made.h"
 #include "test.h"
 
-#include "alerts/notify/action_link.h"
-#include "alerts/notify/link.h"
-#include "alerts/handlers/limits.h"
-#include "alerts/handlers/mail.h"
+#include "alerts/notify/content/action_link.h"
+#include "alerts/notify/content/link.h"
+#include "alerts/handlers/formatting/limits.h"
+#include "alerts/handlers/mail/mail.h"
 
 #define PAGE "http://kap-a:9092/alerts/t/ID"
 #define TOKEN "TTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTTT"

@@ -2,8 +2,8 @@
 #include "made.h"
 #include "seeded.h"
 
-#include "alerts/notify/sent_content.h"
-#include "base/percent.h"
+#include "alerts/notify/content/sent_content.h"
+#include "base/encoding/percent.h"
 
 /* Returns the request's Content-Type and body, or the error. `type` is the handler's own header, or NULL. */
 static char *render(const char *body, const char *type, const char *message)

@@ -2,7 +2,7 @@
 #include "made.h"
 #include "test.h"
 
-#include "base/percent.h"
+#include "base/encoding/percent.h"
 
 #define NO_WIDTH "\xe2\x80\x8b"
 #define ANGLE "\xe2\x80\xb9"

@@ -3,8 +3,8 @@
 
 #include "made.h"
 
-#include "alerts/notify/sent_content.h"
-#include "base/mem.h"
+#include "alerts/notify/content/sent_content.h"
+#include "base/memory/mem.h"
 
 enum { LEAST = 20 }; /* kinds that use HTTP */
 

@@ -1,7 +1,7 @@
 /* What the handlers of services send. The bodies are those of the golden cases in tests/golden/cases/services. */
 #include "made.h"
 
-#include "alerts/notify/http_send.h"
+#include "alerts/notify/dispatcher/http_send.h"
 #include "alerts/notify/service.h"
 #include "alerts/notify/spec.h"
 #include "alerts/handlers/handlers.h"

@@ -3,14 +3,14 @@
 #include "alerts/notify/http_sink.h"
 #include "alerts/state/sample.h"
 
-#include "alerts/notify/http_send.h"
+#include "alerts/notify/dispatcher/http_send.h"
 #include "alerts/notify/spec.h"
 #include "alerts/handlers/handlers.h"
-#include "alerts/handlers/mqtt_clients.h"
+#include "alerts/handlers/brokers/mqtt_clients.h"
 #include "alerts/notify/httppost.h"
-#include "base/clock.h"
-#include "base/stopping.h"
-#include "base/yaml.h"
+#include "base/time/clock.h"
+#include "base/daemon/stopping.h"
+#include "base/encoding/yaml.h"
 #include "test.h"
 
 #ifdef KAP_WITH_KAFKA

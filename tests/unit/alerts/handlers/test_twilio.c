@@ -2,9 +2,9 @@
 #include "made.h"
 #include "seeded.h"
 
-#include "alerts/handlers/twilio_signature.h"
-#include "alerts/handlers/twiml.h"
-#include "base/text.h"
+#include "alerts/handlers/phone/twilio_signature.h"
+#include "alerts/handlers/phone/twiml.h"
+#include "base/text/text.h"
 
 /* Checks the digits that are dialled for `written`. NULL means that the number is refused. */
 static void check_number(const char *written, const char *digits)

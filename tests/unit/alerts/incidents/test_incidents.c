@@ -1,11 +1,11 @@
 /* Which alerts are one incident, and its name. A simple model that compares each alert with all others must agree. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "alerts/incidents/incidents.h"
-#include "alerts/state/labels.h"
+#include "alerts/state/events/labels.h"
 
 #include <stdio.h>
 

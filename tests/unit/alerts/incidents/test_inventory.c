@@ -1,8 +1,8 @@
 /* The tags that the series of a host have in common. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "alerts/incidents/inventory.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #ifndef KAP_TESTS_ALERT_HTTP_SINK_H
 #define KAP_TESTS_ALERT_HTTP_SINK_H
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

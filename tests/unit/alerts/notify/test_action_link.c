@@ -1,9 +1,9 @@
 /* Tokens of links that answer alerts, and the links themselves. */
 #include "test.h"
 
-#include "alerts/notify/action_link.h"
-#include "alerts/notify/link.h"
-#include "base/mem.h"
+#include "alerts/notify/content/action_link.h"
+#include "alerts/notify/content/link.h"
+#include "base/memory/mem.h"
 
 static const struct kap_action_link answer = { .key = 0x1234,
                                                .expires_s = 4000000000U,

@@ -1,9 +1,9 @@
 /* The number of messages to people when many alerts arrive at once. */
 #include "alerts/state/sample.h"
 
-#include "alerts/notify/burst.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "alerts/notify/dispatcher/burst.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "test.h"
 
 #include <stdarg.h>

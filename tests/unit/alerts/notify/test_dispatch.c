@@ -1,7 +1,7 @@
 #include "alerts/state/sample.h"
 
-#include "alerts/notify/dispatch.h"
-#include "base/log.h"
+#include "alerts/notify/dispatcher/dispatch.h"
+#include "base/logging/log.h"
 #include "http_sink.h"
 #include "soak.h"
 #include "test.h"

@@ -1,9 +1,9 @@
 /* Events with failed deliveries are listed until these have ended. */
 #include "test.h"
 
-#include "alerts/notify/failing_events.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "alerts/notify/dispatcher/failing_events.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 static struct kap_event *event(uint64_t key)
 {

@@ -3,9 +3,9 @@
 #include "../state/sample.h"
 
 #include "alerts/handlers/handlers.h"
-#include "alerts/notify/group_data.h"
-#include "alerts/notify/group_texts.h"
-#include "alerts/state/group_event.h"
+#include "alerts/notify/content/group_data.h"
+#include "alerts/notify/content/group_texts.h"
+#include "alerts/state/grouping/group_event.h"
 
 #define SUMMARIES "{{ range .Alerts }}{{ .Annotations.summary }}\n{{ end }}"
 

@@ -1,7 +1,7 @@
 /* The texts that people get for the server's own alerts. */
 #include "test.h"
-#include "alerts/notify/problem_report.h"
-#include "base/problem_texts.h"
+#include "alerts/notify/content/problem_report.h"
+#include "base/daemon/problem_texts.h"
 
 /* Returns "HEADLINE|ADVICE|CAUSE" for a posted alert, or "" if it is no problem. `labels` has names and values in turn. */
 static const char *describe(struct kap_arena *arena, const char *topic, const char *name, enum kap_level level,

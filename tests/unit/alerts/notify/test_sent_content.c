@@ -1,8 +1,8 @@
 /* Texts of notifications are truncated, and secrets are removed. */
 #include "test.h"
 
-#include "alerts/notify/sent_content.h"
-#include "base/mem.h"
+#include "alerts/notify/content/sent_content.h"
+#include "base/memory/mem.h"
 
 #define TEXT(lit) \
     { \

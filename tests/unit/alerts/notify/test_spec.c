@@ -1,6 +1,6 @@
 #include "alerts/notify/spec.h"
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #include <stdarg.h>

@@ -2,9 +2,9 @@
 #include "alerts/state/sample.h"
 
 #include "alerts/silences/silences.h"
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 
 static enum kap_status read_text(const char *text, struct kap_silence *ret, struct kap_error *err)
 {

@@ -2,7 +2,7 @@
 #include "seeded.h"
 
 #include "alerts/silences/time_window.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 static enum kap_status parse(struct kap_str text, enum kap_times form, struct kap_window *ret, size_t *n,
                              struct kap_error *err)

@@ -10,10 +10,10 @@
 #include "test.h"
 #include "sample.h"
 
-#include "alerts/state/group_event.h"
-#include "alerts/state/rule.h"
-#include "alerts/state/topics.h"
-#include "base/yaml.h"
+#include "alerts/state/events/rule.h"
+#include "alerts/state/grouping/group_event.h"
+#include "alerts/state/topics/topics.h"
+#include "base/encoding/yaml.h"
 
 #define START_NS (20000 * (24 * KAP_HOUR)) /* a midnight, at which ann begins a shift */
 #define SHIFT_NS (12 * KAP_HOUR)

@@ -2,9 +2,9 @@
 #ifndef KAP_TESTS_ALERT_SAMPLE_H
 #define KAP_TESTS_ALERT_SAMPLE_H
 
-#include "alerts/state/event.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "alerts/state/events/event.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 
 #include <math.h>
 

@@ -2,7 +2,7 @@
 #include "driver.h"
 
 #include "alerts/handlers/handlers.h"
-#include "alerts/state/topics_runs.h"
+#include "alerts/state/topics/topics_runs.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
 

@@ -1,7 +1,7 @@
 /* What handlers are owed: examples for each rule of alerts/state/due_notifications.c, and for inhibition. */
 #include "driver.h"
 
-#include "alerts/state/evaluations.h"
+#include "alerts/state/lifecycle/evaluations.h"
 
 #define SILENCE "{id: s, topic: t, duration: 5m}"
 #define DAYTIME ", hours: ['mon-sun 08:00-18:00'], zone: UTC" /* the clock begins at 01:00 */

@@ -1,4 +1,4 @@
-#include "alerts/state/details.h"
+#include "alerts/state/events/details.h"
 #include "sample.h"
 #include "lang/template/template.h"
 #include "test.h"

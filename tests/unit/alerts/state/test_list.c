@@ -2,7 +2,7 @@
 #include "bytes.h"
 #include "driver.h"
 
-#include "alerts/state/filter.h"
+#include "alerts/state/listing/filter.h"
 
 #include <pthread.h>
 #include <semaphore.h>

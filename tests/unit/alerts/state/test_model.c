@@ -16,7 +16,7 @@
 #include "driver.h"
 #include "seeded.h"
 
-#include "alerts/state/topics_internal.h"
+#include "alerts/state/topics/topics_internal.h"
 
 enum { TOPICS = 2, IDS = 2, GROUPS = 2, URLS = 32, INPUTS = 60, BUNDLES = 64 };
 #define INTERVAL_NS (5 * KAP_MINUTE)

@@ -2,10 +2,10 @@
 #include "bytes.h"
 #include "sample.h"
 
-#include "alerts/state/topics.h"
-#include "base/duration.h"
-#include "base/random.h"
-#include "base/yaml.h"
+#include "alerts/state/topics/topics.h"
+#include "base/encoding/yaml.h"
+#include "base/numbers/random.h"
+#include "base/time/duration.h"
 #include "test.h"
 
 #include <stdarg.h>

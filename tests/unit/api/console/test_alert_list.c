@@ -1,12 +1,12 @@
 /* The list of alerts: order, folding, acknowledgements, silences. */
 #include "storage/dir.h"
 
-#include "alerts/state/list.h"
-#include "alerts/state/topics.h"
-#include "api/console/alert_list.h"
-#include "base/base64.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "alerts/state/listing/list.h"
+#include "alerts/state/topics/topics.h"
+#include "api/console/alerts/alert_list.h"
+#include "base/encoding/base64.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
 #include "history/history.h"

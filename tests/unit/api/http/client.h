@@ -4,7 +4,7 @@
 
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <arpa/inet.h>
 #include <poll.h>

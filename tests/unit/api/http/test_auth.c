@@ -3,8 +3,8 @@
 #include "client.h"
 
 #include "api/http/auth.h"
-#include "base/duration.h"
-#include "base/log.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
 #include "config/definitions/sessions.h"
 #include "api/http/cookie.h"
 #include "api/http/request.h"

@@ -1,7 +1,7 @@
 #include "test.h"
 
 #include "api/http/bodies.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #define MIB ((size_t)1 << 20)
 

@@ -2,10 +2,10 @@
 
 #include "api/http/httpd.h"
 #include "api/http/origin.h"
-#include "api/v1/backtest_process.h"
-#include "base/log.h"
-#include "base/pool.h"
-#include "base/random.h"
+#include "api/v1/offline/backtest_process.h"
+#include "base/logging/log.h"
+#include "base/numbers/random.h"
+#include "base/threads/pool.h"
 #include "lang/pipeline/descriptor.h"
 
 #include <dlfcn.h>

@@ -1,7 +1,7 @@
 #include "test.h"
 
 #include "api/http/jwt.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "api/http/origin.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/descriptor.h"
 
 static struct kap_origins *origins;

@@ -1,8 +1,8 @@
 #include "test.h"
 
 #include "api/http/password_checks.h"
-#include "base/clock.h"
-#include "base/duration.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <semaphore.h>
 

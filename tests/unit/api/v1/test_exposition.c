@@ -1,8 +1,8 @@
 /* Prometheus' text. */
 #include "test.h"
 
-#include "api/v1/exposition.h"
-#include "base/random.h"
+#include "api/v1/metrics/exposition.h"
+#include "base/numbers/random.h"
 
 #include <stdio.h>
 

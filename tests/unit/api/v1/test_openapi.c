@@ -4,8 +4,8 @@
 
 #include "alerts/notify/spec.h"
 #include "api/v1/api.h"
-#include "base/mem.h"
-#include "base/yaml.h"
+#include "base/encoding/yaml.h"
+#include "base/memory/mem.h"
 #include "server/routes.h"
 
 #include <jansson.h>

@@ -1,11 +1,11 @@
 /* What `kapacitor-ctl status` says of tasks and their data, on a clock that the test moves. */
 #include "api/member.h"
 
-#include "api/v1/problem_checks.h"
-#include "api/v1/problems.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "api/v1/health/problem_checks.h"
+#include "api/v1/health/problems.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"

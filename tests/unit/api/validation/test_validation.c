@@ -1,8 +1,8 @@
 /* What the validation finds without a server, and what it must leave alone. */
 #include "test.h"
 #include "api/validation/validation.h"
-#include "base/json_member.h"
-#include "base/mem.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
 #include "server/registry.h"
 
 #define BY_HOST "stream|from().measurement('m').groupBy('host')"

@@ -1,7 +1,7 @@
 /* Values, tag sets, groups, points and result rows. */
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/result.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #include "soak.h"
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "base/data/line.h"
 #include "base/data/line_number.h"
 #include "base/data/line_sorted.h"

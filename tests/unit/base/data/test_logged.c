@@ -3,7 +3,7 @@
 
 #include "base/data/cell.h"
 #include "base/data/logged.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "inputs/log/own_series.h"
 
 struct codec {

@@ -1,8 +1,8 @@
 /* Points in the binary form that members forward. */
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "base/data/packed.h"
 
 struct member {

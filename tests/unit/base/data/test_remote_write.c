@@ -1,9 +1,9 @@
 /* Remote write of Prometheus: points straight from the packed form are those of its line protocol, whatever labels say. */
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/number.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/number.h"
+#include "base/numbers/random.h"
 #include "base/data/packed.h"
 #include "base/data/remote_write.h"
 

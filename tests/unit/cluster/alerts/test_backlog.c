@@ -1,7 +1,7 @@
 /* Tasks that raise events as fast as they may, and an endpoint that takes a fixed number in each millisecond. */
 #include "cluster/alerts/backlog.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "seeded.h"
 
 enum { RAISED_A_MS = 128 };

@@ -1,7 +1,7 @@
 /* The points that a cluster has had: copies are left out, and no point is taken for another one. */
 #include "cluster/input/arrivals.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "seeded.h"
 
 #define NOW_NS (480000 * KAP_HOUR)

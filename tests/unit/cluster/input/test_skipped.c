@@ -1,7 +1,7 @@
 /* Committed writes whose entries a member has skipped, as it has left their view before its merge. */
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "cluster/input/cluster_input_impl.h"
 
 struct member {

@@ -1,7 +1,7 @@
 /* The response to a member that asks who has the state of a task. The asking member starts the task alone if nobody has it. */
 #include "cluster/transfer/transfer_impl.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "seeded.h"
 
 enum { OLD_RUN = 1, NEW_RUN = 2, OLD_GRAPH = 10, NEW_GRAPH = 20 };

@@ -2,8 +2,8 @@
 #include "test.h"
 #include "alerts/state/sample.h"
 
-#include "alerts/state/topics.h"
-#include "base/log.h"
+#include "alerts/state/topics/topics.h"
+#include "base/logging/log.h"
 #include "config/definitions/action_links.h"
 
 #define DAY_S INT64_C(86400)

@@ -1,6 +1,6 @@
 #include "config/definitions/definitions.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #include <pthread.h>

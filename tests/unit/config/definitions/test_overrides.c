@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "config/definitions/overrides.h"
 

@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "base/log.h"
+#include "base/logging/log.h"
 #include "config/definitions/sessions.h"
 
 static struct kap_definitions *definitions;

@@ -2,10 +2,10 @@
 #include "config/definitions/silences.h"
 
 #include "alerts/state/sample.h"
-#include "base/clock.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "test.h"
 
 static void take_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,

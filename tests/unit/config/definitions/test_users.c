@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/log.h"
+#include "base/memory/mem.h"
+#include "base/logging/log.h"
 #include "config/definitions/users.h"
 
 #define COST 4

@@ -1,5 +1,5 @@
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "base/data/line.h"
 #include "inputs/backfill/points.h"
 #include "test.h"

@@ -1,6 +1,6 @@
 #include "inputs/batch/source.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/time/gotime.h"
+#include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
 #include "clock_changes.h"
 

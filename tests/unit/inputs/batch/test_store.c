@@ -1,6 +1,6 @@
 /* The share, the pause and the probe of a store. */
 #include "inputs/batch/store.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 static void make_query(struct kap_store_limiter *g, struct kap_store_attempts *q, enum kap_store_outcome outcome,

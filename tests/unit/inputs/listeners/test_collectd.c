@@ -2,7 +2,7 @@
  * in tests/e2e/test_inputs.py. */
 #include "inputs/listeners/collectd.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #include <math.h>

@@ -1,7 +1,7 @@
 /* Graphite's lines as points: the cases of the templates' rules, and what is refused. */
 #include "inputs/listeners/graphite.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 static struct kap_str templates[] = { { "servers.* .host.measurement*", 28 },

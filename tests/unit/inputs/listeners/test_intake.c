@@ -1,7 +1,7 @@
 /* Points of listeners: in a cluster they go to its log, and else to the engine. */
 #include "inputs/listeners/intake.h"
 
-#include "base/log.h"
+#include "base/logging/log.h"
 #include "stream/runtime/offline_runner.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* OpenTSDB's lines and requests as points. */
 #include "inputs/listeners/opentsdb.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #include <zlib.h>

@@ -1,6 +1,6 @@
 #include "inputs/listeners/udp.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "test.h"
 

@@ -2,8 +2,8 @@
 #include "seeded.h"
 #include "storage/dir.h"
 
-#include "base/duration.h"
-#include "base/wakeups.h"
+#include "base/time/duration.h"
+#include "base/threads/wakeups.h"
 #include "base/data/packed.h"
 #include "inputs/log/bookmarks.h"
 #include "inputs/log/entries.h"

@@ -1,5 +1,5 @@
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "lang/influxql/influxql.h"
 #include "test.h"
 

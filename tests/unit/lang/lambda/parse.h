@@ -3,8 +3,8 @@
 #ifndef TEST_LAMBDA_PARSE_H
 #define TEST_LAMBDA_PARSE_H
 
-#include "base/duration.h"
-#include "base/number.h"
+#include "base/numbers/number.h"
+#include "base/time/duration.h"
 #include "lang/lambda/expr.h"
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "parse.h"
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 
 /* --- printing --- */
 

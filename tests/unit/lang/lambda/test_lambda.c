@@ -1,7 +1,7 @@
 #include "parse.h"
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/lambda.h"
 #include <jansson.h>
 #include <math.h>

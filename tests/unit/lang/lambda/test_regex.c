@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/regex.h"
 #include "lang/lambda/regex_scan.h"
 #include "seeded.h"

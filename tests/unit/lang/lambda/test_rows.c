@@ -2,8 +2,8 @@
 #include "parse.h"
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "base/data/rows.h"
 #include "lang/lambda/lambda.h"
 

@@ -1,5 +1,5 @@
-#include "base/buf.h"
-#include "base/duration.h"
+#include "base/containers/buf.h"
+#include "base/time/duration.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/test_registry.h"
 #include "test.h"

@@ -1,4 +1,4 @@
-#include "base/buf.h"
+#include "base/containers/buf.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/pipeline/test_registry.h"

@@ -4,7 +4,7 @@
 #define KAP_TESTS_PIPELINE_TEST_REGISTRY_H
 
 #include "alerts/notify/handler.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/pipeline/graph.h"
 
 struct test_config {

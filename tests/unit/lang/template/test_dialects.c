@@ -1,9 +1,9 @@
 /* The templates of Prometheus and Alertmanager. */
 #include "seeded.h"
 
-#include "base/duration.h"
-#include "base/gotime.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
 #include "lang/template/alertmanager.h"
 #include "lang/template/prometheus.h"
 #include <math.h>

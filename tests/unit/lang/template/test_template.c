@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "lang/template/template.h"
 #include <math.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* The golden cases that are about scripts alone, replayed without a server: "reject", "format" and "dot"
  * steps of tests/golden/cases against the parser, the formatter, the real node and handler tables. What the
  * reference finds only when a task is enabled (status 500) must be accepted here. */
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/pipeline/bind.h"

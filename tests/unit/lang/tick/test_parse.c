@@ -1,5 +1,5 @@
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "lang/tick/tick.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* Membership on real sockets of the loopback interface. */
 #include "test.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "net/gossip/net.h"
 #include <arpa/inet.h>
 #include <stdio.h>

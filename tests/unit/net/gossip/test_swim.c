@@ -1,7 +1,7 @@
 /* The rules of membership, one core at a time: the test makes its input and checks its output. */
 #include "test.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "net/gossip/swim.h"
 #include <stdio.h>
 

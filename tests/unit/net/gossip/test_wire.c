@@ -1,6 +1,6 @@
 #include "test.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "net/gossip/lzw.h"
 #include "net/gossip/seal.h"
 #include "net/gossip/wire.h"

@@ -3,8 +3,8 @@
 #ifndef KAP_TESTS_UNIT_INFLUXDB_SERVER_H
 #define KAP_TESTS_UNIT_INFLUXDB_SERVER_H
 
-#include "base/buf.h"
-#include "base/mem.h"
+#include "base/containers/buf.h"
+#include "base/memory/mem.h"
 
 #include <arpa/inet.h>
 #include <pthread.h>

@@ -1,5 +1,5 @@
 #include "net/influxdb/flux.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 /* Blocks as text: "NAME tags|time field=value ..;". */

@@ -1,5 +1,5 @@
 #include "net/influxdb/query.h"
-#include "base/gotime.h"
+#include "base/time/gotime.h"
 #include "base/data/line.h"
 #include "base/data/msgpack.h"
 #include "test.h"

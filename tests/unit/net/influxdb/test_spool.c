@@ -1,6 +1,6 @@
 #include "net/influxdb/spool.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "test.h"
 
 #include <fcntl.h>

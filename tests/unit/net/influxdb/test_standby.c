@@ -1,7 +1,7 @@
 #include "net/influxdb/standby.h"
 
-#include "base/mem.h"
-#include "base/completion.h"
+#include "base/memory/mem.h"
+#include "base/threads/completion.h"
 #include "test.h"
 
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 #include "net/influxdb/subscribe.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "test.h"
 
 #define ME "10.0.0.1:9092"

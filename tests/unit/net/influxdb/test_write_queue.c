@@ -1,9 +1,9 @@
 #include "net/influxdb/split_lines.h"
 #include "net/influxdb/influxdb.h"
 #include "net/influxdb/write_queue.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "test.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 #include "net/rpc/net.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/time/duration.h"
 #include "base/version.h"
 #include "test.h"
 #include <stdarg.h>

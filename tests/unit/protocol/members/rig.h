@@ -6,8 +6,8 @@
 
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "protocol/members/member.h"
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "protocol/members/placement.h"
-#include "base/random.h"
+#include "base/numbers/random.h"
 #include "test.h"
 
 #include <stdio.h>

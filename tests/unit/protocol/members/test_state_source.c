@@ -1,8 +1,8 @@
 /* The choice of where a starting task gets its state. */
 #include "protocol/members/state_source.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "seeded.h"
 
 #define BEGIN_NS (100 * KAP_S)

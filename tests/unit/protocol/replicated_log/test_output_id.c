@@ -3,9 +3,9 @@
 #include "protocol/replicated_log/output_id.h"
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/time/duration.h"
 
 enum { EVENTS = 4, COURSES = 50000 };
 

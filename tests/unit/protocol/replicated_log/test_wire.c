@@ -3,8 +3,8 @@
 #include "protocol/replicated_log/wire.h"
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 
 TEST(what_is_written_is_read)
 {

@@ -2,7 +2,7 @@
 #include "test.h"
 
 #include "server/audit/difference.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 
 #include <jansson.h>

@@ -1,7 +1,7 @@
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "server/crash/list.h"
 
 #define DAY_NS (KAP_CRASHES_WINDOW_NS / 7)

@@ -1,7 +1,7 @@
 /* The reader of BoltDB files and of Go's gob encoding, on stores that the stock server wrote, whole and damaged. */
 #include "test.h"
 
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "server/import/bolt.h"
 #include "server/import/gob.h"
 

@@ -2,9 +2,9 @@
 #include "test.h"
 
 #include "server/monitor/heartbeat_data.h"
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"

@@ -2,7 +2,7 @@
  * and its order are the same as when they go one by one on a single worker. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"

@@ -3,7 +3,7 @@
 #include "test.h"
 
 #include "base/data/packed.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/watched_series.h"
 #include "stream/runtime/instance.h"

@@ -2,8 +2,8 @@
  * state. */
 #include "test.h"
 
-#include "base/mem.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
 #include "inputs/log/feed.h"
 #include "storage/dir.h"
 #include "stream/engine/engine.h"

@@ -1,8 +1,8 @@
 /* An engine that gets the entries of a cluster (stream/engine/ordered_input.h): the output of its tasks depends only on them. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
-#include "base/thread.h"
+#include "base/threads/thread.h"
+#include "base/time/duration.h"
 #include "inputs/log/feed.h"
 #include "seeded.h"
 #include "storage/dir.h"

@@ -1,9 +1,9 @@
 /* Tasks that are short of memory, and deadmen while writes are refused: alone, and as replicas that get the same entries. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
-#include "base/memory_size.h"
-#include "base/problems.h"
+#include "base/daemon/problems.h"
+#include "base/system/memory_size.h"
+#include "base/time/duration.h"
 #include "stream/engine/control_entries.h"
 #include "stream/engine/ordered_input.h"
 

@@ -2,9 +2,9 @@
 #ifndef KAP_TESTS_NODES_SCRIPT_H
 #define KAP_TESTS_NODES_SCRIPT_H
 
-#include "base/log.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"

@@ -1,7 +1,7 @@
 /* fillAbsent() and [task] fill-absent-counts: series that a successful query no longer returns. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #define QUERY(columns) "batch|query('SELECT " columns " FROM d.r.m').period(10s).every(10s)"
 #define RULE "|alert().crit(lambda: \"count\" > 2)"

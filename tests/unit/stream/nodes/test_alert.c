@@ -1,8 +1,8 @@
 /* The alert node over the rig. Expectations are those of the golden cases of the same name in tests/golden/cases/alert,
  * where there is one. */
-#include "alerts/state/topics.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "alerts/state/topics/topics.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"
 #include "alerts/handlers/handlers.h"

@@ -2,7 +2,7 @@
  * sanitizer's hooks; without it there is nothing to see here. */
 #include "test.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #include "bytes.h"
 #include "stream/nodes/script.h"

@@ -1,7 +1,7 @@
 /* How much of the past tasks need, and states that are filled with it. */
 #include "test.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "stream/runtime/backfill_run.h"
 #include "stream/runtime/point_set.h"
 #include "stream/runtime/lookback.h"

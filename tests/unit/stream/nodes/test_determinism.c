@@ -1,7 +1,7 @@
 /* Input that is equal per group gives output that is equal per group, byte for byte: however the groups are
  * mixed, cut into writes and spread over writers, on any number of workers. */
 #include "soak.h"
-#include "base/map.h"
+#include "base/containers/map.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/script.h"
 

@@ -2,11 +2,11 @@
  * condition. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/random.h"
-#include "stream/nodes/eval_samples_impl.h"
+#include "base/time/duration.h"
+#include "base/encoding/json.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "stream/nodes/alert/eval_samples_impl.h"
 #include "lang/tick/tick.h"
 #include "stream/runtime/plan.h"
 

@@ -1,9 +1,9 @@
 /* The life cycle of groups: a task with an alert table, on a simulated clock. Each test runs again with a snapshot and a new instance after every report, which must change nothing. */
 #include "stream/nodes/script.h"
 
-#include "alerts/state/retirements.h"
-#include "alerts/state/succession.h"
-#include "alerts/state/topics.h"
+#include "alerts/state/lifecycle/retirements.h"
+#include "alerts/state/lifecycle/succession.h"
+#include "alerts/state/topics/topics.h"
 #include "stream/runtime/failing_hosts.h"
 
 #define START_NS (INT64_C(1800000000) * KAP_S) /* 2027-01-15T08:00:00Z */

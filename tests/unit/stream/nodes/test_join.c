@@ -1,6 +1,6 @@
 #include "stream/nodes/script.h"
 
-#include "stream/nodes/parent_queue.h"
+#include "stream/nodes/join/parent_queue.h"
 #include "stream/runtime/instance.h"
 
 #define TWO "var a = stream|from().measurement('a').groupBy('g')\nvar b = stream|from().measurement('b').groupBy('g')\n"

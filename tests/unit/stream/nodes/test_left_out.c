@@ -1,7 +1,7 @@
 /* Points that a node leaves out or gets late: they spoil no result, and are counted with a reason. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 #include "test.h"
 

@@ -1,7 +1,7 @@
 /* from().maxAge() and [task] max-point-age: points that are much older than the newest of their series. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 
 #define RULE "|alert().crit(lambda: \"v\" > 1.0)"
 

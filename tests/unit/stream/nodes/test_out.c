@@ -1,11 +1,11 @@
 /* Nodes that reach outside the task, with services that take notes. */
 #include "alerts/notify/httppost.h"
 #include "stream/nodes/script.h"
-#include "base/completion.h"
+#include "base/threads/completion.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
-#include "stream/nodes/sideload.h"
-#include "stream/nodes/sideload_reload.h"
+#include "stream/nodes/sideload/sideload.h"
+#include "stream/nodes/sideload/sideload_reload.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "base/activity.h"
+#include "base/threads/activity.h"
 #include "stream/nodes/script.h"
 
 /* What `function` makes of a window over the lines' points. */

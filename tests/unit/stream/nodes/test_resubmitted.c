@@ -1,7 +1,7 @@
 /* How stats(), and so deadman(), counts the points that a member resubmits after a partition. */
 #include "stream/nodes/script.h"
 
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "stream/runtime/instance.h"
 
 TEST(a_resubmitted_point_counts_only_in_its_own_interval)

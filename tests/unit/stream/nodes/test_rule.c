@@ -1,5 +1,5 @@
 /* The node `rule`, and alert().fromLabels() below it. */
-#include "base/duration.h"
+#include "base/time/duration.h"
 #include "script.h"
 #include "stream/runtime/instance.h"
 

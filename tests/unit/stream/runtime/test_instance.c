@@ -1,8 +1,8 @@
 /* The run time of nodes, through the test rig. */
 #include "test.h"
 
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/runtime/offline_runner.h"
 
 #include <time.h>

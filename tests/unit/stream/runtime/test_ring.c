@@ -1,8 +1,8 @@
 /* The ring against a plain list of copies: pushes and pops at random, read whole, by index, by column, and through
  * snapshots. */
-#include "base/duration.h"
-#include "base/mem.h"
-#include "base/random.h"
+#include "base/memory/mem.h"
+#include "base/numbers/random.h"
+#include "base/time/duration.h"
 #include "stream/runtime/window_ring.h"
 #include "test.h"
 

@@ -2,9 +2,9 @@
  * role: the well-behaved one counts the points that it has seen, the others do what UDFs should not. */
 #include "stream/nodes/udf.h"
 
-#include "base/duration.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "stream/runtime/instance.h"

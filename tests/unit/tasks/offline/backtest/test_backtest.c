@@ -1,5 +1,5 @@
 #include "tasks/offline/backtest/backtest.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/offline/replay/recording.h"

@@ -1,5 +1,5 @@
 #include "tasks/offline/replay/recording.h"
-#include "base/mem.h"
+#include "base/memory/mem.h"
 #include "base/data/line.h"
 #include "tasks/offline/replay/zip.h"
 #include "test.h"

@@ -1,7 +1,7 @@
 /* Recordings and replays over a real engine, without InfluxDB. */
 #include "tasks/offline/replay/replay.h"
-#include "base/duration.h"
-#include "base/mem.h"
+#include "base/time/duration.h"
+#include "base/memory/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/offline_runner.h"
 #include "net/influxdb/influxdb.h"

@@ -1,6 +1,6 @@
 #include "tasks/offline/test/task_test.h"
-#include "base/log.h"
-#include "base/mem.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/offline/replay/recording.h"

@@ -1,0 +1,153 @@
+/* Finds the alerts that a user names (see alert_names.h). Both topics and IDs may contain slashes, so a name such as
+ * "db-07:/var" is first tried as TOPIC/ID, and then looked up in the list of all alerts. */
+#include "alerts/alert_names.h"
+
+#include "alerts/incidents/incidents.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/text/printable.h"
+#include "client/names.h"
+
+static void add_parameter(struct kap_buf *path, const char *name, const char *value)
+{
+    if (!value)
+        return;
+    kap_buf_addf(path, "&%s=", name);
+    kap_client_escape(path, value);
+}
+
+enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search search, json_t **ret, size_t *ret_total,
+                                 struct kap_error *err)
+{
+    json_t *all = json_array(), *response;
+    size_t before;
+    do {
+        KAP_AUTO_BUF struct kap_buf path = { 0 };
+        before = json_array_size(all);
+        kap_buf_addf(&path, "/alerts/events?limit=1000&offset=%zu", before);
+        add_parameter(&path, "filter", search.filter);
+        add_parameter(&path, "state", search.states);
+        add_parameter(&path, "fold", search.incident);
+        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
+        if (st != KAP_OK) {
+            json_decref(all);
+            return st;
+        }
+        json_array_extend(all, json_object_get(response, "events"));
+        *ret_total = (size_t)kap_json_get_int(response, "total");
+        json_decref(response);
+    } while (json_array_size(all) < *ret_total && json_array_size(all) > before);
+    *ret = all;
+    return KAP_OK;
+}
+
+static json_t *make_alert_name(struct kap_str topic, struct kap_str id)
+{
+    return json_pack("{s:o, s:o}", "topic", kap_json_tree_str(topic), "id", kap_json_tree_str(id));
+}
+
+/* Lists the alert in `index` under the name `text`, and under the escaped form in which tables show that. */
+static void index_alert(json_t *index, const char *text, json_t *alert)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    kap_add_printable(&shown, kap_str(text));
+    if (!json_object_get(index, text))
+        json_object_set_new(index, text, json_array());
+    json_array_append(json_object_get(index, text), alert);
+    if (!json_object_get(index, kap_buf_str(&shown).p))
+        json_object_set(index, kap_buf_str(&shown).p, json_object_get(index, text));
+}
+
+/* Adds the names of the alerts in these states to `index`, which maps a name to the array of its alerts. Names that it
+ * already has stay as they are. */
+static enum kap_status index_alerts(struct kap_client *c, const char *states, json_t *index, struct kap_error *err)
+{
+    json_t *all, *item;
+    size_t i, total;
+    KAP_TRY(kap_alerts_fetch(c, (struct kap_alert_search){ .states = states }, &all, &total, err));
+    json_t *added = json_object();
+    json_array_foreach(all, i, item)
+    {
+        const char *topic = kap_json_get_cstr(item, "topic"), *id = kap_json_get_cstr(item, "id");
+        KAP_AUTO_FREE char *full_name = kap_asprintf("%s/%s", topic, id);
+        json_t *alert = make_alert_name(kap_str(topic), kap_str(id));
+        index_alert(added, id, alert);
+        index_alert(added, full_name, alert);
+        json_decref(alert);
+    }
+    json_object_update_missing(index, added);
+    json_decref(added);
+    json_decref(all);
+    return KAP_OK;
+}
+
+enum kap_status kap_alerts_probe_incident(struct kap_client *c, const char *id, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    if (strlen(id) != KAP_INCIDENT_ID_LEN)
+        return kap_fail(err, KAP_ENOTFOUND, "there is no incident \"%s\"", id);
+    kap_buf_adds(&path, "/alerts/incidents/");
+    kap_client_escape(&path, id);
+    return kap_client_call(c, "GET", path.p, NULL, NULL, err);
+}
+
+/* Returns KAP_OK if the part of `name` before `slash` is a topic that has the rest as the ID of an event. */
+static enum kap_status probe_event(struct kap_client *c, const char *name, const char *slash, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    KAP_AUTO_FREE char *topic = kap_strndup(name, (size_t)(slash - name));
+    kap_buf_adds(&path, "/alerts/topics/");
+    kap_client_escape(&path, topic);
+    kap_buf_adds(&path, "/events/");
+    kap_client_escape(&path, slash + 1);
+    return slash == name || !slash[1] ? KAP_ENOTFOUND : kap_client_call(c, "GET", path.p, NULL, NULL, err);
+}
+
+/* Reports that no alert has the name, or that several have it. Returns the exit code. */
+static int report_unresolved(json_t *index, const char *name)
+{
+    enum { SHOWN_MAX = 5 };
+    KAP_AUTO_BUF struct kap_buf what = { 0 };
+    const json_t *alerts = json_object_get(index, name);
+    const char *meant = alerts ? NULL : kap_names_find_closest(index, name);
+    kap_buf_addf(&what, "%s \"%s\"", alerts ? "Several topics have an alert" : "There is no alert", name);
+    if (meant)
+        kap_buf_addf(&what, ", did you mean \"%s\"?", meant);
+    for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN_MAX; i++)
+        kap_buf_addf(&what, "%s %s/%s", i ? " or" : ": write", kap_json_get_cstr(json_array_get(alerts, i), "topic"),
+                     kap_json_get_cstr(json_array_get(alerts, i), "id"));
+    return kap_command_usage_error(what.p);
+}
+
+/* `index` is filled when it is first needed. An open alert hides an ended one with the same ID. */
+static int resolve_name(struct kap_client *c, const char *name, json_t *index, json_t *found, json_t *incidents)
+{
+    struct kap_error err;
+    const char *slash = strchr(name, '/');
+    const enum kap_status st = slash ? probe_event(c, name, slash, &err) : KAP_ENOTFOUND;
+    if (st == KAP_ETIMEOUT)
+        return kap_program_report_error(&err);
+    if (st == KAP_ENOTFOUND && json_object_size(index) == 0 &&
+        (index_alerts(c, KAP_OPEN_STATES, index, &err) != KAP_OK || index_alerts(c, "ended", index, &err) != KAP_OK))
+        return kap_program_report_error(&err);
+    json_t *alerts = st == KAP_ENOTFOUND ? json_object_get(index, name) : NULL;
+    if (json_array_size(alerts) == 1)
+        json_array_extend(found, alerts);
+    else if (!alerts && slash) /* The server may still know an alert that is not listed, from its history. */
+        json_array_append_new(found, make_alert_name(kap_strn(name, (size_t)(slash - name)), kap_str(slash + 1)));
+    else if (!alerts && kap_alerts_probe_incident(c, name, &err) == KAP_OK)
+        json_array_append_new(incidents, json_string(name));
+    else
+        return report_unresolved(index, name);
+    return 0;
+}
+
+int kap_alerts_resolve_names(struct kap_client *c, char **names, size_t n, json_t *alerts, json_t *incidents)
+{
+    json_t *index = json_object();
+    int code = 0;
+    for (size_t i = 0; i < n && code == 0; i++)
+        code = resolve_name(c, names[i], index, alerts, incidents);
+    json_decref(index);
+    return code;
+}

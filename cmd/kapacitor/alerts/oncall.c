@@ -1,0 +1,266 @@
+/* The command `kapacitor oncall`, which acts on the on-call definitions that all members of a cluster share. `list`
+ * shows who is on call, `check` checks the schedules for problems, and `test` tests a person's contacts. `override`
+ * adds an override, and `remove` removes a person, a schedule or an override. An "override" puts another person on call
+ * in a schedule for a limited time.
+ *
+ * Each subcommand calls the API below /oncall, and its function returns the exit code. */
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
+#include "client/table.h"
+#include "commands.h"
+#include "definitions/findings.h"
+
+#include <stdio.h>
+
+/* The values of -from and -to. Each is NULL if the flag is not given. */
+static const char *from, *to;
+static bool is_forced;
+static const struct kap_flag flags[] = {
+    { KAP_FLAG_STRING, "from", &from,
+      "When it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
+    { KAP_FLAG_STRING, "to", &to, "When it ends." },
+    { KAP_FLAG_BOOL, "force", &is_forced, "Delete a person even if a schedule or an override names them." },
+    KAP_JSON_FLAG,
+    { 0 },
+};
+
+/* Appends the names in a JSON array, separated by commas, or "nobody" if it is empty. */
+static void add_names(const json_t *people, struct kap_buf *out)
+{
+    for (size_t i = 0; i < json_array_size(people); i++)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", json_string_value(json_array_get(people, i)));
+    if (json_array_size(people) == 0)
+        kap_buf_adds(out, "nobody");
+}
+
+/* Appends an RFC 3339 time in the user's time zone. Appends nothing if the text is not a time. */
+static void add_time(const char *text, struct kap_buf *out)
+{
+    int64_t time_ns;
+    if (kap_time_parse_rfc3339(kap_str(text), &time_ns, NULL) == KAP_OK)
+        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
+}
+
+/* Appends " from TIME to TIME" for an override. The years are included, because a wrong one is easily overlooked. */
+static void add_range(const json_t *override, struct kap_buf *out)
+{
+    static const char *const ends[] = { "from", "to" };
+    for (size_t i = 0; i < KAP_COUNT(ends); i++) {
+        int64_t time_ns;
+        if (kap_time_parse_rfc3339(kap_json_get_str(override, ends[i]), &time_ns, NULL) != KAP_OK)
+            continue;
+        kap_buf_addf(out, " %s ", ends[i]);
+        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 2006 15:04 MST"));
+    }
+}
+
+static void add_overrides(const json_t *schedule, struct kap_buf *out)
+{
+    const json_t *v;
+    size_t i;
+    json_array_foreach(json_object_get(schedule, "overrides"), i, v)
+    {
+        kap_buf_addf(out, "Override %s: %s for %s", kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "person"),
+                     kap_json_get_cstr(schedule, "id"));
+        add_range(v, out);
+        kap_buf_addc(out, '\n');
+    }
+}
+
+/* Prints who is on call now and next in each schedule. The overrides go to standard error, so that scripts find one
+ * row for each schedule on standard output. */
+static int list_schedules(struct kap_client *c)
+{
+    static const struct kap_text_column columns[] = {
+        { "Schedule", 0, false, false }, { "On call", 0, false, false },  { "Until", 0, false, false },
+        { "Next", 0, false, false },     { "Problems", 0, false, false },
+    };
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    json_t *response;
+    const json_t *s;
+    size_t i;
+    if (kap_client_call_json(c, "GET", "/oncall", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(response);
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    json_array_foreach(json_object_get(response, "schedules"), i, s)
+    {
+        KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
+        KAP_AUTO_FREE char *problems = kap_asprintf("%zu", json_array_size(json_object_get(s, "problems")));
+        add_names(json_object_get(s, "on-call"), &now);
+        add_time(kap_json_get_cstr(s, "until"), &until);
+        add_names(json_object_get(s, "next"), &next);
+        const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
+        kap_text_table_add_row(t, cells);
+    }
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
+    KAP_AUTO_BUF struct kap_buf overrides = { 0 };
+    json_array_foreach(json_object_get(response, "schedules"), i, s) add_overrides(s, &overrides);
+    json_decref(response);
+    const int code = kap_command_print(&out);
+    fflush(stdout);
+    fputs(kap_buf_str(&overrides).p, stderr);
+    return code;
+}
+
+/* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for each problem of the people or schedules in
+ * `list`. */
+static void add_problems(const json_t *list, const char *prefix, json_t *out)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i), *problems = json_object_get(one, "problems");
+        for (size_t k = 0; k < json_array_size(problems); k++)
+            json_array_append_new(out, json_sprintf("%s%s: %s", prefix, kap_json_get_cstr(one, "id"),
+                                                    json_string_value(json_array_get(problems, k))));
+    }
+}
+
+/* Prints a warning for each contact of these people that has no valid destination. */
+static void warn_about_contacts(struct kap_client *c, const json_t *people)
+{
+    json_t *stored = json_object(), *proposal = json_pack("{s:o}", "people", stored), *finding;
+    size_t i;
+    for (i = 0; i < json_array_size(people); i++)
+        json_object_set_new(stored, kap_json_get_cstr(json_array_get(people, i), "id"), json_null());
+    json_t *findings = findings_fetch(c, proposal);
+    json_array_foreach(findings, i, finding)
+    {
+        KAP_AUTO_FREE char *person = kap_asprintf("person %s", kap_json_get_cstr(finding, "id"));
+        if (!finding_is_error(finding))
+            finding_print(finding, person, "warning");
+    }
+    json_decref(findings);
+    json_decref(proposal);
+}
+
+/* Prints the problems that the server has found in schedules and people. Fails if there are any, so that it can be used
+ * in CI. */
+static int check_schedules(struct kap_client *c)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    json_t *response;
+    if (kap_client_call_json(c, "GET", "/oncall", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    const json_t *schedules = json_object_get(response, "schedules");
+    json_t *problems = json_array();
+    add_problems(schedules, "", problems);
+    warn_about_contacts(c, json_object_get(response, "people"));
+    add_problems(json_object_get(response, "people"), "person ", problems);
+    json_array_extend(problems, json_object_get(response, "problems"));
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(problems, i)));
+    const bool has_problems = out.n > 0;
+    if (!has_problems)
+        kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",
+                     json_array_size(schedules));
+    json_decref(response);
+    (void)(kap_command_json ? kap_command_print_json(json_pack("{s:O}", "problems", problems))
+                            : kap_command_print(&out));
+    json_decref(problems);
+    return has_problems ? KAP_EXIT_FAILED : 0;
+}
+
+/* Creates an override, and prints its time range as the server has stored it. */
+static int put_override(struct kap_client *c, const char *schedule, const char *person)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    json_t *response, *body;
+    if (!to)
+        return kap_command_usage_error("Must say with -to when the override ends");
+    body = json_pack("{s:s, s:s, s:s}", "schedule", schedule, "person", person, "to", to);
+    if (from)
+        json_object_set_new(body, "from", json_string(from));
+    const enum kap_status st = kap_client_call_json(c, "POST", "/oncall/overrides", body, &response, &err);
+    json_decref(body);
+    if (st != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(response);
+    KAP_AUTO_FREE char *path = kap_asprintf("/oncall/overrides/%s", kap_json_get_cstr(response, "id"));
+    json_t *stored = NULL;
+    kap_buf_addf(&out, "%s is on call for %s", person, schedule);
+    if (kap_client_call_json(c, "GET", path, NULL, &stored, &err) == KAP_OK)
+        add_range(stored, &out);
+    kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(response, "id"));
+    json_decref(stored);
+    json_decref(response);
+    return kap_command_print(&out);
+}
+
+/* Deletes a person, a schedule or an override, as `kind` selects. The server refuses to delete a person whom a schedule
+ * or an override still names. With -force it only warns. */
+static int remove_definition(struct kap_client *c, const char *kind, const char *id)
+{
+    static const char *const kinds[][2] = { { "person", "people" },
+                                            { "schedule", "schedules" },
+                                            { "override", "overrides" } };
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
+        KAP_AUTO_BUF struct kap_buf path = { 0 };
+        struct kap_error err;
+        if (strcmp(kind, kinds[i][0]) != 0)
+            continue;
+        kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
+        kap_client_escape(&path, id);
+        kap_buf_adds(&path, is_forced && strcmp(kind, "person") == 0 ? "?force=true" : "");
+        if (kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK)
+            return 0;
+        const int code = kap_program_report_error(&err);
+        if (!is_forced && strstr(err.msg, "cannot be removed while named by"))
+            fprintf(stderr, "`kapacitor oncall remove person -force %s` removes the person anyway.\n", id);
+        return code;
+    }
+    return kap_command_usage_error("Must specify 'person', 'schedule' or 'override'");
+}
+
+/* Lets the server send a test message to each contact of the person. Fails if any of them fails. */
+static int test_contacts(struct kap_client *c, const char *person)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    struct kap_error err;
+    json_t *response;
+    const json_t *contact;
+    size_t i, failed = 0;
+    kap_buf_adds(&path, "/oncall/test/");
+    kap_client_escape(&path, person);
+    if (kap_client_call_json(c, "POST", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    json_array_foreach(json_object_get(response, "contacts"), i, contact)
+    {
+        const bool sent = json_is_true(json_object_get(contact, "success"));
+        failed += !sent;
+        kap_buf_addf(&out, "%s: %s\n", kap_json_get_cstr(contact, "contact"),
+                     sent ? "sent" : kap_json_get_cstr(contact, "message"));
+    }
+    (void)(kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out));
+    json_decref(response);
+    return failed ? KAP_EXIT_FAILED : 0;
+}
+
+static int run_oncall(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_usage_error(err.msg);
+    if (n == 1 && strcmp(args[0], "list") == 0)
+        return list_schedules(c);
+    if (n == 1 && strcmp(args[0], "check") == 0)
+        return check_schedules(c);
+    if (n == 2 && strcmp(args[0], "test") == 0)
+        return test_contacts(c, args[1]);
+    if (n == 3 && strcmp(args[0], "override") == 0)
+        return put_override(c, args[1], args[2]);
+    if (n == 3 && strcmp(args[0], "remove") == 0)
+        return remove_definition(c, args[1], args[2]);
+    return kap_command_report_mismatch();
+}
+
+const struct kap_command kap_oncall_commands[] = {
+    { "oncall", flags, run_oncall },
+    { 0 },
+};

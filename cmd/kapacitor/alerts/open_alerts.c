@@ -1,0 +1,367 @@
+/* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
+ * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
+ * ends them. `retire` removes hosts from all rules. `why` explains who was notified of an alert, and `route` who would
+ * be. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
+ *
+ * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
+ * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
+#include "alerts/alert_names.h"
+#include "base/time/clock.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "client/names.h"
+#include "client/table.h"
+#include "alerts/incidents.h"
+#include "alerts/state/lifecycle/succession.h"
+
+/* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
+ * authentication. */
+static const char *by, *to, *ack_duration, *note, *state, *at, *last;
+static const struct kap_flag flags[] = {
+    { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
+    { KAP_FLAG_STRING, "to", &to, "Hands the alerts over to this person, who is notified." },
+    { KAP_FLAG_STRING, "for", &ack_duration,
+      "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
+      "not bring the host back. Default: 10m." },
+    { KAP_FLAG_STRING, "note", &note, "A note that everybody sees." },
+    { KAP_FLAG_STRING, "state", &state,
+      "unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
+      "the first two." },
+    { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
+    { KAP_FLAG_STRING, "last", &last,
+      "Also list the incidents that have ended in this time. Default for a report: 12h." },
+    KAP_JSON_FLAG,
+    { 0 },
+};
+
+/* Warns of a term such as level=critcal, because an empty list would suggest that nothing is wrong. */
+static void warn_of_unknown_level(const char *term)
+{
+    enum kap_level level;
+    if (!kap_str_has_prefix(kap_str(term), KAP_STR("level=")))
+        return;
+    const char *value = term + strlen("level=");
+    if (!strpbrk(value, "~*?[\"', ") && !kap_level_parse(kap_str(value), &level))
+        fprintf(stderr, "warning: there is no level \"%s\"; use info, warning or critical\n", value);
+}
+
+/* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
+static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
+{
+    static const struct kap_text_column columns[] = {
+        { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
+        { "Since", 0, false, false }, { "By", 0, false, false }, { "Message", 0, false, false },
+    };
+    KAP_AUTO_BUF struct kap_buf filter = { 0 }, since = { 0 }, out = { 0 };
+    struct kap_error err;
+    json_t *all = NULL, *alert;
+    size_t i, total;
+    for (i = 0; i < n; i++)
+        kap_buf_addf(&filter, "%s%s", i ? " " : "", words[i]);
+    const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
+    if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    for (i = 0; i < n && total == 0; i++)
+        warn_of_unknown_level(words[i]);
+    if (kap_command_json)
+        return kap_command_print_json(all);
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    json_array_foreach(all, i, alert)
+    {
+        const json_t *who = json_object_get(alert, "by");
+        const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
+                                      kap_json_get_cstr(alert, "id"),
+                                      kap_json_get_cstr(alert, "level"),
+                                      kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
+                                      kap_json_get_cstr(who, "name"),
+                                      kap_json_get_cstr(alert, "message") };
+        kap_text_table_add_row(t, cells);
+    }
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
+    if (json_array_size(all) < total)
+        kap_buf_addf(&out, "These are %zu of %zu alerts: the list has changed while it was read.\n",
+                     json_array_size(all), total);
+    json_decref(all);
+    return kap_command_print(&out);
+}
+
+/* Posts an action to `path`, with the flags. `key` is "alerts" or "incident", and `target` is borrowed. */
+static int post_action(struct kap_client *c, const char *path, const char *key, json_t *target)
+{
+    struct kap_error err;
+    json_t *body = json_pack("{s:O}", key, target);
+    if (by)
+        json_object_set_new(body, "by", json_string(by));
+    if (to)
+        json_object_set_new(body, "to", json_string(to));
+    if (ack_duration)
+        json_object_set_new(body, "for", json_string(ack_duration));
+    if (note)
+        json_object_set_new(body, "note", json_string(note));
+    const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
+    json_decref(body);
+    if (st != KAP_OK && strstr(err.msg, "\"by\" is missing"))
+        (void)kap_fail(&err, st, "\"by\" is missing: add -by NAME to say who acknowledges");
+    return st == KAP_OK ? 0 : kap_program_report_error(&err);
+}
+
+/* Posts an action, such as an acknowledgement, for the named alerts and incidents. An incident is passed on as a whole,
+ * so that its acknowledgement also covers the alerts that join it later. */
+static int change_alerts(struct kap_client *c, const char *path, char **names, size_t n)
+{
+    json_auto_t *alerts = json_array();
+    json_auto_t *incidents = json_array();
+    int code = kap_alerts_resolve_names(c, names, n, alerts, incidents);
+    if (code == 0 && json_array_size(alerts))
+        code = post_action(c, path, "alerts", alerts);
+    for (size_t i = 0; code == 0 && i < json_array_size(incidents); i++)
+        code = post_action(c, path, "incident", json_array_get(incidents, i));
+    return code;
+}
+
+/* Retires the hosts, and warns of those that no task knows, as their names may be misspelled. */
+static int retire_hosts(struct kap_client *c, char **names, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    json_t *hosts = json_array(), *response;
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(hosts, kap_json_tree_str(kap_str(names[i])));
+    json_t *body = json_pack("{s:o, s:s*, s:s*}", "hosts", hosts, "by", by, "for", ack_duration);
+    const enum kap_status st = kap_client_call_json(c, "POST", "/alerts/retire", body, &response, &err);
+    json_decref(body);
+    if (st != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(response);
+    const json_t *unknown = json_object_get(response, "unknown");
+    for (size_t i = 0; i < json_array_size(unknown); i++)
+        kap_buf_addf(&out,
+                     "No task on this member has a group whose tag host is \"%.*s\". Is the name right? Give exact "
+                     "host names, separated by spaces.\n",
+                     KAP_STR_ARG(kap_json_text(json_array_get(unknown, i))));
+    json_decref(response);
+    return out.n ? kap_command_print(&out) : 0;
+}
+
+/* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID:
+ * REASON". */
+static void add_decision(const json_t *response, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *prefix = kap_asprintf("%s: ", kap_json_get_cstr(response, "id"));
+    const char *message = kap_json_get_cstr(response, "message");
+    const bool has_ended = kap_str_is(kap_json_get_str(response, "level"), "OK");
+    if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
+        kap_buf_addf(out, "%s\n", message);
+}
+
+/* Appends the endpoint's last response if the delivery to the receiver was refused or is being retried. The response is
+ * looked up in the dead letters (the permanently failed deliveries) or in the pending deliveries. */
+static void add_endpoint_response(struct kap_client *c, const json_t *receiver, const json_t *event,
+                                  struct kap_buf *out)
+{
+    const struct kap_str result = kap_json_get_str(receiver, "result");
+    const char *name = kap_str_is(result, "refused") ? "dead-letters" : "deliveries", *response = "";
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *list = NULL, *one;
+    size_t i;
+    kap_buf_addf(&path, "/alerts/%s", name);
+    if ((!kap_str_is(result, "refused") && !kap_str_is(result, "retrying")) ||
+        kap_client_call_json(c, "GET", path.p, NULL, &list, NULL) != KAP_OK)
+        return;
+    json_array_foreach(json_object_get(list, name), i, one)
+    {
+        if (json_equal(json_object_get(one, "event"), event) && kap_json_get_str(one, "error").n &&
+            json_equal(json_object_get(one, "topic"), json_object_get(receiver, "topic")) &&
+            json_equal(json_object_get(one, "handler"), json_object_get(receiver, "handler")))
+            response = kap_json_get_cstr(one, "error");
+    }
+    kap_buf_addf(out, "%s%s", *response ? ": " : "", response);
+    json_decref(list);
+}
+
+/* Prints for each handler when it was sent the alert's state, or why it was not. With -at, this is for the state at
+ * that past time. */
+static int explain_notifications(struct kap_client *c, const char *topic, const char *id)
+{
+    static const struct kap_text_column columns[] = {
+        { "Topic", 0, false, false },  { "Handler", 0, false, false },     { "Kind", 0, false, false },
+        { "Result", 0, false, false }, { "When or why", 0, false, false },
+    };
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    struct kap_error err;
+    json_t *response, *receiver;
+    size_t i;
+    kap_buf_adds(&path, "/alerts/why/");
+    kap_client_escape(&path, topic);
+    kap_buf_addc(&path, '/');
+    kap_client_escape(&path, id);
+    if (at) {
+        int64_t at_ns;
+        if (kap_program_parse_time("at", at, kap_clock_wall(&kap_clock_system), &at_ns, &err) != KAP_OK)
+            return kap_program_report_error(&err);
+        kap_buf_adds(&path, "?at=");
+        kap_time_rfc3339nano(&path, at_ns);
+    }
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(response);
+    KAP_AUTO_BUF struct kap_buf when = { 0 };
+    const char *muted_by = kap_json_get_cstr(response, "held-by");
+    kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(response, "level"),
+                 kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when),
+                 *muted_by ? ", held back by " : "", muted_by);
+    if (*kap_json_get_cstr(response, "end-held-by"))
+        kap_buf_addf(&out, "Its end is held back: %s\n", kap_json_get_cstr(response, "end-held-by"));
+    add_decision(response, &out);
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    json_array_foreach(json_object_get(response, "receivers"), i, receiver)
+    {
+        const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
+        add_endpoint_response(c, receiver, json_object_get(response, "id"), &when);
+        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
+                                      kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
+                                      has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
+        kap_text_table_add_row(t, cells);
+    }
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
+    json_decref(response);
+    return kap_command_print(&out);
+}
+
+static int explain_named_alert(struct kap_client *c, char *name)
+{
+    json_auto_t *alerts = json_array();
+    json_auto_t *incidents = json_array();
+    const int code = kap_alerts_resolve_names(c, &name, 1, alerts, incidents);
+    const json_t *alert = json_array_get(alerts, 0);
+    if (!alert)
+        return code ? code : kap_command_usage_error("Must specify one of the alerts that 'incident show' lists");
+    return explain_notifications(c, kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"));
+}
+
+/* Appends a table that says for each handler whether it would be notified. */
+static void format_route(const json_t *response, const char *topic, struct kap_buf *out)
+{
+    static const struct kap_text_column columns[] = { { .title = "Topic" },
+                                                      { .title = "Handler" },
+                                                      { .title = "Kind" },
+                                                      { .title = "Notified" },
+                                                      { .title = "Detail" } };
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    const json_t *receivers = json_object_get(response, "receivers"), *r;
+    size_t i;
+    json_array_foreach(receivers, i, r)
+    {
+        const char *const cells[] = { kap_json_get_cstr(r, "topic"), kap_json_get_cstr(r, "handler"),
+                                      kap_json_get_cstr(r, "kind"),
+                                      json_is_true(json_object_get(r, "notified")) ? "yes" : "no",
+                                      kap_json_get_cstr(r, "detail") };
+        kap_text_table_add_row(t, cells);
+    }
+    if (json_array_size(receivers))
+        kap_text_table_print(t, out);
+    else
+        kap_buf_addf(out, "The topic %s has no handler.\n", topic);
+    kap_text_table_free(t);
+    if (!json_is_true(json_object_get(response, "reaches-somebody")))
+        kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(response, "level"));
+}
+
+/* Shows which handlers would be notified of an alert with these labels in the topic. Fails if nobody would be, so that
+ * it can be used in CI. */
+static int show_route(struct kap_client *c, const char *topic, char **labels, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    struct kap_error err;
+    json_t *response;
+    kap_buf_adds(&path, "/alerts/route/");
+    kap_client_escape(&path, topic);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_adds(&path, i ? "&label=" : "?label=");
+        kap_client_escape(&path, labels[i]);
+    }
+    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    const bool reaches_somebody = json_is_true(json_object_get(response, "reaches-somebody"));
+    format_route(response, topic, &out);
+    const int code = kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out);
+    json_decref(response);
+    if (!reaches_somebody && !kap_command_json)
+        (void)kap_names_suggest(c, KAP_STR("<topics>"), "", topic);
+    return reaches_somebody ? code : KAP_EXIT_FAILED;
+}
+
+/* Invalidates all action links, which are the signed links in notifications that acknowledge or silence an alert
+ * without a login. */
+static int revoke_action_links(struct kap_client *c)
+{
+    struct kap_error err;
+    return kap_client_call_json(c, "DELETE", "/alerts/links", NULL, NULL, &err) == KAP_OK
+               ? 0
+               : kap_program_report_error(&err);
+}
+
+static int run_alerts(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_usage_error(err.msg);
+    if (n > 0 && strcmp(args[0], "list") == 0)
+        return list_alerts(c, NULL, args + 1, n - 1);
+    if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
+        return change_alerts(c, "/alerts/take", args + 1, n - 1);
+    if (n > 1 && (strcmp(args[0], "unack") == 0 || strcmp(args[0], "release") == 0))
+        return change_alerts(c, "/alerts/release", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "escalate") == 0)
+        return change_alerts(c, "/alerts/escalate", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "end") == 0)
+        return change_alerts(c, "/alerts/end", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "retire") == 0)
+        return retire_hosts(c, args + 1, n - 1);
+    if (n == 2 && strcmp(args[0], "why") == 0)
+        return explain_named_alert(c, args[1]);
+    if (n > 1 && strcmp(args[0], "route") == 0)
+        return show_route(c, args[1], args + 2, n - 2);
+    if (n == 1 && strcmp(args[0], "end-links") == 0)
+        return revoke_action_links(c);
+    if (n == 1 && strcmp(args[0], "report") == 0)
+        return kap_alerts_print_report(c, last);
+    if (n == 1 && strcmp(args[0], "incidents") == 0)
+        return kap_alerts_list_incidents(c, last, true);
+    return kap_command_report_mismatch();
+}
+
+static int show_incident(struct kap_client *c, const char *id)
+{
+    struct kap_error err;
+    if (kap_alerts_probe_incident(c, id, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    return list_alerts(c, id, NULL, 0);
+}
+
+static int run_incident(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
+{
+    struct kap_error err;
+    if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
+        return kap_command_usage_error(err.msg);
+    if (n == 1 && strcmp(args[0], "list") == 0)
+        return kap_alerts_list_incidents(c, last, false);
+    if (n == 2 && strcmp(args[0], "show") == 0)
+        return show_incident(c, args[1]);
+    if (n > 1 && strcmp(args[0], "ack") == 0)
+        return change_alerts(c, "/alerts/take", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "unack") == 0)
+        return change_alerts(c, "/alerts/release", args + 1, n - 1);
+    return kap_command_report_mismatch();
+}
+
+const struct kap_command kap_open_alert_commands[] = {
+    { "incident", flags, run_incident },
+    { "alerts", flags, run_alerts },
+    { 0 },
+};

@@ -1,0 +1,375 @@
+/* The `twilio` handler, which sends an SMS or makes a phone call through Twilio's REST API.
+ *
+ * The request of a call contains all that is said, so a phone rings even if Twilio cannot reach this server. If it can,
+ * Twilio posts the key that the person presses, and what became of a call or an SMS, to URLs with the token of an
+ * action link. Any member can handle these callbacks (api/console/twilio_callbacks.c).
+ *
+ * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. The
+ * dispatcher combines the alerts of a call, and keeps calls apart (alerts/notify/dispatch_calls.c). */
+#include "alerts/handlers/phone/twilio.h"
+
+#include "alerts/handlers/formatting/report_text.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/phone/twiml.h"
+#include "alerts/handlers/util.h"
+#include "alerts/notify/content/action_link.h"
+#include "alerts/state/table/receivers.h"
+#include "base/encoding/percent.h"
+#include "base/text/text.h"
+#include "base/time/duration.h"
+
+#include <ctype.h>
+
+enum {
+    /* Maximum length of the text about one alert. With a usual link, an SMS then has at most two segments. */
+    HEADLINE_CHARS = 190,
+    /* Number of alerts that a call reads aloud. */
+    SPOKEN_ALERTS = 3,
+    /* The numbers of digits that a phone number with its country code can have. */
+    DIGITS_MIN = 7,
+    DIGITS_MAX = 15,
+};
+#define RING_SECONDS "30"
+
+/* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
+struct options {
+    struct kap_str to, from;
+    bool call;
+};
+
+/* The [twilio] section of the configuration. The table `config_props` describes its keys. */
+struct config {
+    bool enabled;
+    struct kap_str account_sid, auth_token, from, url;
+    int64_t call_interval_ns;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, to, "to", "to", "Phone number with its country code, such as +1 202 555 0123."),
+    KAP_OPTION(FLAG, call, "call", "call", "Call the number instead of sending an SMS."),
+    KAP_OPTION(STRING, from, "sender", "sender", "Another sender than `from` of the configuration."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Twilio."),
+    KAP_CONFIG(STRING, account_sid, "account-sid", "ID of the account, which begins with AC."),
+    KAP_SECRET(auth_token, "auth-token", "Auth token of the account. It also verifies Twilio's callbacks."),
+    KAP_CONFIG(STRING, from, "from", "A phone number of the account, from which people are called and sent SMS."),
+    KAP_CONFIG(STRING, url, "url", "URL of the API."),
+    KAP_CONFIG(DURATION, call_interval_ns, "call-interval", "Shortest time between two calls to one number."),
+    KAP_PROPS_END,
+};
+
+static void init_options(void *options)
+{
+    kap_props_init_strings(options, props);
+}
+
+static void init_config(void *config)
+{
+    struct config *c = config;
+    kap_props_init_strings(c, config_props);
+    c->url = KAP_STR("https://api.twilio.com");
+    c->call_interval_ns = KAP_MINUTE;
+}
+
+struct kap_str kap_twilio_get_auth_token(const struct kap_handler_env *env)
+{
+    const struct config *c = env->config;
+    return env->nconfigs && c->enabled ? kap_str_trim(c->auth_token) : KAP_STR("");
+}
+
+static bool makes_calls(const void *options)
+{
+    return ((const struct options *)options)->call;
+}
+
+/* --- Phone numbers --- */
+
+/* Address books also put no-break spaces, typographic dashes and marks of the writing direction into numbers. */
+static bool is_separator(uint32_t rune)
+{
+    return (rune && rune < 0x80 && strchr(" \t\r\n-./()", (int)rune)) || rune == 0xa0 || rune == 0xfeff ||
+           (rune >= 0x2000 && rune <= 0x2015) || (rune >= 0x202a && rune <= 0x202f);
+}
+
+/* Converts a number such as "+49 (0)30 12-34 56" or "0049 30 123456" to the form "+4930123456" (E.164). Returns "" if
+ * the text is not a number with a country code. */
+static struct kap_str normalize_number(struct kap_str text, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf number = { 0 };
+    while (text.n) {
+        uint32_t rune = 0;
+        size_t n = kap_utf8_decode(text.p, text.n, &rune);
+        if (kap_str_has_prefix(text, KAP_STR("(0)"))) /* This digit is dialled only within the country. */
+            n = strlen("(0)");
+        else if (isdigit((unsigned char)text.p[0]) || (rune == '+' && number.n == 0))
+            kap_buf_addc(&number, text.p[0]);
+        else if (n == 0 || !is_separator(rune))
+            return KAP_STR("");
+        text = kap_strn(text.p + n, text.n - n);
+    }
+    const struct kap_str all = kap_buf_str(&number);
+    const size_t prefix = kap_str_has_prefix(all, KAP_STR("00")) ? 2 : kap_str_has_prefix(all, KAP_STR("+"));
+    if (prefix == 0 || all.n - prefix < DIGITS_MIN || all.n - prefix > DIGITS_MAX || all.p[prefix] == '0')
+        return KAP_STR("");
+    return kap_str(kap_arena_printf(arena, "+%s", all.p + prefix));
+}
+
+/* Explains the usual mistakes with phone numbers in a file. YAML reads +12025550123 as an integer, which no longer
+ * shows whether it had a country code. Returns KAP_ENOTFOUND for all other options, which `props` then reads. */
+static enum kap_status refuse_miswritten_number(void *options, struct kap_arena *arena, const char *key,
+                                                const json_t *value, struct kap_error *err)
+{
+    if (strcasecmp(key, "from") == 0)
+        return kap_fail(err, KAP_EINVAL, "'from' is a key of [twilio]; the option of a handler is 'sender'");
+    if (strcasecmp(key, "to") == 0 && json_is_array(value))
+        return kap_fail(err, KAP_EINVAL, "'to' is one phone number; add a contact or a handler for each number");
+    if ((strcasecmp(key, "to") == 0 || strcasecmp(key, "sender") == 0) && json_is_number(value))
+        return kap_fail(err, KAP_EINVAL,
+                        "write the phone number in quotes and with its country code, as in %s: '+12025550123'", key);
+    return KAP_ENOTFOUND;
+}
+
+static enum kap_status check_number(const void *options, struct kap_error *err)
+{
+    const struct options *o = options;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    if (normalize_number(o->to, arena).n)
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL,
+                    "twilio: to must be a phone number with its country code, such as +1 202 555 0123, not \"%.*s\"",
+                    KAP_STR_ARG(o->to));
+}
+
+static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return check_number(options, err);
+}
+
+/* --- Parts of requests --- */
+
+static void add_field(struct kap_buf *form, const char *name, struct kap_str value)
+{
+    kap_buf_addf(form, "%s%s=", form->n ? "&" : "", name);
+    kap_url_escape(form, value);
+}
+
+/* Appends what the event is about, with its level: the title of its report, or the user's message. */
+static void add_headline(struct kap_buf *out, const struct kap_handler_env *env, const struct kap_event *ev,
+                         struct kap_arena *arena)
+{
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, HEADLINE_CHARS, arena);
+    const struct kap_str line = text.is_report ? text.title : kap_or(kap_str_trim(text.whole), ev->id);
+    const char *state = ev->level == KAP_LEVEL_OK ? "Resolved" : kap_level_name(ev->level);
+    const size_t n = kap_prefix_length(line, HEADLINE_CHARS);
+    if (!text.is_report && !kap_str_has_prefix(line, kap_str(state)))
+        kap_buf_addf(out, "%s: ", state);
+    kap_text_add_valid(out, kap_strn(line.p, n));
+    /* The character for an ellipsis is not in the alphabet of SMS, and would double the number of segments. */
+    kap_buf_adds(out, n < line.n ? "..." : "");
+}
+
+/* Returns the URL of a callback on each console. There are none if the notification cannot have action links. The URL
+ * has the highest level that the person is told of. */
+static struct kap_strings make_callback_urls(const struct kap_handler_env *env, const struct kap_event *ev,
+                                             const char *callback, struct kap_arena *arena)
+{
+    char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
+    const struct kap_link_env *links = &env->links;
+    if (links->consoles.n == 0 || !links->token || !links->token(env->ctx, links, ev, token))
+        return (struct kap_strings){ 0 };
+    return kap_console_make_urls(
+        links, kap_arena_printf(arena, KAP_TWILIO_PATH "%s?on=%s&level=%s", token, callback, kap_level_name(ev->level)),
+        arena);
+}
+
+/* Asks Twilio to report the outcome. That concerns just the alerts of this message, even if they are an incident. */
+static void add_status_callback(struct kap_buf *form, const struct kap_handler_env *env, const struct kap_event *ev,
+                                struct kap_arena *arena)
+{
+    struct kap_handler_env message = *env;
+    message.links.is_incident = false;
+    const struct kap_strings urls = make_callback_urls(&message, ev, "status", arena);
+    if (urls.n)
+        add_field(form, "StatusCallback", urls.v[0]);
+}
+
+/* --- SMS --- */
+
+static void add_sms(struct kap_buf *form, const struct kap_handler_env *env, const struct kap_event *ev,
+                    struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    add_headline(&text, env, ev, arena);
+    if (links.n && ev->level != KAP_LEVEL_OK)
+        kap_buf_addf(&text, "\n%.*s", KAP_STR_ARG(links.single_url));
+    add_field(form, "Body", kap_buf_str(&text));
+    if (links.nactions)
+        add_status_callback(form, env, ev, arena);
+}
+
+/* --- Calls --- */
+
+/* Returns the environment with only those events that are still worth a call, the highest level first. */
+static struct kap_handler_env select_due_events(const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    struct kap_handler_env ret = *env;
+    struct kap_event **due = KAP_ARENA_ARRAY(arena, struct kap_event *, env->links.nevents + 1);
+    ret.links.events = due;
+    ret.links.nevents = 0;
+    for (enum kap_level level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
+        for (size_t i = 0; i < env->links.nevents; i++) {
+            struct kap_event *ev = env->links.events[i];
+            if (ev->level == level && kap_topics_is_call_due(env->topics, ev, env->links.handler))
+                due[ret.links.nevents++] = ev;
+        }
+    return ret;
+}
+
+/* Appends the number of the alerts in a combined call, and the first of them. */
+static void add_spoken_list(struct kap_buf *speech, const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    const size_t n = env->links.nevents;
+    if (n > 1)
+        kap_buf_addf(speech, "%zu alerts. ", n);
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)SPOKEN_ALERTS); i++) {
+        struct kap_handler_env single = *env;
+        single.links = (struct kap_link_env){ .title = KAP_STR(""), .events = &env->links.events[i], .nevents = 1 };
+        kap_buf_adds(speech, i ? ". " : "");
+        add_headline(speech, &single, env->links.events[i], arena);
+    }
+    if (n > SPOKEN_ALERTS)
+        kap_buf_addf(speech, ". And %zu more", n - SPOKEN_ALERTS);
+}
+
+/* Adds the fields of a call. Returns false if nobody has to be called. */
+static bool add_call(struct kap_buf *form, const struct kap_handler_env *env, const struct kap_event *ev,
+                     struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf speech = { 0 }, twiml = { 0 };
+    struct kap_handler_env due = select_due_events(env, arena);
+    if (ev->level == KAP_LEVEL_OK || (env->links.nevents && due.links.nevents == 0))
+        return false;
+    const bool is_combined = env->links.nevents > 1;
+    kap_buf_adds(&speech, "This is Kapacitor. ");
+    if (is_combined && !ev->group_data) /* The handler has no `title` or `text` of its own. */
+        add_spoken_list(&speech, &due, arena);
+    else
+        add_headline(&speech, env, ev, arena);
+    kap_buf_addc(&speech, '.');
+    if (is_combined) {
+        ev = due.links.events[0];
+        due.links.is_summary = due.links.nevents > 1;
+    }
+    const struct kap_strings key_urls = make_callback_urls(&due, ev, "key", arena);
+    kap_twiml_write(&twiml, kap_buf_str(&speech), 2, key_urls.n ? key_urls.v[0] : KAP_STR(""));
+    add_field(form, "Twiml", kap_buf_str(&twiml));
+    add_field(form, "Timeout", KAP_STR(RING_SECONDS));
+    if (key_urls.n) /* Behind a load balancer, a second request to the same URL may reach another member. */
+        add_field(form, "FallbackUrl", key_urls.v[key_urls.n > 1]);
+    add_status_callback(form, &due, ev, arena);
+    return true;
+}
+
+static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    static const char *headers[] = { "Content-Type: application/x-www-form-urlencoded", NULL };
+    static const char not_called[] =
+        "No call was needed: the alerts have ended, are acknowledged, or are in another call.";
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_str from = kap_str_trim(kap_or(o->from, c->from)), account = kap_str_trim(c->account_sid);
+    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    KAP_TRY(check_number(o, err));
+    add_field(&form, "To", normalize_number(o->to, arena));
+    add_field(&form, "From", kap_or(normalize_number(from, arena), from)); /* The sender of an SMS may be a name. */
+    if (!o->call) {
+        add_sms(&form, env, ev, arena);
+    } else if (!add_call(&form, env, ev, arena)) {
+        kap_record_content(env, kap_str(not_called));
+        return kap_fail(err, KAP_ENOTFOUND, "%s", not_called); /* This status is not a failed delivery. */
+    }
+    const struct kap_str path[] = { KAP_STR("2010-04-01"), KAP_STR("Accounts"), account,
+                                    kap_str(o->call ? "Calls.json" : "Messages.json") };
+    ret->url = c->url;
+    for (size_t i = 0; i < KAP_COUNT(path); i++)
+        ret->url = kap_url_join(arena, ret->url, path[i]);
+    ret->body = kap_arena_str(arena, kap_buf_str(&form));
+    ret->headers = headers;
+    ret->username = kap_cstr(arena, account);
+    ret->password = kap_cstr(arena, kap_str_trim(c->auth_token));
+    ret->call_ns = o->call ? c->call_interval_ns : 0;
+    return KAP_OK;
+}
+
+/* Twilio refuses all of a request whose callback has a URL that it does not accept, such as that of a host name without
+ * a domain. The person must be notified anyway, so the request is repeated without these fields, which come last. */
+static bool drop_callbacks(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+{
+    static const char *const fields[] = { "&FallbackUrl=", "&StatusCallback=" };
+    for (size_t i = 0; i < KAP_COUNT(fields) && status == 400; i++) {
+        const char *at = memmem(out->body.p, out->body.n, fields[i], strlen(fields[i]));
+        if (at) {
+            out->body = kap_arena_str(arena, kap_strn(out->body.p, (size_t)(at - out->body.p)));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
+ * test event that it sets (NULL for the option of that name), and a default in JSON (NULL for the configured value).
+ * The default number is one that is reserved for fiction. */
+static const struct kap_handler_test test_params[] = {
+    { "to", NULL, "\"+12025550123\"" },
+    { "call", NULL, "false" },
+    { "message", ".message", "\"test twilio message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+/* The keys that an enabled section must set, each with the error message for its absence. */
+static const struct kap_handler_need required_keys[] = {
+    { "account-sid", "must specify account-sid" },
+    { "auth-token", "must specify auth-token" },
+    { "from", "must specify from" },
+    { "url", "must specify url" },
+    { 0 },
+};
+
+static enum kap_status check_config(const void *config, struct kap_error *err)
+{
+    const int64_t interval_ns = ((const struct config *)config)->call_interval_ns;
+    return interval_ns < 0 || interval_ns > KAP_HOUR ? kap_fail(err, KAP_EINVAL, "call-interval must be from 0s to 1h")
+                                                     : KAP_OK;
+}
+
+const struct kap_handler_type kap_handler_twilio = {
+    .kind = "twilio",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "twilio",
+    .doc = "Sends an SMS or makes a phone call through Twilio.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init_options,
+    .props = props,
+    .option = refuse_miswritten_number,
+    /* Whoever can write points must not choose which numbers are called at the account's expense. */
+    .has_literal_options = true,
+    .check = check_options,
+    .section = "twilio",
+    .config_size = sizeof(struct config),
+    .config_init = init_config,
+    .config_props = config_props,
+    .config_needs = required_keys,
+    .config_check = check_config,
+    .tests = test_params,
+    .build = build_request,
+    .amend = drop_callbacks,
+    .makes_calls = makes_calls,
+    .error_member = "code,message",
+};

@@ -1,0 +1,376 @@
+/* Internal structures and functions of the dispatcher, which sends alert events to external endpoints and retries when
+ * that fails. dispatch.h has the interface and the guarantees. Only the files dispatch*.c include this header.
+ *
+ * Terms:
+ * - A delivery is the sending of one event to one handler. An attempt is one try at it.
+ * - A handler queue has all deliveries of one handler of one topic. It consists of one ID queue for each event ID. Only
+ *   the first delivery of an ID queue is attempted, which keeps the events of an ID in order.
+ * - An ID queue is ready when its first delivery may be attempted as soon as the handler's limits allow. It then waits
+ *   in one of the handler queue's two tracks: that for first attempts, or that for retries.
+ * - A job is one request or message to an endpoint. It carries one attempt, or several if events are batched or
+ *   combined.
+ * - The lease is the time until which this member of the cluster may send. After it, another member may deliver the
+ *   same events.
+ * - The caller, in comments on fields, is the dispatcher's user, which queues and cancels deliveries and receives their
+ *   outcomes (cluster/alerts/alerts.c).
+ *
+ * The path of a delivery:
+ * 1. kap_dispatch_send_all() appends it to its ID queue, which becomes ready (dispatch.c).
+ * 2. dispatch_start_jobs() takes ready ID queues from a track and creates a job (dispatch.c).
+ * 3. The HTTP thread runs the job, or a thread of the pool does if the handler blocks (dispatch_run.c). Each
+ *    destination server has a quota of the pool's threads (dispatch_quotas.c).
+ * 4. dispatch_finish_job() removes the delivery, or sets a wakeup that makes its ID queue ready again for a retry
+ *    (dispatch_retry.c).
+ *
+ * Threads: kap_dispatch.lock protects all these structures, and the functions require it unless their comment says
+ * otherwise. A job belongs to the thread that runs it. Times are by the monotonic clock. */
+#ifndef KAP_ALERTS_NOTIFY_DISPATCH_IMPL_H
+#define KAP_ALERTS_NOTIFY_DISPATCH_IMPL_H
+
+#include "alerts/notify/dispatcher/awaited_events.h"
+#include "alerts/notify/dispatcher/burst.h"
+#include "alerts/notify/dispatcher/dispatch.h"
+#include "alerts/notify/dispatcher/http_send.h"
+#include "base/containers/heap.h"
+#include "base/containers/map.h"
+#include "base/numbers/random.h"
+#include "base/threads/lock.h"
+
+/* After this many consecutive failures, a track makes only one attempt at a time, with pauses in between. */
+#define THROTTLE_AFTER_FAILURES 5
+
+struct handler_queue;
+struct id_queue;
+struct track;
+
+/* A timer in the heap kap_dispatch.wakeups. When it is due, the HTTP thread starts the jobs that its handler queue may
+ * start. */
+struct wakeup {
+    int64_t at_ns;
+    /* Orders wakeups with the same `at_ns` by when they were set. */
+    uint64_t seq;
+    /* Index in the heap plus 1, or 0 while the wakeup is not set. */
+    size_t heap_pos;
+    struct handler_queue *handler_queue;
+    /* The ID queue that becomes ready for its retry. NULL in the wakeup of the handler queue itself. */
+    struct id_queue *queue;
+};
+
+/* One event that waits in an ID queue to be sent. */
+struct delivery {
+    struct delivery *next;
+    /* The delivery holds a reference to the event. */
+    struct kap_event *ev;
+    /* The sort keys among the handler's first attempts: the position that the caller gave, then a number that increases
+     * with each queued delivery. */
+    uint64_t order, seq;
+    /* Number of attempts that failed before the delivery was queued here. */
+    unsigned earlier_failures;
+    /* The alert is sent at once in a message of its own, although the handler is combining alerts
+     * (alerts/notify/burst.h). */
+    bool is_sent_alone;
+    /* Another member tries the event if it is refused here. */
+    bool passes_on_refusal;
+    /* When the event arrived. */
+    int64_t arrived_ns;
+};
+
+/* The latest failed attempt at an event that will be retried, for the list of pending deliveries. It is kept in the ID
+ * queue and not in the delivery, because the caller may cancel the delivery and queue it again between attempts. */
+struct failure {
+    /* The event's level, the time of its data and the time of its arrival. Together they identify the event. */
+    enum kap_level level;
+    int64_t time_ns, arrived_ns;
+    /* When the attempt failed. */
+    int64_t at_ns;
+    /* Number of failed attempts at the event so far. */
+    unsigned failed;
+    char error[];
+};
+
+/* The deliveries of one event ID to one handler, oldest first. Only the first one is attempted. */
+struct id_queue {
+    struct handler_queue *handler_queue;
+    /* Linked list of the deliveries. `last` points to the link at which the next one is appended. */
+    struct delivery *first, **last;
+    /* Storage for one delivery. It saves an allocation, because most ID queues never have two deliveries at a time. */
+    struct delivery embedded;
+    bool is_embedded_used;
+    /* Number of attempts at the first delivery since it was queued, including a running one. */
+    unsigned attempts;
+    /* Number of attempts that ended with KAP_UNSURE, which means that the event may have arrived. */
+    unsigned unsure_attempts;
+    /* A job is attempting the first delivery. */
+    bool is_running;
+    /* The running attempt can no longer be cancelled: its event is being sent, or shares its job with other events. */
+    bool is_committed;
+    /* The first delivery was cancelled during its attempt. It is removed when the job ends, and its event is not
+     * sent. */
+    bool is_cancelled;
+    /* The track in which the queue is ready, or from which its latest attempt started. */
+    struct track *track;
+    /* Owned. NULL if no attempt has failed since the last delivery ended. */
+    struct failure *failure;
+    /* Orders the ready queues in the track for retries by when they became ready. */
+    uint64_t ready_seq;
+    /* Index in the track's heap `ready` plus 1, or 0 if the queue is not ready. */
+    size_t ready_pos;
+    /* Set while the first delivery waits for its retry. */
+    struct wakeup wakeup;
+};
+
+/* Schedules either the first attempts or the retries of a handler. They are separate, so that events that the endpoint
+ * keeps rejecting do not delay new ones. */
+struct track {
+    /* The ID queues that are ready, with the next one to start on top. */
+    struct kap_heap ready;
+    /* Number of this track's attempts in progress. */
+    size_t running;
+    /* Number of this track's failed attempts since the handler's latest success. */
+    unsigned failures;
+    /* No attempt starts before this time while `failures` is at least THROTTLE_AFTER_FAILURES. */
+    int64_t retry_at_ns;
+};
+
+/* All deliveries of one handler of one topic, with the state that decides when the next attempt may start. */
+struct handler_queue {
+    /* The names of the topic and the handler. The handler itself is looked up for each job, because it may be
+     * redefined. */
+    char *topic, *handler;
+    /* Maps an event ID to its struct id_queue. */
+    struct kap_map *queues;
+    struct track first_attempts, retries;
+    /* The track that started the latest job. If both tracks can start one, the other track goes next. */
+    const struct track *latest_track;
+    /* When the latest job of `first_attempts` started. */
+    int64_t first_attempt_ns;
+    /* Number of all queued deliveries, and of those among them with an attempt in progress. */
+    size_t pending, running;
+    /* The times of the earliest failure since the last success (0 if there was none), and of the latest failure. */
+    int64_t failing_since_ns, last_failure_ns;
+    /* Since when deliveries have been pending without a success. During a pause between messages, this is its end. */
+    int64_t stuck_since_ns;
+    /* If the handler makes phone calls, the address of its destination, and when its latest call counts as over. */
+    uint64_t called_number;
+    int64_t call_ends_ns;
+    /* For how long connections to the endpoint have succeeded. Used while other members are unreachable. */
+    struct kap_reachability reachability;
+    /* When the latest delivery succeeded. */
+    int64_t last_success_ns;
+    /* While other members are unreachable, no attempt starts before this time. That attempt checks `reachability`
+     * again. */
+    int64_t next_probe_ns;
+    /* Positions of deliveries that the caller has announced and not queued yet. */
+    struct kap_awaited awaited;
+    /* The handler gets the events of all IDs in order (it has `send_many`), so first attempts wait briefly for earlier
+     * events in `awaited`. */
+    bool sends_in_order;
+    /* Number of outcomes that the caller has not yet confirmed with kap_dispatch_send_all(). Until it does, it may
+     * queue events that have to go first. */
+    size_t unconfirmed;
+    /* So many attempts have failed in a row that the handler is presumed down. The next success clears the flag. */
+    bool is_down;
+    /* The endpoint has asked for no attempt before this time, as with Retry-After. */
+    int64_t retry_after_ns;
+    /* Decides when alerts are combined into one message, if the handler notifies people. */
+    struct kap_burst burst;
+    /* Token bucket of the rate limit: the number of attempts that may start now. */
+    double tokens;
+    /* When `tokens` was last refilled, or 0 if it never was. */
+    int64_t refilled_ns;
+    /* Since when attempts have found the handler undefined, or 0 if it is defined. */
+    int64_t missing_since_ns;
+    /* Totals of successful deliveries, failed attempts and deliveries that were given up. */
+    uint64_t sent, failed, given_up;
+    /* Error of the latest failed attempt. */
+    char error[256];
+    /* Set while a ready ID queue has to wait, for example for the rate limit. */
+    struct wakeup wakeup;
+    /* The running call of kap_dispatch_send_all() has listed this handler queue as changed. */
+    bool is_touched;
+    /* The dispatcher has had very many ID queues since this handler queue was last empty. Its ID queues are then freed
+     * as they become empty, instead of being kept for reuse. */
+    bool had_many_queues;
+};
+
+/* One delivery's part in a job. */
+struct attempt {
+    struct id_queue *queue; /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
+    struct kap_event *ev;   /* The attempt holds its own reference to the event. */
+    unsigned number;        /* 1 for the first attempt at this event. */
+    int64_t arrived_ns;     /* When the event arrived. */
+};
+
+/* One request or message to an endpoint, which carries the attempts at one or more deliveries of a handler. */
+struct job {
+    /* Link in the job_list in which the job waits for a thread. */
+    struct job *next;
+    struct handler_queue *handler_queue;
+    /* A reference to the handler. If that does not exist or is disabled, the field is NULL and the job fails. */
+    struct kap_handler *handler;
+    /* The quota of the destination server, if the job runs in the pool. */
+    struct quota *quota;
+    /* The request, once the HTTP thread has built it. NULL if the job runs in the pool. */
+    struct kap_http_send *http;
+    /* Links in kap_dispatch.transfers. Only the HTTP thread uses them. */
+    struct job *next_transfer, *prev_transfer;
+    /* When the job was created. */
+    int64_t began_ns;
+    struct kap_dispatch *dispatch;
+    /* When dispatch_may_send() first allowed the job to send, or 0 if it has not yet. */
+    int64_t cleared_ns;
+    /* The latest call of dispatch_may_send() returned false. */
+    bool is_send_denied;
+    /* The job must not reuse a connection, so that it proves that the endpoint is reachable. Set if other members are
+     * unreachable and the handler has had no recent success. */
+    bool needs_new_connection;
+    /* The text that a handler without HTTP reports to have sent, for the history. It is truncated, and has no
+     * secrets. */
+    struct kap_buf sent_text;
+    /* Length of `sent_text` before it was truncated. */
+    size_t sent_bytes;
+    /* Number of `attempts`. */
+    size_t n;
+    struct attempt attempts[];
+};
+
+/* A FIFO list of jobs. `last` points to the link at which the next one is appended. */
+struct job_list {
+    struct job *first, **last;
+};
+
+/* The dispatcher: the queues of all handlers, and the threads that run their jobs. */
+struct kap_dispatch {
+    struct kap_dispatch_options opts;
+    /* Protects the fields below, except the atomic ones and those of the HTTP thread. */
+    kap_mutex lock;
+    /* `job_queued` wakes an idle thread of the pool. `thread_ended` wakes kap_dispatch_stop(), which waits for the
+     * pool. */
+    pthread_cond_t job_queued, thread_ended;
+    /* kap_dispatch_stop() was called. No further job starts. */
+    bool is_stopping;
+    /* A copy of `is_stopping` that running handlers read without the lock. */
+    atomic_bool stop_flag;
+    /* Set for good once a delivery is cancelled after a failed attempt. Until then kap_dispatch_note_ended() has
+     * nothing to do, and takes no lock. */
+    atomic_bool has_cancelled_failures;
+    /* End of the lease. No event is sent after this time. */
+    _Atomic int64_t lease_ns;
+    /* How long an endpoint must have been reachable before it gets an event, while other members are unreachable. */
+    struct kap_reachability_rule reachability_rule;
+    /* A delivery was cancelled during its attempt, so the HTTP thread has to look for requests to abort. */
+    bool has_cancelled_jobs;
+    /* Source of the jitter of the backoff. */
+    struct kap_random random;
+    /* Maps the topic, a NUL byte and the handler ID to the struct handler_queue. */
+    struct kap_map *handler_queues;
+    /* Result of the latest lookup in `handler_queues`, because the next one is often for the same handler. May be
+     * NULL. */
+    struct handler_queue *last_found;
+    /* Number of ID queues in all handler queues. */
+    size_t nqueues;
+    /* The wakeups that are set, with the earliest on top. */
+    struct kap_heap wakeups;
+    /* `seq` is the counter for wakeup.seq and id_queue.ready_seq, and `delivery_seq` that for delivery.seq. */
+    uint64_t seq, delivery_seq;
+    /* Jobs that wait for the HTTP thread, and jobs that wait for a thread of the pool. */
+    struct job_list http_jobs, pool_jobs;
+    /* The struct quota of each destination server that has jobs for the pool. */
+    struct kap_map *quotas;
+    /* Number of threads in the pool, and of those among them that wait for `job_queued`. */
+    unsigned threads, idle_threads;
+    /* Number of threads in the pool that are finishing a job. Each will take another one without a signal. */
+    unsigned finishing_threads;
+    /* Runs all HTTP requests and the wakeups. */
+    pthread_t http_thread;
+    /* When the HTTP thread wakes up by itself. An earlier wakeup has to interrupt its wait. */
+    int64_t http_awake_ns;
+    /* The libcurl handle that runs the requests. Other threads only call curl_multi_wakeup() on it. */
+    CURLM *multi;
+    /* Jobs whose HTTP request is in progress. Only the HTTP thread uses the list. */
+    struct job *transfers;
+    /* A libcurl handle for the next request to reuse, or NULL. Only the HTTP thread uses it. */
+    CURL *idle_easy;
+};
+
+/* Returns whether `f`, which may be NULL, is a failure of this delivery's event. The event may have been queued again
+ * since it failed. */
+static inline bool dispatch_is_failure_of(const struct failure *f, const struct delivery *del)
+{
+    return f && f->arrived_ns == del->arrived_ns && f->time_ns == del->ev->time_ns && f->level == del->ev->level;
+}
+
+/* --- Scheduling (dispatch.c) --- */
+/* Returns the monotonic time. Needs no lock. */
+int64_t dispatch_now(const struct kap_dispatch *d);
+/* Converts a monotonic time to the wall clock as it is set now. Needs no lock. */
+int64_t dispatch_to_wall(const struct kap_dispatch *d, int64_t mono_ns);
+/* Removes and returns the first job of the list, or NULL if the list is empty. */
+struct job *dispatch_take_job(struct job_list *js);
+/* Frees a job with its request and its references. Does not update the queues, and needs no lock. */
+void dispatch_free_job(struct job *j);
+/* Returns whether the job may send its events now. Handlers call it through kap_handler_env when they have reached
+ * their endpoint, right before they send. Returns false if the job is obsolete, or if the endpoint has not been
+ * reachable for long enough while other members are unreachable. Call it without the lock. */
+bool dispatch_may_send(void *job);
+/* Returns whether the job must not be sent, because other members may have delivered its events: all its deliveries
+ * were cancelled, or the lease has ended. */
+bool dispatch_is_obsolete(const struct kap_dispatch *d, const struct job *j);
+/* Ends and frees a job whose events were not sent. Cancelled deliveries are removed, and the others become ready again.
+ * This counts as neither an attempt nor a failure, and no outcome is reported. */
+void dispatch_abort_job(struct kap_dispatch *d, struct job *j);
+/* Processes the wakeups that are due, which may start jobs. Returns how many milliseconds the HTTP thread may sleep, at
+ * most 1000. */
+int dispatch_run_wakeups(struct kap_dispatch *d);
+
+/* Appends a job to the list. */
+void dispatch_add_job(struct job_list *js, struct job *j);
+/* Sets a wakeup, or moves it to another time. */
+void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns);
+/* Cancels a wakeup, if it is set. */
+void dispatch_clear_wakeup(struct kap_dispatch *d, struct wakeup *w);
+/* Puts an ID queue into the track for first attempts or for retries. Does nothing if the queue is empty, running or
+ * ready. Starts no job. */
+void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q);
+/* Removes the delivery that the link `at` points to. Returns its event, whose reference passes to the caller. */
+struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at);
+/* Frees an ID queue that has become empty, or keeps it for the next event of its ID. The caller must not use `q`
+ * afterwards. */
+void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id);
+/* Starts all jobs that the handler queue may start now, and sets its wakeup if the next one has to wait for a certain
+ * time. Call it after each change that may allow an attempt. */
+void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq);
+/* Frees the `failure` of an ID queue, if it has one. */
+void dispatch_forget_failure(struct id_queue *q);
+
+/* --- Results (dispatch_retry.c) --- */
+/* Ends a job: removes its deliveries or schedules their retries, starts further jobs, reports the outcomes to the
+ * callbacks, and frees `j`. `verdicts` has one element for each attempt. `has_response` says that an HTTP endpoint
+ * responded, with whatever status. The lock is released during the callbacks. A job whose delivery was cancelled ends
+ * as with dispatch_abort_job() instead. */
+void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
+                         bool has_response);
+
+/* --- Phone calls (dispatch_calls.c) --- */
+/* Returns the earliest time for the next call of the handler `h`, whose first waiting alert arrived at `oldest_ns`. */
+int64_t dispatch_plan_call(struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h,
+                           int64_t oldest_ns);
+
+/* --- Quotas of the pool (dispatch_quotas.c) --- */
+/* Counts a job against the quota of its destination server. Returns false if that is used up. The job then waits in the
+ * quota's list. */
+bool dispatch_acquire_quota(struct kap_dispatch *d, struct job *j);
+/* Releases the quota of a finished job. If another job waits for that quota, moves it to `pool_jobs` without a signal,
+ * because the calling thread is about to look there. */
+void dispatch_release_quota(struct kap_dispatch *d, const struct job *j);
+/* Frees all quotas and all jobs that wait for the pool. Call it after the threads have ended, without the lock. */
+void dispatch_free_quotas(struct kap_dispatch *d);
+
+/* --- Threads (dispatch_run.c) --- */
+/* Main function of a thread of the pool, which runs the handlers that block. Takes the lock itself. */
+void *dispatch_run_pool_thread(void *d);
+void *dispatch_run_http_thread(void *d); /* Main function of the HTTP thread. Takes the lock itself. */
+/* Aborts and frees the HTTP requests in progress. Call it after the HTTP thread has ended, without the lock. */
+void dispatch_free_transfers(struct kap_dispatch *d);
+
+#endif

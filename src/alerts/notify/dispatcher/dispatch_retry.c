@@ -1,0 +1,278 @@
+/* Processes the results of the dispatcher's attempts to send alert events. A delivery that has succeeded or is given up
+ * is removed from its queue, and any other is scheduled for a retry. This file also decides when a handler is presumed
+ * down, and reports the outcomes to the callbacks. dispatch_impl.h explains the structures. The dispatcher's lock is
+ * held unless a comment says otherwise. */
+#include "alerts/notify/dispatcher/dispatch_impl.h"
+
+#include "base/time/duration.h"
+#include "base/memory/prefetch.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/daemon/shadow.h"
+#include "base/daemon/timeouts.h"
+
+/* The longest pause of a throttled track if the endpoint does respond, since it may accept the next event. */
+#define RESPONDING_PAUSE_NS KAP_S
+#define UNSURE_ATTEMPTS 5 /* An event is given up after this many attempts that may have arrived (KAP_UNSURE). */
+#define UNSURE_PAUSE_NS (4 * KAP_S) /* Pause after the first such attempt. Each further pause is four times as long. */
+
+/* Returns the pause after that many failures. It grows exponentially; half of it is fixed, and the other half is
+ * random. */
+static int64_t compute_backoff(struct kap_dispatch *d, unsigned failures)
+{
+    int64_t pause = d->opts.backoff_min_ns;
+    for (unsigned i = 1; i < failures && pause < d->opts.backoff_max_ns; i++)
+        pause *= 2;
+    pause = KAP_MIN(pause, d->opts.backoff_max_ns);
+    return pause / 2 + (int64_t)kap_random_below(&d->random, (uint64_t)pause / 2 + 1);
+}
+
+/* Records the failed attempt at the queue's first delivery, for the list of pending deliveries. */
+static void note_failure(const struct kap_dispatch *d, struct id_queue *q, const char *error)
+{
+    const size_t size = strlen(error) + 1;
+    const struct delivery *del = q->first;
+    dispatch_forget_failure(q);
+    q->failure = kap_alloc(sizeof *q->failure + size);
+    *q->failure = (struct failure){ .level = del->ev->level,
+                                    .time_ns = del->ev->time_ns,
+                                    .arrived_ns = del->arrived_ns,
+                                    .at_ns = dispatch_now(d),
+                                    .failed = q->attempts + del->earlier_failures };
+    memcpy(q->failure->error, error, size);
+}
+
+static void log_failure(const struct handler_queue *hq, const struct kap_event *ev, unsigned attempts,
+                        enum kap_verdict verdict, const char *error)
+{
+    /* Of the attempts that are retried, only numbers 1, 2, 4, 8 and so on are logged. */
+    if (verdict == KAP_RETRY && (attempts & (attempts - 1)) != 0)
+        return;
+    /* Messages about retries have their own rate limit, so that they cannot suppress those about lost events. */
+    static struct kap_log_limit limits[2];
+    kap_log_limited(&limits[verdict == KAP_RETRY], KAP_LOG_ERROR, "alert",
+                    verdict == KAP_RETRY ? "failed to deliver alert, will retry" : "failed to deliver alert, gave up",
+                    kap_kv_s("topic", hq->topic), kap_kv_s("handler", hq->handler), kap_kv_n("event", ev->id),
+                    kap_kv_i("attempt", attempts), kap_kv_s("err", error));
+}
+
+/* Makes all deliveries that wait for a retry ready at once, except those whose event may have arrived already. */
+static void end_backoffs(struct kap_dispatch *d, struct handler_queue *hq)
+{
+    size_t i = 0;
+    void *value;
+    while (kap_map_next(hq->queues, &i, NULL, &value)) {
+        struct id_queue *q = value;
+        if (!q->wakeup.heap_pos || q->unsure_attempts)
+            continue;
+        dispatch_clear_wakeup(d, &q->wakeup);
+        dispatch_make_ready(d, q);
+    }
+}
+
+/* Counts a successful delivery, and ends the throttling of the handler. */
+static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
+{
+    hq->sent++;
+    hq->stuck_since_ns = hq->last_success_ns = dispatch_now(d);
+    hq->failing_since_ns = 0;
+    if (hq->is_down)
+        kap_log(KAP_LOG_INFO, "alert", "handler works again", kap_kv_s("topic", hq->topic),
+                kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending));
+    if (hq->first_attempts.failures >= THROTTLE_AFTER_FAILURES || hq->retries.failures >= THROTTLE_AFTER_FAILURES)
+        end_backoffs(d, hq);
+    hq->is_down = false;
+    hq->first_attempts.failures = hq->retries.failures = 0;
+}
+
+/* Counts a failed attempt, throttles the track after many of them, and decides whether the handler is presumed down.
+ * Rejected retries do not mean that, because one bad event can cause them. Rejected first attempts do, and so do
+ * attempts without a response. */
+static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, const char *error,
+                               bool has_response)
+{
+    t->failures++;
+    hq->last_failure_ns = dispatch_now(d);
+    if (hq->failing_since_ns == 0)
+        hq->failing_since_ns = hq->last_failure_ns;
+    if (t->failures >= THROTTLE_AFTER_FAILURES) {
+        const int64_t pause = compute_backoff(d, t->failures - THROTTLE_AFTER_FAILURES + 1);
+        t->retry_at_ns = dispatch_now(d) + (has_response ? KAP_MIN(pause, RESPONDING_PAUSE_NS) : pause);
+    }
+    if (hq->is_down || t->failures < THROTTLE_AFTER_FAILURES || (has_response && t == &hq->retries))
+        return;
+    hq->is_down = true;
+    kap_log(KAP_LOG_WARN, "alert", "handler is presumed down", kap_kv_s("topic", hq->topic),
+            kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending), kap_kv_s("err", error));
+}
+
+/* Ends one attempt of a job: schedules the retry, or removes the delivery. `retry_after_ns` is the pause that the
+ * endpoint has asked for, or 0. `is_passed_on` means that the retry is left to another member. */
+static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, const struct attempt *a,
+                           enum kap_verdict verdict, bool is_passed_on, int64_t retry_after_ns, const char *error,
+                           bool has_response)
+{
+    struct id_queue *q = a->queue;
+    const int64_t pause_ns = q->unsure_attempts ? UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1) : retry_after_ns;
+    if (retry_after_ns > 0)
+        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns, dispatch_now(d) + retry_after_ns);
+    q->is_running = false;
+    hq->running--;
+    q->track->running--;
+    hq->unconfirmed += d->opts.confirms_outcomes;
+    if (verdict == KAP_SENT) {
+        note_success(d, hq);
+    } else {
+        hq->failed++;
+        snprintf(hq->error, sizeof hq->error, "%s", error);
+        log_failure(hq, a->ev, q->attempts + q->first->earlier_failures, verdict, error);
+        if (verdict == KAP_RETRY && !is_passed_on) /* A refusal says nothing about the endpoint's health. */
+            note_track_failure(d, hq, q->track, error, has_response);
+    }
+    if (verdict == KAP_RETRY && !is_passed_on && hq->called_number) {
+        /* The alerts of a phone call wait together, since a backoff for each would split them into several calls. */
+        note_failure(d, q, error);
+        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns,
+                                     dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
+        dispatch_make_ready(d, q);
+        return;
+    }
+    if (verdict == KAP_RETRY && !is_passed_on) {
+        note_failure(d, q, error);
+        dispatch_set_wakeup(d, &q->wakeup, dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
+        return;
+    }
+    hq->given_up += verdict == KAP_GIVE_UP;
+    q->attempts = q->unsure_attempts = 0;
+    dispatch_forget_failure(q);
+    kap_event_unref(dispatch_remove_delivery(q, &q->first)); /* The attempt has another reference. */
+    if (q->first)
+        dispatch_make_ready(d, q);
+    else
+        dispatch_release_queue(d, q, a->ev->id);
+}
+
+/* Turns KAP_UNSURE into KAP_RETRY, or into KAP_GIVE_UP after UNSURE_ATTEMPTS of them. Returns other verdicts
+ * unchanged. */
+static enum kap_verdict resolve_unsure(struct id_queue *q, enum kap_verdict verdict)
+{
+    if (verdict != KAP_UNSURE)
+        return verdict;
+    return ++q->unsure_attempts < UNSURE_ATTEMPTS ? KAP_RETRY : KAP_GIVE_UP;
+}
+
+/* Returns whether the handler has been undefined for longer than the grace period. */
+static bool is_handler_gone(const struct kap_dispatch *d, const struct handler_queue *hq)
+{
+    return hq->missing_since_ns && dispatch_now(d) - hq->missing_since_ns >= d->opts.grace_ns;
+}
+
+static bool is_too_old(const struct kap_dispatch *d, const struct delivery *del)
+{
+    return d->opts.give_up_after_ns > 0 && dispatch_now(d) - del->arrived_ns >= d->opts.give_up_after_ns;
+}
+
+/* Returns whether another member tries a delivery that was refused here. A program that has failed may have had its
+ * effects, so it does not run again. */
+static bool may_pass_on(const struct job *j, const struct delivery *del)
+{
+    return del->passes_on_refusal && j->handler && strcmp(j->handler->type->kind, "exec") != 0;
+}
+
+/* Returns what the job has sent and where to, without secrets. The strings of the result are in `to`, `text` or the
+ * job. */
+static struct kap_sent get_sent_content(const struct job *j, struct kap_buf *to, struct kap_buf *text)
+{
+    const struct kap_http_send *http = j->http;
+    if (http && http->out.url.n) {
+        kap_buf_addf(to, "%s ", http->out.method ? http->out.method : "POST");
+        kap_sent_url(to, http->out.url, http->secrets);
+        kap_sent_text(text, http->out.body, http->secrets);
+        return (struct kap_sent){ .to = kap_buf_str(to), .text = kap_buf_str(text), .bytes = http->out.body.n };
+    }
+    if (j->sent_bytes)
+        return (struct kap_sent){ .text = kap_buf_str(&j->sent_text), .bytes = j->sent_bytes };
+    return (struct kap_sent){ .is_event = j->handler && j->handler->type->sends_event };
+}
+
+/* Passes the details of the job to the callback `on_attempt`. Called without the lock. */
+static void report_attempt(struct kap_dispatch *d, const struct job *j, const struct kap_dispatch_outcome *outcomes)
+{
+    KAP_AUTO_BUF struct kap_buf to = { 0 }, text = { 0 };
+    const struct kap_dispatch_attempt t = { .outcomes = outcomes,
+                                            .n = j->n,
+                                            .kind = j->handler ? j->handler->type->kind : NULL,
+                                            .notifies_people = j->handler &&
+                                                               j->handler->rules.deliver > KAP_DELIVER_ALL,
+                                            .took_ns = dispatch_now(d) - j->began_ns,
+                                            .status = j->http ? j->http->status : 0,
+                                            .response = kap_is_shadow() ? KAP_STR(KAP_SHADOW_RESPONSE)
+                                                        : j->http       ? kap_http_send_show_response(j->http)
+                                                                        : KAP_STR(""),
+                                            .sent = get_sent_content(j, &to, &text) };
+    d->opts.on_attempt(d->opts.ctx, &t);
+}
+
+/* Returns whether the event may have been sent so late that it arrived after newer events from another member. Only for
+ * an HTTP request is the time of sending known. Any other attempt may have sent at any time until its end. */
+static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
+{
+    if (j->http)
+        return j->http->is_late;
+    const int64_t now_ns = dispatch_now(d);
+    return j->cleared_ns && now_ns - j->cleared_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
+}
+
+/* Returns the thread of the message that a chat has accepted, or 0 if the handler keeps no threads. */
+static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
+{
+    if (verdict != KAP_SENT || !j->http || !j->handler || !j->handler->rules.uses_threads)
+        return 0;
+    return j->handler->type->read_thread(kap_buf_str(&j->http->body));
+}
+
+void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
+                         bool has_response)
+{
+    struct handler_queue *hq = j->handler_queue;
+    if (j->attempts[0].queue->is_cancelled) {
+        dispatch_abort_job(d, j);
+        return;
+    }
+    struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
+    const uint64_t thread = read_thread(j, verdicts[0]);
+    const bool is_gone = is_handler_gone(d, hq);
+    kap_clock_freeze();
+    for (size_t i = 0; i < j->n; i++) {
+        if (i + 1 < j->n)
+            kap_prefetch_for_write(j->attempts[i + 1].queue);
+        const enum kap_verdict resolved = resolve_unsure(j->attempts[i].queue, verdicts[i]);
+        const bool gives_up = resolved == KAP_RETRY && (is_gone || is_too_old(d, j->attempts[i].queue->first));
+        const bool is_passed_on = verdicts[i] == KAP_GIVE_UP && may_pass_on(j, j->attempts[i].queue->first);
+        const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : is_passed_on ? KAP_RETRY : resolved;
+        finish_attempt(d, hq, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error,
+                       has_response);
+        outcomes[i] = (struct kap_dispatch_outcome){ .ev = j->attempts[i].ev,
+                                                     .handler = kap_str(hq->handler),
+                                                     .verdict = verdict,
+                                                     .error = verdict == KAP_SENT ? NULL : error,
+                                                     .attempts = j->attempts[i].number,
+                                                     .thread = thread,
+                                                     .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
+                                                     .is_late = may_be_late(d, j),
+                                                     .is_passed_on = is_passed_on };
+        outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
+                                   dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
+    }
+    if (j->http && j->http->out.call_ns && verdicts[0] == KAP_SENT)
+        hq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
+    kap_clock_unfreeze();
+    dispatch_start_jobs(d, hq);
+    kap_unlock(&d->lock);
+    if (d->opts.on_attempt)
+        report_attempt(d, j, outcomes);
+    d->opts.done(d->opts.ctx, outcomes, j->n);
+    kap_free(outcomes);
+    dispatch_free_job(j);
+    kap_lock(&d->lock);
+}

@@ -1,0 +1,307 @@
+/* Passes the acknowledgement of an alert on to services that escalate by themselves, such as PagerDuty, so that they
+ * stop paging. The leader does this whenever it reconciles a row of the alert table (table_internal.h).
+ *
+ * The acknowledgement is sent as a notification of the row's event, with `nth` set to KAP_NTH_ACKNOWLEDGEMENT. So the
+ * replicated log delivers it once, with retries, and before the recovery. The destination's notification log entry
+ * records only that it was queued, because a service that refuses it must still get the recovery.
+ *
+ * Several rows share one *incident* at the service if they have the same event ID, or are in one group (groups.h). It
+ * is acknowledged when all of them are. The service cannot undo that. So when an acknowledgement ends, or another alert
+ * joins, the handler resolves the incident and triggers a new one: see kap_topics_needs_new_incident(). */
+#include "alerts/state/grouping/groups.h"
+
+#include "alerts/notify/destination.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+/* How often a delayed acknowledgement is checked again. Polling is needed because neither a successful delivery nor a
+ * change of another row sets this row's timer. */
+#define POLL_NS (2 * KAP_S)
+
+/* Handlers with `deliver: newest` are excluded, because the acknowledgement could be combined with other alerts. */
+bool kap_handler_takes_acknowledgements(const struct kap_handler *h)
+{
+    return h->type->acknowledges && !h->disabled && h->rules.deliver != KAP_DELIVER_NEWEST;
+}
+
+/* What this file needs to know about a row's acknowledgement. */
+struct ack_info {
+    /* Pages that were queued before this wall-clock time count as acknowledged. */
+    int64_t time_ns;
+    /* The acknowledgement applies to all alerts of the incident. */
+    bool covers_incident;
+    /* The receiver to whose alerts that is limited, or NULL. */
+    const struct kap_sym *sent_to;
+};
+
+/* Copies an acknowledgement into the struct ack_info at `ctx`. A handover to another person gets the time 0, because it
+ * does not acknowledge the page that it causes. */
+static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(struct ack_info *)ctx = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident,
+                                                 a->sent_to.n ? kap_sym(a->sent_to) : NULL };
+}
+
+/* Returns whether a contact's page was sent before the acknowledgement. A person who begins a shift, or to whom the
+ * alert is handed over, is paged although the alert is acknowledged, and that page must keep ringing. */
+static bool is_page_acknowledged(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t ack_ns)
+{
+    for (size_t i = 0; i < o->nescalations; i++)
+        if (r->queued_ns < o->escalations[i].acknowledged_ns)
+            return true;
+    return r->queued_ns < ack_ns;
+}
+
+bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                               int64_t wall_ns)
+{
+    struct ack_info ack;
+    return kap_due_find_acknowledgement(ts, o, wall_ns, read_ack, &ack) &&
+           (!kap_is_contact(kap_sym_str(r->handler)) || is_page_acknowledged(o, r, ack.time_ns));
+}
+
+/* --- The rows of an incident --- */
+
+/* The notification log entries that share an incident, with their rows. The owner frees `v`. */
+struct incident {
+    struct kap_group_member *v;
+    size_t n, cap;
+};
+
+static void add_entries(struct incident *in, struct kap_active_alert *o, uint64_t address)
+{
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        if (o->nflog[i].destination.address != address)
+            continue;
+        KAP_GROW(in->v, in->cap, in->n + 1);
+        in->v[in->n++] = (struct kap_group_member){ o, &o->nflog[i] };
+    }
+}
+
+/* Returns the incident of the row at this address. The service has one for an event ID, whichever rows and handlers
+ * report it. */
+static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o, uint64_t address)
+{
+    const struct kap_str id = kap_state_id(o->state);
+    struct kap_active_alert *other;
+    struct incident ret = { 0 };
+    add_entries(&ret, o, address);
+    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
+        if (other != o && other->level != KAP_LEVEL_OK && kap_str_eq(kap_state_id(other->state), id))
+            add_entries(&ret, other, address);
+    return ret;
+}
+
+/* Returns whether all open alerts that the incident was sent are acknowledged. */
+static bool are_all_acknowledged(struct kap_topics *ts, const struct incident *in, int64_t wall_ns)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        const struct kap_group_member *m = &in->v[i];
+        if (m->entry->is_open && m->alert->level != KAP_LEVEL_OK &&
+            !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns))
+            return false;
+    }
+    return true;
+}
+
+/* An acknowledgement waits for pending notifications, because it would replace one that is being retried. */
+static bool has_pending(const struct incident *in)
+{
+    for (size_t i = 0; i < in->n; i++)
+        if (kap_nflog_is_pending(in->v[i].entry))
+            return true;
+    return false;
+}
+
+/* Records in all rows that their incident is being sent the acknowledgement. The caller logs the change of `own`. */
+static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, const struct kap_active_alert *own,
+                              struct kap_effects *effects)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        const struct kap_group_member *m = &in->v[i];
+        if (!m->entry->is_open || m->entry->is_acknowledged)
+            continue;
+        m->entry->is_acknowledged = m->entry->was_acknowledged = true;
+        if (m->alert != own)
+            kap_effects_add_change(ts, effects, m->alert);
+    }
+}
+
+/* --- Groups --- */
+
+/* Returns an open member for the acknowledgement to name, or NULL if the service needs none. It needs one as long as it
+ * pages for any alert, which may have ended: the incident stays open for the others. */
+static const struct kap_group_member *find_member_to_report(const struct kap_due_group *g)
+{
+    const struct kap_group_member *open = NULL;
+    bool is_paging = false;
+    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+        if (!m->entry->is_open || m->entry->confirmed_level == KAP_LEVEL_OK)
+            continue;
+        is_paging |= !m->entry->is_acknowledged;
+        if (m->alert->level != KAP_LEVEL_OK &&
+            (!open || kap_str_cmp(kap_state_id(m->alert->state), kap_state_id(open->alert->state)) < 0))
+            open = m;
+    }
+    return is_paging ? open : NULL;
+}
+
+/* The event lists one alert, whose labels select the destination if the handler's options are templates. */
+static void send_group_acknowledgement(const struct kap_due_group *g, const struct kap_group_member *m)
+{
+    char id[KAP_GROUP_ID_BYTES];
+    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
+    struct kap_event *alert = kap_row_decode_event(m->alert, kap_row_get_representative(g->ts, m->alert));
+    alert->level = m->entry->confirmed_level;
+    struct kap_group_builder b = kap_group_begin_event(name, kap_group_select_labels(g->h, alert), 1);
+    kap_group_add_alert(&b, alert, m->alert->open_ns);
+    b.ev->time_ns = g->now_ns;
+    b.ev->level = b.ev->previous = b.ev->level_before = alert->level;
+    kap_event_unref(alert);
+    struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, name);
+    e->ev = kap_group_finish_event(&b, 1, 0);
+    e->ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
+    e->handler = g->h->id;
+    e->note = KAP_STR("");
+}
+
+bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
+{
+    const struct incident in = { .v = g->members, .n = g->n };
+    if (!g->h || !kap_handler_takes_acknowledgements(g->h) || !are_all_acknowledged(g->ts, &in, g->now_ns))
+        return true;
+    if (has_pending(&in))
+        return false;
+    const struct kap_group_member *m = find_member_to_report(g);
+    if (m) {
+        mark_acknowledged(g->ts, &in, NULL, g->effects);
+        send_group_acknowledgement(g, m);
+    }
+    return true;
+}
+
+/* --- Single rows --- */
+
+/* Queues the acknowledgement for the entry's destination, once all rows of its incident are acknowledged. */
+static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    const struct incident in = find_incident(v->ts, v->alert, r->destination.address);
+    const bool waits = has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns);
+    const bool sends = !waits && r->confirmed_level != KAP_LEVEL_OK;
+    if (waits)
+        kap_reconcile_again(v, v->now_ns + POLL_NS);
+    if (sends)
+        mark_acknowledged(v->ts, &in, v->alert, v->effects);
+    kap_free(in.v);
+    if (!sends)
+        return;
+    struct kap_event *shown = kap_reconcile_get_representative(v), *ev = kap_event_derive(shown, shown->topic);
+    ev->level = ev->previous = ev->level_before = r->confirmed_level;
+    ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
+    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
+    e->ev = ev;
+    e->handler = kap_sym_str(r->handler);
+}
+
+/* Sends the acknowledgement for one notification log entry, if its handler takes acknowledgements and still has that
+ * destination. */
+static void reconcile_entry(struct kap_reconcile *v, const struct kap_nflog_entry *r, int64_t ack_ns)
+{
+    const struct kap_str id = kap_sym_str(r->handler);
+    const bool is_contact = kap_is_contact(id);
+    struct kap_handler *h = is_contact ? kap_topics_find_contact(v->ts, id)
+                                       : kap_topic_find_handler(v->alert->topic, r->handler);
+    if (h && kap_handler_takes_acknowledgements(h) && (!is_contact || is_page_acknowledged(v->alert, r, ack_ns)) &&
+        kap_due_has_destination(v, h, r))
+        send_acknowledgement(v, r);
+    if (is_contact)
+        kap_handler_unref(h);
+}
+
+/* Marks the storm's page as acknowledged if the row that sent it has ended, and so cannot be acknowledged itself. (A
+ * storm is many related alerts that share one page: see storms.c.) That row is reconciled regularly while the storm
+ * lasts, and then sends the acknowledgement. */
+static void acknowledge_storm(const struct kap_reconcile *v, const struct kap_sym *sent_to)
+{
+    struct kap_active_alert *holder;
+    for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));)
+        holder->is_storm_acknowledged |= holder->storm_key == v->storm.key && holder->level == KAP_LEVEL_OK &&
+                                         (!sent_to || kap_row_was_sent_to(v->ts, holder, kap_sym_str(sent_to)));
+}
+
+/* Makes the alert due again at a destination whose acknowledgement has expired or was removed. A contact waits for its
+ * turn in the new round of the escalation instead. */
+static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
+{
+    r->is_acknowledged = false;
+    if (kap_is_contact(kap_sym_str(r->handler)) || kap_nflog_is_pending(r) || !r->is_open)
+        return;
+    r->is_uncertain = true;
+    kap_reconcile_again(v, v->now_ns);
+}
+
+void kap_acknowledgement_reconcile(struct kap_reconcile *v)
+{
+    struct kap_active_alert *o = v->alert;
+    struct ack_info ack = { .time_ns = v->now_ns };
+    const bool is_open = o->level != KAP_LEVEL_OK;
+    o->is_storm_acknowledged &= !is_open;
+    const bool is_acknowledged = is_open ? kap_due_find_acknowledgement(v->ts, o, v->now_ns, read_ack, &ack)
+                                         : o->is_storm_acknowledged;
+    if (ack.covers_incident && v->storm.key)
+        acknowledge_storm(v, ack.sent_to);
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &o->nflog[i];
+        /* A contact has just been paged although the alert is acknowledged, as at a handover. */
+        const bool is_paged_again = r->queued_ns == v->now_ns && kap_is_contact(kap_sym_str(r->handler));
+        if (r->is_acknowledged && is_open && (!is_acknowledged || is_paged_again))
+            end_acknowledgement(v, r);
+        if (is_acknowledged && r->is_open && !r->is_acknowledged && !kap_nflog_is_grouped(o, r))
+            reconcile_entry(v, r, ack.time_ns);
+    }
+}
+
+/* --- Paging again --- */
+
+/* Returns whether the service regards the incident as acknowledged. An alert that it has accepted since the
+ * acknowledgement has replaced the incident, for the other rows too. */
+static bool is_acknowledged_at_service(const struct incident *in)
+{
+    bool ret = false;
+    for (size_t i = 0; i < in->n; i++) {
+        const struct kap_nflog_entry *r = in->v[i].entry;
+        if (r->is_open && r->confirmed_level != KAP_LEVEL_OK && !r->was_acknowledged)
+            return false;
+        ret |= r->was_acknowledged && (r->is_open || kap_nflog_is_pending(r));
+    }
+    return ret;
+}
+
+/* Returns the incident that the handler's event goes to. It is empty if the table does not have the alert. */
+static struct incident find_incident_of_event(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    struct incident ret = { 0 };
+    if (kap_event_is_group(ev)) {
+        /* The index of the groups is of no use here, since a new leader delivers events before it has built that. */
+        const uint64_t address = kap_group_parse_address(ev->id);
+        struct kap_active_alert *o;
+        for (size_t at = 0; (o = kap_table_next(&ts->table.by_alert, &at));)
+            add_entries(&ret, o, address);
+        return ret;
+    }
+    struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
+    return latest ? find_incident(ts, o, latest->destination.address) : ret;
+}
+
+bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    if (!ts || ev->level == KAP_LEVEL_OK || ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
+        return false;
+    kap_lock(&ts->lock);
+    const struct incident in = find_incident_of_event(ts, ev, handler);
+    const bool ret = is_acknowledged_at_service(&in) && !are_all_acknowledged(ts, &in, kap_clock_wall(ts->opts.clock));
+    kap_unlock(&ts->lock);
+    kap_free(in.v);
+    return ret;
+}

@@ -1,0 +1,104 @@
+/* Implements announcements.h. The notification log records whose acknowledgement a destination was told, so a new leader
+ * does not repeat it, and a person who takes the alert over is announced again. */
+#include "alerts/state/escalation/announcements.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/escalation/announcement_event.h"
+#include "base/time/duration.h"
+
+/* How often a row is checked while the alert itself is not delivered, which the announcement would replace. */
+#define POLL_NS (2 * KAP_S)
+
+static void hash_author(void *ret, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(uint16_t *)ret = (uint16_t)(kap_str_hash(s->author) % UINT16_MAX + 1);
+}
+
+/* Returns a hash of the person who has acknowledged the open row, or 0 if nobody has. */
+static uint16_t find_author(const struct kap_reconcile *v, const struct kap_active_alert *o)
+{
+    uint16_t author = 0;
+    if (o->level != KAP_LEVEL_OK)
+        (void)kap_due_find_acknowledgement(v->ts, o, v->now_ns, hash_author, &author);
+    return author;
+}
+
+/* A copy of an acknowledgement, with the IDs of all its alerts. */
+struct acknowledgement {
+    struct kap_arena *arena;
+    struct kap_announcement announcement;
+    struct kap_strings ids;
+};
+
+static void copy_acknowledgement(void *ret, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct acknowledgement *ack = ret;
+    ack->announcement.by = kap_arena_str(ack->arena, s->author);
+    ack->announcement.note = kap_arena_str(ack->arena, s->comment);
+    ack->ids = (struct kap_strings){ KAP_ARENA_ARRAY(ack->arena, struct kap_str, s->nalerts + 1), s->nalerts };
+    for (size_t i = 0; i < s->nalerts; i++)
+        ack->ids.v[i] = kap_arena_str(ack->arena, s->alerts[i].event);
+}
+
+/* Marks the other alerts that went to the same channel and thread as announced with `r`, and returns their number. */
+static size_t include_others(struct kap_reconcile *v, const struct kap_nflog_entry *r, struct kap_strings ids)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < ids.n; i++) {
+        struct kap_active_alert *o = kap_row_find(v->ts, kap_row_get_name(v->alert).topic, ids.v[i]);
+        struct kap_nflog_entry *other = o ? kap_nflog_find(o, r->handler, r->destination.address) : NULL;
+        if (!other || !other->is_open || other->thread != r->thread || other->announced_by == r->announced_by ||
+            find_author(v, o) != r->announced_by)
+            continue;
+        other->announced_by = r->announced_by;
+        kap_effects_add_change(v->ts, v->effects, o);
+        n++;
+    }
+    return n;
+}
+
+static void send_announcement(struct kap_reconcile *v, const struct kap_handler *h, struct kap_nflog_entry *r,
+                              uint16_t author)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement ack = { .arena = arena };
+    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &ack))
+        return;
+    r->announced_by = author;
+    struct kap_event *alert = kap_reconcile_get_representative(v);
+    /* With templates in its options, a handler may have sent each alert to another channel. */
+    if (!h->has_option_templates || kap_handler_has_groups(h))
+        ack.announcement.nmore = include_others(v, r, ack.ids);
+    struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
+    e->handler = kap_sym_str(r->handler);
+    e->ev = kap_announcement_make_event(alert, &ack.announcement);
+    e->ev->level = e->ev->previous = e->ev->level_before = r->confirmed_level;
+}
+
+static void reconcile_entry(struct kap_reconcile *v, struct kap_nflog_entry *r, uint16_t author)
+{
+    const struct kap_str id = kap_sym_str(r->handler);
+    const bool is_contact = kap_is_contact(id);
+    struct kap_handler *h = is_contact ? kap_topics_find_contact(v->ts, id)
+                                       : kap_topic_find_handler(v->alert->topic, r->handler);
+    const bool is_wanted = h && h->rules.announces_acknowledgements && !h->disabled &&
+                           (kap_handler_has_groups(h) || kap_due_has_destination(v, h, r)) && kap_due_check_hours(v, h);
+    if (is_wanted && kap_nflog_is_pending(r))
+        kap_reconcile_again(v, v->now_ns + POLL_NS);
+    else if (is_wanted && r->confirmed_level != KAP_LEVEL_OK)
+        send_announcement(v, h, r, author);
+    if (is_contact)
+        kap_handler_unref(h);
+}
+
+void kap_announcements_reconcile(struct kap_reconcile *v)
+{
+    const uint16_t author = find_author(v, v->alert);
+    for (size_t i = 0; i < v->alert->nflog_count; i++) {
+        struct kap_nflog_entry *r = &v->alert->nflog[i];
+        if (!author)
+            r->announced_by = 0;
+        else if (r->is_open && r->announced_by != author)
+            reconcile_entry(v, r, author);
+    }
+}

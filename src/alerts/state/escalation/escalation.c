@@ -1,0 +1,591 @@
+/* Decides which people on call are notified of an open alert. The leader runs this when it reconciles a row of the
+ * alert table, and table_internal.h declares the functions.
+ *
+ * An on-call *schedule* is a list of *steps*. Each step names people, and each person has *contacts*, which are
+ * handlers such as a phone number. An open row has an *escalation* for each schedule that a handler of its topic sends
+ * it to. A *round* is one pass through the steps. It begins when such a handler first matches, when the level exceeds
+ * that of the round, when the row is no longer muted, and when `repeat` has passed. The next step follows after the
+ * delay between the two steps, or at once if the present step has reached nobody.
+ *
+ * A contact is due if it was not sent the present level since its turn came. Recoveries are sent by
+ * due_notifications.c. */
+#include "alerts/state/table/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+#define FAILING_NS (20 * KAP_S)        /* A contact counts as failed when all attempts have failed for this long. */
+#define FAILURE_EXPIRY_NS (60 * KAP_S) /* A failure is forgotten if no further attempt has failed for this long. */
+#define INCIDENT_WAIT_NS KAP_S         /* Time after which the incident of a new alert is known. */
+/* How often a row checks the page of its storm (storms.c) while that is not delivered yet. */
+#define STORM_POLL_NS (5 * KAP_S)
+/* How long an escalation waits for the acknowledgement of its incident to be copied to it. */
+#define ACK_COPY_WAIT_NS (5 * KAP_S)
+
+/* --- Cached steps and failing contacts, which are not replicated --- */
+
+void kap_escalation_forget_steps(struct kap_topics *ts)
+{
+    struct kap_str name;
+    for (size_t i = 0; kap_map_next(ts->table.steps, &i, &name, NULL);)
+        kap_steps_free(kap_map_del(ts->table.steps, name));
+}
+
+const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns)
+{
+    const struct kap_schedules *all = &ts->schedules;
+    if (!all->steps)
+        return NULL;
+    const uint64_t revision = all->revision(all->ctx);
+    if (revision != ts->table.steps_revision)
+        kap_escalation_forget_steps(ts);
+    ts->table.steps_revision = revision;
+    struct kap_steps *steps = kap_map_get(ts->table.steps, schedule);
+    if (steps && wall_ns < steps->until_ns)
+        return steps;
+    kap_steps_free(kap_map_del(ts->table.steps, schedule));
+    steps = all->steps(all->ctx, schedule, wall_ns);
+    if (steps)
+        (void)kap_map_put(ts->table.steps, schedule, steps);
+    return steps;
+}
+
+/* A series of failed attempts to notify one contact, with the wall-clock times of the first and the latest. */
+struct failure {
+    int64_t first_ns, latest_ns;
+};
+
+/* Failures are recorded for the whole topic, because a service that is down is tried with only one alert at a time. */
+void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r)
+{
+    struct failure *f = t->failures ? kap_map_get(t->failures, r->handler) : NULL;
+    if (r->result != KAP_RESULT_RETRYING) {
+        if (f && r->result != KAP_RESULT_NONE)
+            kap_free(kap_map_del(t->failures, r->handler));
+        return;
+    }
+    if (!t->failures)
+        t->failures = kap_map_new();
+    if (!f)
+        (void)kap_map_put(t->failures, r->handler, f = KAP_NEW(struct failure));
+    if (r->wall_ns - f->latest_ns > FAILURE_EXPIRY_NS) {
+        f->first_ns = r->wall_ns;
+        kap_topic_mark_changed(ts, t);
+    }
+    f->latest_ns = r->wall_ns;
+}
+
+/* Returns whether the entry's contact has refused the notification, or has been failing for FAILING_NS. If that time
+ * has not passed yet, it sets the row's timer for it. */
+static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    const struct kap_map *failures = v->alert->topic->failures;
+    const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
+    if (!f || !kap_nflog_is_pending(r))
+        return r->result == KAP_RESULT_REFUSED;
+    if (v->now_ns - f->first_ns < FAILING_NS)
+        kap_reconcile_again(v, f->first_ns + FAILING_NS);
+    return v->now_ns - f->first_ns >= FAILING_NS &&
+           (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILURE_EXPIRY_NS);
+}
+
+/* --- Contacts --- */
+
+/* Returns whether the contact is enabled, is within its hours, and matches the alert. */
+static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
+{
+    return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
+}
+
+/* Returns whether the contact has to be told the alert's level. Nobody is called because a level has fallen. */
+static bool lacks_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    return r->is_uncertain || (kap_handler_makes_calls(h) ? r->level < v->alert->level : r->level != v->alert->level);
+}
+
+/* Returns whether the contact has to be notified. `since_ns` is when its turn came, so earlier notifications do not
+ * count. */
+static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
+                   int64_t since_ns)
+{
+    if (r->queued_ns < since_ns)
+        return true;
+    if (r->result == KAP_RESULT_REFUSED)
+        return !kap_due_is_refused(r, h);
+    return !r->is_open || lacks_level(v, r, h) ||
+           (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
+}
+
+/* Notifies the contact if that is due. Returns false if the contact has failed or is not eligible. */
+static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
+{
+    if (!is_contact_eligible(v, h))
+        return false;
+    struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
+    if (is_due(v, r, h, since_ns))
+        kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
+    if (h->rules.repeat_ns && r->is_open)
+        kap_reconcile_again(v, r->queued_ns + h->rules.repeat_ns);
+    return !has_failed(v, r);
+}
+
+/* Does the same as notify_contact(), unless another row has already paged this contact for the alert's storm. That page
+ * then stands for this alert's own. */
+static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
+{
+    const struct kap_nflog_entry *page = kap_storm_find_page(v, h);
+    if (!page || !is_contact_eligible(v, h))
+        return notify_contact(v, h, since_ns);
+    if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
+        kap_reconcile_again(v, v->now_ns + STORM_POLL_NS);
+    return !has_failed(v, page);
+}
+
+/* How well a person or the people of a step can be reached. A higher value is better. */
+enum reach {
+    /* All contacts have failed. */
+    REACH_NONE,
+    /* A message was sent, but the call after it has failed, so no response is expected. */
+    REACH_UNANSWERED,
+    /* A response may still come. */
+    REACH_AWAITED,
+};
+
+/* Notifies the person's contacts in order. Each one follows its `after` delay from `start_ns`, or at once if the one
+ * before has failed. */
+static enum reach notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns,
+                                int64_t since_ns)
+{
+    enum reach reach = REACH_NONE;
+    bool has_previous_failed = false, has_working_call = false;
+    for (size_t i = 0; i < p->n; i++) {
+        int64_t at_ns = start_ns + (has_previous_failed ? 0 : p->contacts[i].after_ns);
+        if (kap_storm_applies(v->ts, p->contacts[i].handler))
+            at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_WAIT_NS);
+        if (at_ns > v->now_ns) {
+            kap_reconcile_again(v, at_ns);
+            return REACH_AWAITED;
+        }
+        struct kap_handler *h = p->contacts[i].handler;
+        has_previous_failed = !notify_step_contact(v, h, since_ns);
+        const bool is_call = kap_handler_makes_calls(h);
+        has_working_call |= is_call && !has_previous_failed;
+        if (!has_previous_failed)
+            reach = REACH_AWAITED;
+        else if (is_call && !has_working_call && is_contact_eligible(v, h))
+            reach = KAP_MIN(reach, REACH_UNANSWERED);
+    }
+    return reach;
+}
+
+/* Sends changes of the level to the contacts that were notified, even if it is no longer their turn. A contact that may
+ * only have missed the recovery of the previous episode is not disturbed for that, as it will get the recovery of this
+ * one. */
+static void update_contacts(struct kap_reconcile *v)
+{
+    for (size_t i = 0; i < v->alert->nflog_count; i++) {
+        struct kap_nflog_entry *r = &v->alert->nflog[i];
+        const bool differs = r->is_open && (r->level != v->alert->level || r->is_uncertain);
+        struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
+                                    ? kap_topics_find_contact(v->ts, kap_sym_str(r->handler))
+                                    : NULL;
+        if (h && lacks_level(v, r, h) && h->destination.address == r->destination.address &&
+            !kap_due_is_refused(r, h) && is_contact_eligible(v, h))
+            kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
+        kap_handler_unref(h);
+    }
+}
+
+/* --- Steps --- */
+
+/* Returns the wall-clock time at which a step starts in the present round. */
+static int64_t get_step_start(const struct kap_escalation *e, const struct kap_steps *steps, size_t step)
+{
+    return e->round_ns + (step ? e->steps_ms[step] * KAP_MS : steps->v[0].after_ns);
+}
+
+/* Returns whether the step names the next person on call, and the shift has changed since the step started. The person
+ * whom it notified is on call now, so the step must not notify that person's successor. */
+static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
+{
+    return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
+}
+
+/* Notifies the people of step `i`, and returns the best result among them. A person whom several steps name
+ * is notified once in a round, unless a step exists to repeat that. A person who begins a shift gets the alert anew,
+ * but the next person after that one does not. */
+static enum reach notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
+                              size_t i)
+{
+    const struct kap_step_people *step = &steps->v[i];
+    int64_t start_ns = get_step_start(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
+    if (is_step_obsolete(e, steps, i))
+        return REACH_AWAITED;
+    if (e->shifted_steps >> i & 1) {
+        start_ns = KAP_MAX(start_ns, e->shift_ns);
+        since_ns = KAP_MAX(since_ns, e->shift_ns);
+    }
+    enum reach best = REACH_NONE;
+    for (size_t k = 0; k < step->n; k++) {
+        const enum reach reach = notify_person(v, &step->v[k], start_ns, since_ns);
+        best = KAP_MAX(best, reach);
+    }
+    return best;
+}
+
+/* Advances to the next step, and records when it started. */
+static void take_step(struct kap_escalation *e, int64_t wall_ns)
+{
+    e->step++;
+    e->steps_ms[e->step] = (uint32_t)KAP_MIN(KAP_MAX(wall_ns - e->round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
+}
+
+/* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. */
+static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    enum reach reach = REACH_NONE;
+    bool is_any_reachable = false;
+    for (size_t i = 0; i <= e->step; i++) {
+        reach = notify_step(v, e, steps, i);
+        is_any_reachable |= reach != REACH_NONE && !is_step_obsolete(e, steps, i);
+    }
+    while ((size_t)e->step + 1 < steps->n) {
+        const int64_t due_ns = get_step_start(e, steps, e->step) + steps->v[e->step + 1].after_ns -
+                               steps->v[e->step].after_ns;
+        if (reach == REACH_AWAITED && due_ns > v->now_ns) {
+            kap_reconcile_again(v, due_ns);
+            break;
+        }
+        take_step(e, v->now_ns);
+        reach = notify_step(v, e, steps, e->step);
+        is_any_reachable |= reach != REACH_NONE;
+    }
+    e->reached_nobody = !is_any_reachable;
+}
+
+bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
+                            int64_t wall_ns)
+{
+    const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    if (!steps || e->is_paused || (size_t)e->step + 1 >= steps->n)
+        return false;
+    take_step(e, wall_ns);
+    kap_row_set_timer(ts, o, 0);
+    return true;
+}
+
+/* --- Acknowledgements and incidents --- */
+
+/* A copy of an acknowledgement, whose strings are in `arena`. */
+struct acknowledgement {
+    struct kap_arena *arena;
+    struct kap_str by, note;
+    int64_t created_ns, expires_ns;
+    /* The acknowledgement's entry for this alert. Of its strings, only `sent_to` is copied and may be used. */
+    struct kap_silence_alert entry;
+};
+
+static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct acknowledgement *ret = ctx;
+    *ret = (struct acknowledgement){ ret->arena,
+                                     kap_arena_str(ret->arena, s->author),
+                                     kap_arena_str(ret->arena, s->comment),
+                                     s->created_ns,
+                                     s->expires_ns,
+                                     *a };
+    ret->entry.sent_to = kap_arena_str(ret->arena, a->sent_to);
+}
+
+/* Notifies the only people who get an acknowledged alert: those who have begun a shift since, and the person to whom it
+ * was handed over. Each gets it at the first contact that works. No further steps are taken. */
+static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
+        for (size_t k = 0; k < steps->v[i].n && e->shifted_steps >> i & 1; k++)
+            for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
+                struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
+                const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
+                if (r && r->queued_ns >= e->shift_ns ? r->result != KAP_RESULT_REFUSED
+                                                     : notify_contact(v, h, e->shift_ns))
+                    break;
+            }
+    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &a) || !a.entry.notifies ||
+        a.created_ns == e->handover_ns)
+        return;
+    e->handover_ns = a.created_ns;
+    struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, a.by);
+    for (size_t c = 0; person->v[0].n && c < person->v[0].v[0].n; c++)
+        if (notify_contact(v, person->v[0].v[0].contacts[c].handler, v->now_ns))
+            break;
+    kap_steps_free(person);
+}
+
+bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns)
+{
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        if (e->round == 1 && !e->is_paused && !e->ack_copied_ns && wall_ns - e->round_ns >= INCIDENT_WAIT_NS)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the alert concerns the receiver by whose link `earlier` was acknowledged. Otherwise one team would
+ * stop the escalation of another. A person answers for the whole schedule, even before it is that person's turn. */
+static bool concerns_receiver(const struct kap_reconcile *v, const struct kap_escalation *e,
+                              const struct kap_active_alert *earlier, struct kap_str receiver)
+{
+    const struct kap_active_alert *row;
+    for (size_t at = 0; kap_is_contact(receiver) && (row = kap_row_next_of_alert(v->ts, earlier, &at));)
+        if (kap_escalation_find(row, kap_sym_str(e->schedule)))
+            return true;
+    return kap_row_was_sent_to(v->ts, v->alert, receiver);
+}
+
+/* Asks the driver to acknowledge this alert too, if `earlier` has an acknowledgement for the whole incident that is
+ * valid for this alert's level and start. Returns whether it did. */
+static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalation *e,
+                                    const struct kap_active_alert *earlier)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    if (!kap_due_find_acknowledgement(v->ts, earlier, v->now_ns, copy_acknowledgement, &a) ||
+        !a.entry.covers_incident || a.entry.level < v->alert->level || v->alert->timestamps.began_ns < a.entry.seen_ns)
+        return false;
+    if (a.entry.sent_to.n && !concerns_receiver(v, e, earlier, a.entry.sent_to))
+        return false;
+    struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COPY_ACK, kap_row_get_name(v->alert));
+    to->by = kap_arena_str(v->effects->arena, a.by);
+    to->note = kap_arena_str(v->effects->arena, a.note);
+    to->handler = kap_arena_str(v->effects->arena, a.entry.sent_to);
+    to->time_ns = a.expires_ns;
+    e->ack_copied_ns = v->now_ns;
+    return true;
+}
+
+/* Gives the escalation the progress of the earlier alert's escalation in the same schedule, if that is ahead and its
+ * level is not lower. */
+static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *earlier)
+{
+    const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
+    if (!theirs || theirs->is_paused || earlier->level < v->alert->level || theirs->round_ns >= e->round_ns ||
+        theirs->step < e->step)
+        return;
+    e->round_ns = theirs->round_ns;
+    e->step = theirs->step;
+    memcpy(e->steps_ms, theirs->steps_ms, sizeof e->steps_ms);
+}
+
+/* Makes an alert that has joined an incident follow the acknowledgement or the steps of the incident's earlier alerts.
+ * This applies only in the first round, after the person on call was notified, which happens at once for each alert. */
+static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
+{
+    if (e->round != 1 || e->ack_copied_ns)
+        return;
+    if (v->now_ns - e->round_ns < INCIDENT_WAIT_NS && v->ts->opts.driver.find_earlier_alerts)
+        kap_reconcile_again(v, e->round_ns + INCIDENT_WAIT_NS);
+    for (size_t i = 0; i < v->nearlier_alerts; i++) {
+        const struct kap_active_alert *other,
+            *earlier = kap_row_find(v->ts, v->earlier_alerts[i].topic, v->earlier_alerts[i].id);
+        if (!earlier || earlier->level == KAP_LEVEL_OK)
+            continue;
+        if (inherit_acknowledgement(v, e, earlier))
+            return;
+        for (size_t at = 0; (other = kap_row_next_of_alert(v->ts, earlier, &at));)
+            if (other != v->alert)
+                join_escalation(v, e, other);
+    }
+}
+
+/* --- Rounds --- */
+
+/* The combined settings of the topic's handlers that send to one schedule. */
+struct handler_settings {
+    /* Whether a handler matches the alert, is within its hours, and ignores silences. */
+    bool matches, is_on, ignores_silences;
+    int64_t repeat_ns;
+};
+
+static void begin_round(struct kap_reconcile *v, struct kap_escalation *e)
+{
+    e->round++;
+    e->round_ns = v->now_ns;
+    e->step = 0;
+    e->level = v->alert->level;
+    e->is_paused = false;
+}
+
+/* Returns when the next round begins, or INT64_MAX if the last step is not reached or rounds do not repeat. */
+static int64_t get_next_round_time(const struct kap_escalation *e, const struct kap_steps *steps,
+                                   const struct handler_settings *s)
+{
+    const int64_t repeat_ns = s->repeat_ns ? s->repeat_ns : steps->repeat_ns;
+    return repeat_ns && (size_t)e->step + 1 == steps->n ? get_step_start(e, steps, e->step) + repeat_ns : INT64_MAX;
+}
+
+/* Returns a non-zero hash of the people of step `i`, or 0 if the step does not name whoever is on call. */
+static uint16_t hash_people_on_call(const struct kap_steps *steps, size_t i)
+{
+    uint64_t hash = 0;
+    if (i >= steps->n || steps->v[i].selection != KAP_PEOPLE_ON_CALL)
+        return 0;
+    for (size_t k = 0; k < steps->v[i].n; k++)
+        hash += kap_str_hash(steps->v[i].v[k].id);
+    return (uint16_t)(hash % UINT16_MAX + 1);
+}
+
+/* Detects a change of shift, and records in which steps the people have changed. Only these steps are notified again,
+ * so a handover in a second schedule does not disturb the person in the first one. */
+static void detect_shift_change(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    unsigned shifted = 0;
+    for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++) {
+        const uint16_t people = hash_people_on_call(steps, i);
+        shifted |= (unsigned)(people && e->people_hashes[i] && people != e->people_hashes[i]) << i;
+        e->people_hashes[i] = people;
+    }
+    if (shifted && (e->round || e->acknowledged_ns)) {
+        e->shift_ns = v->now_ns;
+        e->shifted_steps = (uint16_t)shifted;
+    }
+    e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
+    kap_reconcile_again(v, steps->until_ns);
+}
+
+/* Updates one escalation: pauses it, begins a round or takes steps. Returns true if it is running, so that people may
+ * be notified now. */
+static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const struct handler_settings *s)
+{
+    const unsigned mutes = kap_reconcile_get_mutes(v) & (s->ignores_silences ? ~(unsigned)KAP_MUTED_SILENCE : ~0U);
+    const struct kap_steps *steps = kap_escalation_get_steps(v->ts, kap_sym_str(e->schedule), v->now_ns);
+    const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->alert->rule);
+    if (steps)
+        detect_shift_change(v, e, steps);
+    e->acknowledged_ns = !(mutes & KAP_MUTED_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
+    e->is_paused |= mutes || !s->is_on;
+    e->reached_nobody = !steps && is_wanted && !mutes && s->is_on;
+    if (steps && is_wanted && s->is_on && mutes == KAP_MUTED_ACKNOWLEDGED)
+        reconcile_acknowledged(v, e, steps);
+    if (!steps || !is_wanted || mutes || !s->is_on)
+        return false;
+    if (e->is_paused || v->alert->level > e->level || get_next_round_time(e, steps, s) <= v->now_ns)
+        begin_round(v, e);
+    follow_incident(v, e);
+    if (e->ack_copied_ns && v->now_ns - e->ack_copied_ns < ACK_COPY_WAIT_NS && e->round == 1) {
+        kap_reconcile_again(v, e->ack_copied_ns + ACK_COPY_WAIT_NS);
+        return false;
+    }
+    e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
+    take_steps(v, e, steps);
+    kap_reconcile_again(v, get_next_round_time(e, steps, s));
+    return true;
+}
+
+/* Returns the name of the handler's schedule, or an empty string if the handler does not escalate or is disabled. */
+static struct kap_str get_schedule_name(const struct kap_handler *h)
+{
+    return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
+}
+
+/* Combines the settings of the topic's handlers for this schedule, and prefers one that matches and is within its
+ * hours. Returns false if a handler before the index `first` has the schedule, which was then processed already. */
+static bool combine_handler_settings(struct kap_reconcile *v, size_t first, struct kap_str schedule,
+                                     struct handler_settings *ret)
+{
+    struct kap_handler *h;
+    *ret = (struct handler_settings){ 0 };
+    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
+        if (!kap_str_eq(get_schedule_name(h), schedule))
+            continue;
+        if (i < first)
+            return false;
+        const bool is_on = kap_due_check_hours(v, h), matches = kap_due_matches(v, h, v->alert->previous);
+        if ((matches && is_on) || !ret->matches)
+            *ret = (struct handler_settings){ matches, is_on || !matches, h->rules.ignores_silences,
+                                              h->rules.repeat_ns };
+    }
+    return true;
+}
+
+static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedule)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if (kap_str_eq(get_schedule_name(h), kap_sym_str(schedule)))
+            return true;
+    return false;
+}
+
+void kap_escalation_reconcile(struct kap_reconcile *v)
+{
+    struct kap_active_alert *o = v->alert;
+    const struct kap_handler *h;
+    bool notifies = false;
+    if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
+        return;
+    /* An escalation whose handler was removed is kept, and continues if the handler returns. */
+    for (size_t i = 0; i < o->nescalations; i++)
+        o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
+        const struct kap_str schedule = get_schedule_name(h);
+        struct handler_settings s;
+        if (schedule.n == 0 || kap_reconcile_get_latest(v)->is_internal_only ||
+            !combine_handler_settings(v, i, schedule, &s))
+            continue;
+        struct kap_escalation *e = kap_escalation_find(o, schedule);
+        if (!e && s.matches)
+            e = kap_escalation_add(o, kap_sym(schedule));
+        notifies |= e && escalate(v, e, &s);
+    }
+    if (notifies)
+        update_contacts(v);
+}
+
+/* --- Rows of release 0.2.0 --- */
+
+/* Returns when the step's first contact was notified, or 0 if none was. Contacts that an earlier step names do not
+ * count, because their entries got an address when that step was converted. */
+static int64_t find_converted_step_start(struct kap_reconcile *v, const struct kap_step_people *step)
+{
+    int64_t start_ns = 0;
+    for (size_t k = 0; k < step->n; k++)
+        for (size_t c = 0; c < step->v[k].n; c++) {
+            const struct kap_handler *h = step->v[k].contacts[c].handler;
+            const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, 0) ? kap_due_ensure_nflog_entry(v, h)
+                                                                                   : NULL;
+            if (r && (!start_ns || r->queued_ns < start_ns))
+                start_ns = r->queued_ns;
+        }
+    return start_ns;
+}
+
+/* Release 0.2.0 stored only what each contact was sent. The escalation continues at the last step with a notified
+ * contact. */
+void kap_escalation_convert(struct kap_reconcile *v)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)) && v->alert->level != KAP_LEVEL_OK; i++) {
+        const struct kap_str schedule = get_schedule_name(h);
+        const struct kap_steps *steps = schedule.n ? kap_escalation_get_steps(v->ts, schedule, v->now_ns) : NULL;
+        struct kap_escalation e = { .round = 1, .level = v->alert->level, .round_ns = INT64_MAX };
+        int64_t starts_ns[KAP_SCHEDULE_STEPS] = { 0 };
+        for (size_t k = 0; steps && k < steps->n; k++) {
+            starts_ns[k] = find_converted_step_start(v, &steps->v[k]);
+            e.round_ns = starts_ns[k] ? KAP_MIN(e.round_ns, starts_ns[k]) : e.round_ns;
+            e.step = starts_ns[k] ? (uint8_t)k : e.step;
+        }
+        struct kap_escalation *to = e.round_ns < INT64_MAX && !kap_escalation_find(v->alert, schedule)
+                                        ? kap_escalation_add(v->alert, kap_sym(schedule))
+                                        : NULL;
+        if (!to)
+            continue;
+        e.schedule = to->schedule;
+        for (size_t k = 1; k <= e.step; k++)
+            e.steps_ms[k] = (uint32_t)KAP_MIN(KAP_MAX(starts_ns[k] - e.round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
+        *to = e;
+    }
+}

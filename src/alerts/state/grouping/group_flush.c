@@ -1,0 +1,289 @@
+/* Builds and sends the message of a handler with `group` when one of its groups is due. groups.c decides when that is,
+ * and groups.h declares the types. A *member* of a group is a row of the alert table together with its notification log
+ * entry. It has *news* if the destination was not sent its present state.
+ *
+ * A message lists the open alerts that are not muted, and the recoveries that are due. It is sent if one of them has
+ * news, or when `repeat` has passed. In detail:
+ * - An alert that began and ended between two messages is listed, unless the group has no other alert.
+ * - An alert that a message left out because it was muted has news again afterwards.
+ * - A *pinned* destination, such as PagerDuty, has one incident for the group. That is closed when all alerts that it
+ *   was sent have ended, even if they are muted or the handler was removed.
+ * - If the alerts do not fit into one message, those with news go first, and any of these that remain stay out of
+ *   date. */
+#include "alerts/state/grouping/groups.h"
+
+#include "alerts/notify/content/group_data.h"
+#include "alerts/state/lifecycle/evaluations.h"
+#include "base/memory/mem.h"
+
+/* How a member appears in the message. */
+enum role {
+    /* The alert is left out and stays out of date, for example because it is muted. */
+    WITHHELD,
+    /* The alert is listed as open. */
+    FIRING,
+    /* The alert is listed as resolved. */
+    ENDED,
+    /* The alert ended before the destination was sent it, and is listed as resolved. */
+    BRIEF,
+    /* The alert has ended, and the destination is not notified of that. */
+    SKIPPED,
+    ROLES
+};
+
+/* The state of preparing one message. */
+struct flush {
+    const struct kap_due_group *g;
+    /* Role of each member. */
+    enum role *roles;
+    /* Number of members with each role. */
+    size_t counts[ROLES];
+    /* Whether the destination is pinned, the handler is within its hours, and a listed member has news. */
+    bool is_pinned, is_on, has_news;
+    /* The destination regards one of the withheld alerts as open. */
+    bool has_withheld_open;
+    /* A firing alert is still being evaluated, so the message may be repeated (evaluations.h). */
+    bool may_repeat;
+    /* Level of the message, and the highest level that the destination was sent before. */
+    enum kap_level level, previous;
+};
+
+/* Returns whether the destination may regard the alert as open. */
+static bool may_be_open_there(const struct kap_nflog_entry *r)
+{
+    return r->is_open || r->is_uncertain;
+}
+
+/* Returns whether the handler's `repeat` time has passed since the last message with an open alert. */
+static bool is_to_be_repeated(const struct kap_due_group *g)
+{
+    int64_t sent_ns = 0;
+    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++)
+        if (m->entry->is_open && m->entry->result != KAP_RESULT_REFUSED)
+            sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
+    return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
+}
+
+/* Returns whether a message may be needed, by a cheap check that decodes no events. The recovery for a former
+ * destination could overtake earlier messages, so this returns false while one of them is pending. */
+static bool may_have_news(const struct kap_due_group *g)
+{
+    bool has_news = false;
+    for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
+        if (!g->h && kap_nflog_is_pending(m->entry))
+            return false;
+        has_news |= kap_group_member_has_news(m);
+    }
+    return has_news;
+}
+
+/* --- The role of each member --- */
+
+static bool is_muted_or_off(const struct flush *f, struct kap_reconcile *v)
+{
+    return !f->is_on || kap_due_is_muted(f->g->h, kap_reconcile_get_mutes(v));
+}
+
+/* Returns whether the alert now belongs to another group of a pinned handler, and has an entry there. */
+static bool has_moved(const struct flush *f, struct kap_reconcile *v)
+{
+    if (!f->is_pinned || v->alert->nflog_count == 1)
+        return false;
+    const uint64_t address = kap_group_find_address(f->g->h, kap_reconcile_get_representative(v));
+    return address != f->g->key.address && kap_nflog_find(v->alert, f->g->key.handler, address);
+}
+
+static enum role find_open_role(const struct flush *f, struct kap_reconcile *v)
+{
+    struct kap_handler *h = f->g->h;
+    if (!h || h->disabled || is_muted_or_off(f, v) || kap_rule_is_stopped(v->ts, v->alert->rule) ||
+        kap_reconcile_get_representative(v)->is_internal_only)
+        return WITHHELD;
+    return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : WITHHELD;
+}
+
+static enum role find_ended_role(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    struct kap_handler *h = f->g->h;
+    if (h && (h->disabled || (h->rules.end != KAP_END_ALWAYS && !kap_due_matches(v, h, v->alert->previous))))
+        return SKIPPED;
+    if (f->is_pinned || !h)
+        return may_be_open_there(r) ? ENDED : SKIPPED;
+    if (may_be_open_there(r))
+        return is_muted_or_off(f, v) ? WITHHELD : ENDED;
+    return is_muted_or_off(f, v) ? SKIPPED : BRIEF;
+}
+
+/* Finds the role of member `i`, and adds it to the totals in `f`. */
+static void assign_role(struct flush *f, size_t i)
+{
+    const struct kap_group_member *m = &f->g->members[i];
+    struct kap_reconcile v = { .ts = f->g->ts, .alert = m->alert, .now_ns = f->g->now_ns };
+    const enum role role = m->alert->level != KAP_LEVEL_OK ? find_open_role(f, &v) : find_ended_role(f, &v, m->entry);
+    const enum kap_level level = m->alert->level, sent = m->entry->level;
+    if (role == FIRING && !f->may_repeat)
+        f->may_repeat = !kap_evaluations_have_expired(v.ts, m->alert, kap_reconcile_get_representative(&v));
+    kap_reconcile_done(&v);
+    f->roles[i] = role;
+    f->counts[role]++;
+    f->has_news |= (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
+    f->has_withheld_open |= role == WITHHELD &&
+                            (f->is_pinned ? may_be_open_there(m->entry) : m->entry->is_open && !m->entry->is_uncertain);
+    f->previous = KAP_MAX(f->previous, sent);
+    if (role == FIRING)
+        f->level = KAP_MAX(f->level, level);
+    else if (role == WITHHELD && f->is_pinned)
+        f->level = KAP_MAX(f->level, sent);
+}
+
+/* Returns whether a message has to be sent. Without firing alerts, a message would close the incident of a pinned
+ * destination, so it waits for withheld alerts that are open there. */
+static bool needs_message(const struct flush *f, bool repeats)
+{
+    if (f->counts[FIRING])
+        return f->has_news || f->counts[BRIEF] || (repeats && f->may_repeat);
+    if (f->is_pinned)
+        return f->has_news && !f->has_withheld_open;
+    return f->has_news || (f->counts[BRIEF] && f->has_withheld_open);
+}
+
+/* --- The message --- */
+
+/* Returns an event with the row's present and previous level. The caller owns it. */
+static struct kap_event *read_event(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    ev->level = o->level;
+    ev->previous = o->previous;
+    return ev;
+}
+
+/* Stores the members that the message lists in `ret`, those with news first, and returns their number. */
+static size_t list_members(const struct flush *f, struct kap_group_member *ret)
+{
+    size_t n = 0;
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < f->g->n; i++)
+            if (f->roles[i] != WITHHELD && f->roles[i] != SKIPPED &&
+                kap_group_member_has_news(&f->g->members[i]) == (pass == 0))
+                ret[n++] = f->g->members[i];
+    return n;
+}
+
+/* Returns the group event for as many of the `n` listed members as fit. The caller owns it. */
+static struct kap_event *make_event(const struct flush *f, const struct kap_group_member *listed, size_t n)
+{
+    const struct kap_due_group *g = f->g;
+    char id[KAP_GROUP_ID_BYTES];
+    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
+    struct kap_event *ev = read_event(g->ts, listed[0].alert);
+    struct kap_group_builder b = kap_group_begin_event(
+        name, g->h ? kap_group_select_labels(g->h, ev) : kap_tags_ref(kap_tags_empty), n);
+    kap_event_unref(ev);
+    for (size_t i = 0; i < n && kap_group_has_space(&b); i++) {
+        ev = read_event(g->ts, listed[i].alert);
+        kap_group_add_alert(&b, ev, listed[i].alert->open_ns);
+        kap_event_unref(ev);
+    }
+    b.ev->time_ns = g->due_ns;
+    b.ev->level = f->counts[FIRING] ? f->level : KAP_LEVEL_OK;
+    b.ev->previous = b.ev->level_before = f->previous;
+    return kap_group_finish_event(&b, f->counts[FIRING], n - b.ev->nrows);
+}
+
+/* Returns why the message is sent, in the words of Alertmanager. */
+static const char *find_reason(const struct flush *f)
+{
+    if (!f->counts[FIRING])
+        return "all alerts resolved";
+    for (size_t i = 0; i < f->g->n; i++)
+        if (f->roles[i] == FIRING && kap_group_member_has_news(&f->g->members[i]))
+            return f->previous == KAP_LEVEL_OK ? "first notification" : "new alerts added";
+    return f->counts[ENDED] || f->counts[BRIEF] ? "some alerts resolved" : "repeat interval elapsed";
+}
+
+static void add_reason(const struct flush *f, struct kap_event *ev)
+{
+    struct kap_field *fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, ev->nfields + 1);
+    memcpy(fields, ev->fields, ev->nfields * sizeof *fields);
+    fields[ev->nfields++] = (struct kap_field){ kap_sym_c(KAP_GROUP_REASON), kap_value_s(kap_str(find_reason(f))) };
+    ev->fields = fields;
+}
+
+/* Records that the destination is up to date with the member's level. */
+static void mark_up_to_date(const struct kap_group_member *m)
+{
+    m->entry->level = m->alert->level;
+    m->entry->is_open = m->alert->level != KAP_LEVEL_OK;
+    m->entry->is_out_of_date = m->entry->is_uncertain = false;
+}
+
+/* Records that the member is listed in the queued message `ev`. */
+static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
+{
+    mark_up_to_date(m);
+    m->entry->queued_ns = g->now_ns;
+    m->entry->tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
+    m->entry->handler_version = kap_due_get_handler_version(g->h);
+    m->entry->result = KAP_RESULT_QUEUED;
+    m->entry->is_from_reconcile = true;
+    m->entry->is_to_former_address = !g->h;
+    kap_effects_add_change(g->ts, g->effects, m->alert);
+}
+
+/* Queues the message. The changed rows are logged before it, so a new leader that has these but not the message regards
+ * the message as lost, and sends it again. */
+static void send_message(const struct flush *f)
+{
+    const struct kap_due_group *g = f->g;
+    KAP_AUTO_BUF struct kap_buf handler = { 0 };
+    KAP_AUTO_FREE struct kap_group_member *listed = KAP_ARRAY(struct kap_group_member, g->n);
+    struct kap_event *ev = make_event(f, listed, list_members(f, listed));
+    add_reason(f, ev);
+    for (size_t i = 0; i < ev->nrows; i++)
+        record_sent(g, &listed[i], ev);
+    if (g->h)
+        kap_buf_add(&handler, g->h->id);
+    else
+        kap_alert_table_add_former(g->ts, listed[0].entry, &handler);
+    struct kap_effect *e = kap_effects_add(g->effects, KAP_EFFECT_NOTIFY, (struct kap_row_name){ ev->topic, ev->id });
+    e->ev = ev;
+    e->handler = kap_arena_str(g->effects->arena, kap_buf_str(&handler));
+    e->note = KAP_STR("");
+}
+
+/* Updates the members that no message lists. Ended ones count as up to date. A withheld alert becomes uncertain if a
+ * message omits it and the destination is not pinned, so that it has news later. */
+static void update_unlisted(const struct flush *f, bool sends)
+{
+    for (size_t i = 0; i < f->g->n; i++) {
+        const struct kap_group_member *m = &f->g->members[i];
+        const enum role role = f->roles[i];
+        if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
+            mark_up_to_date(m);
+        else if (sends && role == WITHHELD && !f->is_pinned && m->entry->is_open && !m->entry->is_uncertain)
+            m->entry->is_uncertain = true;
+        else
+            continue;
+        kap_effects_add_change(f->g->ts, f->g->effects, m->alert);
+    }
+}
+
+bool kap_group_flush(const struct kap_due_group *g)
+{
+    const bool repeats = is_to_be_repeated(g);
+    if (!repeats && !may_have_news(g))
+        return false;
+    KAP_AUTO_FREE enum role *roles = KAP_ARRAY(enum role, g->n);
+    struct flush f = { .g = g,
+                       .roles = roles,
+                       .is_pinned = !g->h || g->h->destination.options,
+                       .is_on = g->h && kap_handler_is_in_hours(g->h, g->now_ns) };
+    for (size_t i = 0; i < g->n; i++)
+        assign_role(&f, i);
+    const bool sends = needs_message(&f, repeats);
+    update_unlisted(&f, sends);
+    if (sends)
+        send_message(&f);
+    return sends;
+}

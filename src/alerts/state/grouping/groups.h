@@ -1,0 +1,84 @@
+/* Grouping of notifications, as in Alertmanager. A handler with the option `group` does not get single events. The
+ * alerts with the same values of its grouping labels form a *group*, and are sent together in one message at intervals.
+ * A *member* of a group is a row of the alert table (active_alert.h) with its notification log entry for that group.
+ *
+ * groups.c keeps the members and timers of the groups, and group_flush.c builds their messages. Only the other files of
+ * the alert table use this header, with the lock of the topics held. */
+#ifndef KAP_ALERTS_STATE_GROUPS_H
+#define KAP_ALERTS_STATE_GROUPS_H
+
+#include "alerts/state/grouping/group_event.h"
+#include "alerts/state/table/table_internal.h"
+
+/* Size of the event ID of a group's message, with its terminating NUL. */
+enum { KAP_GROUP_ID_BYTES = sizeof KAP_GROUP_ID_PREFIX + 16 };
+
+/* Identifies a group. */
+struct kap_group_key {
+    const struct kap_sym *topic, *handler;
+    /* Hash of the handler, its destination and the group's labels. The members' entries have it as their address. */
+    uint64_t address;
+};
+
+struct kap_group_member {
+    struct kap_active_alert *alert;
+    struct kap_nflog_entry *entry;
+};
+
+/* --- groups.c: members and timers --- */
+/* Creates the alert table's empty map of groups, and the heap of their timers. */
+void kap_groups_init(struct kap_topics *ts);
+/* Empties the leader's index of groups. Reconciling the rows fills it again. */
+void kap_groups_forget_all(struct kap_topics *ts);
+/* Returns whether the entry belongs to a handler with `group`, so that these two files decide what it is sent. */
+bool kap_nflog_is_grouped(const struct kap_active_alert *o, const struct kap_nflog_entry *r);
+/* Handles a new event for a grouping handler. Nothing is sent: the handler's entries become out of date if the level
+ * has changed, and the row is reconciled if necessary. */
+void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h);
+/* Updates the row's grouped entries after the other side of a partition has sent notifications for the row. `o` may be
+ * NULL. */
+void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o);
+/* Adds the row to the group of each grouping handler that matches it, and finds out whether it has news there. */
+void kap_groups_reconcile_row(struct kap_reconcile *v);
+/* Returns the wall-clock time at which the first group is due, or INT64_MAX if there is no group. */
+int64_t kap_groups_get_deadline(const struct kap_topics *ts);
+/* Processes the first group, which must be due: sends its message if one is needed, and sets its next timer. All rows
+ * that are due must have been reconciled before. Returns the number of the group's members. */
+size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects);
+/* Appends a sentence for users which says that the alert waits for its group's next message. */
+void kap_groups_explain_wait(const struct kap_handler *h, const struct kap_event *ev, struct kap_buf *out);
+/* Returns those labels of the event that the handler groups by. The caller owns the result. */
+const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, const struct kap_event *ev);
+/* Returns the address of the handler's group that the event belongs to. */
+uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev);
+/* Writes the event ID of the group's messages to `out`, and returns it. */
+struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES]);
+
+/* --- group_flush.c: messages --- */
+/* A group whose timer has fired, with its present members. */
+struct kap_due_group {
+    struct kap_topics *ts;
+    struct kap_effects *effects;
+    struct kap_group_key key;
+    /* The group's handler, or NULL if no handler has this destination any more. */
+    struct kap_handler *h;
+    struct kap_group_member *members;
+    size_t n;
+    /* Wall-clock time at which the group was due, and the present time. */
+    int64_t due_ns, now_ns;
+};
+
+/* Sends the group's message if one is needed, and returns whether it did. */
+bool kap_group_flush(const struct kap_due_group *g);
+
+/* Acknowledges the group's incident at its service if all its alerts are acknowledged (acknowledgements.c). Returns
+ * false if that has to be tried again, because a message is still pending. */
+bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g);
+
+/* Returns whether the destination lacks the member's present state, and has not refused it. */
+static inline bool kap_group_member_has_news(const struct kap_group_member *m)
+{
+    return (m->entry->is_out_of_date || m->entry->is_uncertain) && m->entry->result != KAP_RESULT_REFUSED;
+}
+
+#endif

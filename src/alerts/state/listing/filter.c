@@ -1,0 +1,244 @@
+/* Parses the filters for lists of alerts, matches alerts against them, and converts them to the matchers of a silence.
+ * filter.h describes the syntax. */
+#include "alerts/state/listing/filter.h"
+
+#include "alerts/silences/matcher.h"
+#include "base/memory/arena.h"
+#include "base/memory/mem.h"
+
+#include <ctype.h>
+
+/* The part of an alert that a term tests. ANY is a search for a text. */
+enum subject { ANY, TASK, TOPIC, LEVEL, EVENT, TAG };
+
+struct term {
+    enum subject subject;
+    /* Name of the tag, if the subject is TAG. It is NULL if no such tag exists. */
+    const struct kap_sym *tag;
+    /* Operator and pattern. For ANY, only its `value` is set, to the text in lower case. */
+    struct kap_matcher matcher;
+};
+
+struct kap_alert_filter {
+    struct kap_arena *arena;
+    struct term terms[KAP_FILTER_TERMS_MAX];
+    size_t n;
+};
+
+/* --- Strings --- */
+
+static char lower(char c)
+{
+    return (char)tolower((unsigned char)c);
+}
+
+/* Returns whether `s` contains `what`, ignoring case. `what` must be in lower case. */
+static bool contains(struct kap_str s, struct kap_str what)
+{
+    for (size_t i = 0; i + what.n <= s.n; i++) {
+        size_t k = 0;
+        while (k < what.n && lower(s.p[i + k]) == what.p[k])
+            k++;
+        if (k == what.n)
+            return true;
+    }
+    return false;
+}
+
+/* --- Parsing --- */
+
+/* Takes the next term from `*rest`, and copies it without its quotes to the arena. Sets `*quoted_at` to the offset of
+ * its first quoted part, or to SIZE_MAX. Returns false if no term is left. */
+static bool next_term(struct kap_str *rest, struct kap_arena *arena, struct kap_str *ret, size_t *quoted_at)
+{
+    while (rest->n && isspace((unsigned char)rest->p[0]))
+        *rest = kap_strn(rest->p + 1, rest->n - 1);
+    char *to = kap_arena_alloc(arena, rest->n + 1);
+    size_t n = 0, i = 0;
+    bool quoted = false;
+    *quoted_at = SIZE_MAX;
+    for (; i < rest->n && (quoted || !isspace((unsigned char)rest->p[i])); i++) {
+        if (rest->p[i] == '"') {
+            quoted = !quoted;
+            if (*quoted_at == SIZE_MAX)
+                *quoted_at = n;
+        } else {
+            if (quoted && rest->p[i] == '\\' && i + 1 < rest->n && strchr("\"\\", rest->p[i + 1]))
+                i++;
+            to[n++] = rest->p[i];
+        }
+    }
+    *rest = kap_strn(rest->p + i, rest->n - i);
+    *ret = kap_strn(to, n);
+    return i > 0;
+}
+
+static enum subject parse_subject(struct kap_str key)
+{
+    static const char *const names[] = { [TASK] = "task", [TOPIC] = "topic", [LEVEL] = "level", [EVENT] = "event" };
+    for (enum subject s = TASK; s <= EVENT; s++)
+        if (kap_str_is(key, names[s]))
+            return s;
+    return TAG;
+}
+
+/* Parses a term such as tag=a, tag!=a, tag=~a or tag!~a. A term without an operator, or with quotes before it, is a
+ * text to search for. */
+static enum kap_status parse_term(struct term *term, struct kap_str text, size_t quoted_at, struct kap_error *err)
+{
+    bool is_regex;
+    if (!kap_matcher_split(text, quoted_at, &term->matcher, &is_regex)) {
+        char *lowered = (char *)(uintptr_t)text.p; /* The text is the filter's own copy, so it may be changed. */
+        for (size_t i = 0; i < text.n; i++)
+            lowered[i] = lower(lowered[i]);
+        *term = (struct term){ .subject = ANY, .matcher.value = text };
+        return KAP_OK;
+    }
+    const struct kap_str key = term->matcher.name;
+    term->matcher.is_loose = true;
+    term->subject = parse_subject(key);
+    enum kap_level level;
+    if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
+        term->matcher.value = kap_str(kap_level_name(level));
+    if (term->subject == TAG)
+        term->tag = kap_sym_find(key); /* A name that was never interned cannot be a tag, and gives NULL. */
+    if (term->subject == TAG && !term->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
+        term->tag = kap_sym_find(kap_strn(key.p + 4, key.n - 4));
+    if (is_regex && kap_matcher_compile(&term->matcher, err) != KAP_OK)
+        return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(term->matcher.value));
+    return KAP_OK;
+}
+
+enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err)
+{
+    struct kap_alert_filter *f = KAP_NEW(struct kap_alert_filter);
+    struct kap_str term;
+    size_t quoted_at;
+    enum kap_status st = KAP_OK;
+    f->arena = kap_arena_new();
+    while (st == KAP_OK && next_term(&text, f->arena, &term, &quoted_at)) {
+        if (f->n == KAP_FILTER_TERMS_MAX)
+            st = kap_fail(err, KAP_ELIMIT, "filter: at most %d terms", KAP_FILTER_TERMS_MAX);
+        else
+            st = parse_term(&f->terms[f->n++], term, quoted_at, err);
+    }
+    if (st == KAP_OK)
+        *ret = f;
+    else
+        kap_alert_filter_free(f);
+    return st;
+}
+
+void kap_alert_filter_free(struct kap_alert_filter *f)
+{
+    if (!f)
+        return;
+    for (size_t i = 0; i < f->n; i++)
+        kap_matcher_done(&f->terms[i].matcher);
+    kap_arena_free(f->arena);
+    kap_free(f);
+}
+
+/* --- Matching --- */
+
+/* Returns whether the text occurs in the alert's ID, message, task or tag values. */
+static bool alert_contains(struct kap_str text, const struct kap_listed_alert *a)
+{
+    if (contains(a->id, text) || contains(a->message, text) || contains(a->task, text))
+        return true;
+    for (uint32_t i = 0; i < a->tags->n; i++)
+        if (contains(a->tags->v[i].val, text))
+            return true;
+    return false;
+}
+
+/* Matches the alert's topics. For = and =~ one topic must match the pattern, and for != and !~ none may. */
+static bool topics_match(const struct kap_matcher *m, const struct kap_listed_alert *a)
+{
+    for (size_t i = 0; i < a->ntopics; i++)
+        if (kap_matcher_matches_value(m, kap_sym_str(a->topics[i])) == m->is_equal)
+            return m->is_equal;
+    return !m->is_equal;
+}
+
+/* Returns whether the alert matches the term. An ended alert counts with its highest level. A missing tag counts as
+ * empty, except that `alertname` defaults to the task. */
+static bool term_matches(const struct term *term, const struct kap_listed_alert *a)
+{
+    const struct kap_matcher *m = &term->matcher;
+    switch (term->subject) {
+    case ANY: return alert_contains(m->value, a);
+    case TASK: return kap_matcher_matches_value(m, a->task);
+    case EVENT: return kap_matcher_matches_value(m, a->id);
+    case LEVEL: return kap_matcher_matches_value(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
+    case TOPIC: return topics_match(m, a);
+    case TAG: break;
+    }
+    const struct kap_str *tag = term->tag ? kap_tags_get(a->tags, term->tag) : NULL;
+    return kap_matcher_matches_value(m, tag ? *tag : kap_str_is(m->name, "alertname") ? a->task : KAP_STR(""));
+}
+
+bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
+{
+    for (size_t i = 0; i < f->n; i++)
+        if (!term_matches(&f->terms[i], a))
+            return false;
+    return true;
+}
+
+/* --- Conversion to the matchers of a silence --- */
+
+bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f)
+{
+    for (size_t i = 0; i < f->n; i++) {
+        const struct kap_matcher *m = &f->terms[i].matcher;
+        if (f->terms[i].subject != TAG || kap_str_is(m->name, "alertname") ||
+            !kap_matcher_matches_value(m, KAP_STR("")))
+            return false;
+    }
+    return f->n > 0;
+}
+
+/* Appends the term's pattern as a regular expression that ignores case. */
+static void write_regex(const struct term *term, struct kap_buf *out)
+{
+    const struct kap_matcher *m = &term->matcher;
+    kap_buf_adds(out, "(?i)");
+    for (size_t i = 0; i < m->value.n; i++) {
+        const char c = m->value.p[i];
+        if (!m->regex && (c == '*' || c == '?'))
+            kap_buf_adds(out, c == '*' ? ".*" : ".");
+        else
+            kap_buf_addf(out, "%s%c", !m->regex && strchr("\\.+^$|()[]{}", c) ? "\\" : "", c);
+    }
+    /* A negated topic must also exclude the anonymous topics ("main:.."). A silence of an alert node's anonymous topic
+     * applies in its named topic too, which the user wants to exclude. */
+    if (term->subject == TOPIC && !m->is_equal)
+        kap_buf_adds(out, "|main:.*");
+}
+
+enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers, struct kap_error *err)
+{
+    static const char *const labels[] = {
+        [TASK] = "alertname", [TOPIC] = KAP_TOPIC_LABEL, [LEVEL] = KAP_LEVEL_LABEL, [EVENT] = KAP_ID_LABEL
+    };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    for (size_t i = 0; i < f->n; i++) {
+        const struct term *term = &f->terms[i];
+        const struct kap_matcher *m = &term->matcher;
+        KAP_AUTO_BUF struct kap_buf regex = { 0 };
+        if (term->subject == ANY)
+            return kap_fail(err, KAP_EINVAL,
+                            "filter: a silence cannot search for the text \"%.*s\", as messages change: "
+                            "name a tag, task, topic, level or event, as in event=*%.*s*",
+                            KAP_STR_ARG(m->value), KAP_STR_ARG(m->value));
+        const struct kap_str name = term->subject != TAG                ? kap_str(labels[term->subject])
+                                    : kap_str_is(m->name, labels[TASK]) ? m->name
+                                                                        : kap_tag_label(m->name, arena);
+        write_regex(term, &regex);
+        if (json_array_append_new(matchers, json_pack("{s:s%, s:s%, s:b, s:b}", "name", name.p, name.n, "value",
+                                                      regex.p, regex.n, "isRegex", true, "isEqual", m->is_equal)) != 0)
+            return kap_fail(err, KAP_EINVAL, "filter: it must be valid UTF-8, and \"matchers\" must be a list");
+    }
+    return KAP_OK;
+}

@@ -1,0 +1,34 @@
+/* Filters that select alerts in the console's lists and history, as users type them:
+ *
+ *     disk host=db-* team!=shop path=~/var.* level=critical "two words"
+ *
+ * Terms are separated by spaces, and all of them must match. KEY=PATTERN matches a tag, or one of task, topic, level
+ * and event. A tag with one of these names is written "tag.topic". '*' matches any text and '?' any character, and the
+ * operators =~ and !~ take a regular expression. Any other term is searched for in the ID, the message, the task and
+ * the tags. Case is ignored.
+ *
+ * Ownership: the caller owns a filter. Threads: a filter is read-only once it is created. */
+#ifndef KAP_ALERTS_STATE_FILTER_H
+#define KAP_ALERTS_STATE_FILTER_H
+
+#include "alerts/state/listing/list.h"
+
+/* Maximum number of terms in a filter. */
+enum { KAP_FILTER_TERMS_MAX = 64 };
+
+struct kap_alert_filter;
+
+/* Parses the text of a filter. An error names the invalid term. */
+enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err);
+void kap_alert_filter_free(struct kap_alert_filter *f); /* Accepts NULL. */
+/* Returns whether the alert matches all terms. */
+bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
+/* Converts the filter to the matchers of a silence for the same alerts, and appends them to the JSON array. Fails if a
+ * term searches for a text, which a silence cannot do. */
+enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers,
+                                              struct kap_error *err);
+/* Returns whether the filter has terms, and each of them is about a tag and matches alerts that lack this tag, as
+ * team!=shop does. A silence with such a filter would mute far more than its author expects. */
+bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f);
+
+#endif

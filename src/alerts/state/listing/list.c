@@ -1,0 +1,354 @@
+/* Builds the list of open and recent alerts of list.h from the rows of the alert table. The control loop needs the
+ * table's lock, so the rows are copied in short batches with their events still encoded, and are decoded without the
+ * lock. The latest copy of the whole list is cached, and shared between readers. */
+#include "alerts/state/listing/list.h"
+
+#include "alerts/state/table/table_internal.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+#include <stdatomic.h>
+
+/* How long a large list is reused although the table has changed. */
+#define STALE_LIST_NS (250 * KAP_MS)
+enum {
+    /* Number of rows that are copied before the lock is released for a moment. */
+    BATCH_ROWS = 1000,
+    /* A list with more alerts than this counts as large. */
+    LARGE_LIST_ALERTS = 2000,
+    /* Maximum number of rows that are combined into one alert. */
+    ROWS_MAX = 32,
+};
+
+/* One copied alert. */
+struct copy {
+    struct kap_listed_alert alert;
+    /* The alert's encoded event, from which decode_copy() completes `alert`. */
+    struct kap_str event;
+    /* The alert is open, and has a category or there are inhibitions by labels. */
+    bool may_be_inhibited;
+    struct copy *next;
+};
+
+/* A reference-counted set of copied alerts, which are allocated in its arena. */
+struct kap_listed_alerts {
+    _Atomic uint32_t refs;
+    struct kap_arena *arena;
+    struct copy *first;
+    size_t n;
+    uint64_t revision; /* Revision of the table when copying began. */
+    int64_t made_ns;   /* Monotonic time at which the set was complete. */
+};
+
+struct kap_listing {
+    struct kap_topics *ts;
+    /* The whole list for kap_listing_each(), and the results of kap_listing_find(). Each is NULL until it is needed. */
+    struct kap_listed_alerts *all, *found;
+};
+
+static struct kap_listed_alerts *copies_new(void)
+{
+    struct kap_listed_alerts *c = KAP_NEW(struct kap_listed_alerts);
+    atomic_init(&c->refs, 1);
+    c->arena = kap_arena_new();
+    return c;
+}
+
+void kap_listed_alerts_unref(struct kap_listed_alerts *all)
+{
+    if (!all || atomic_fetch_sub_explicit(&all->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    for (const struct copy *c = all->first; c; c = c->next)
+        kap_tags_unref(c->alert.tags);
+    kap_arena_free(all->arena);
+    kap_free(all);
+}
+
+/* --- Copying the rows of an alert, with the lock held --- */
+
+static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
+{
+    return o->level != KAP_LEVEL_OK ||
+           (o->worst != KAP_LEVEL_OK && now_ns - o->timestamps.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
+}
+
+/* Returns whether `a` ranks before `b` as the alert's main row. The main row is in the named topic of the alert node,
+ * otherwise in its anonymous topic, and otherwise in one that the alert is published to. */
+static bool ranks_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
+{
+    if (a->is_published != b->is_published)
+        return b->is_published;
+    const bool a_is_anonymous = kap_topic_is_anonymous(kap_sym_str(a->topic->name));
+    if (a_is_anonymous != kap_topic_is_anonymous(kap_sym_str(b->topic->name)))
+        return !a_is_anonymous;
+    const int64_t a_ns = kap_alert_timestamps_latest(&a->timestamps),
+                  b_ns = kap_alert_timestamps_latest(&b->timestamps);
+    if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
+        return a_ns > b_ns; /* The node has got another topic, so the newer row comes first. */
+    return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
+}
+
+/* Stores the listed rows of the alert of `o` in `ret`, the main one first, and returns their number. Rows that ended
+ * before the main row began are left out. */
+static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
+                              const struct kap_active_alert *ret[ROWS_MAX])
+{
+    size_t n = 0, kept = 1;
+    const struct kap_active_alert *other;
+    for (size_t at = 0; n < ROWS_MAX && (other = kap_row_next_of_alert(ts, o, &at));) {
+        if (!is_listed(other, now_ns))
+            continue;
+        size_t i = n++;
+        for (; i > 0 && ranks_before(other, ret[i - 1]); i--)
+            ret[i] = ret[i - 1];
+        ret[i] = other;
+    }
+    for (size_t i = 1; i < n; i++)
+        if (ret[i]->level != KAP_LEVEL_OK || ret[i]->timestamps.reached_ns[KAP_LEVEL_OK] >= ret[0]->timestamps.began_ns)
+            ret[kept++] = ret[i];
+    return KAP_MIN(n, kept);
+}
+
+/* Returns the rule of the source that determines the row's level. If tasks share the event ID, the row's own rule may
+ * be that of a task that has just recovered. */
+static const struct kap_sym *find_representative_rule(const struct kap_active_alert *o)
+{
+    for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
+        if (o->sources[i].level == o->level && o->sources[i].event)
+            return o->sources[i].rule;
+    return o->rule;
+}
+
+void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_alert *o)
+{
+    const struct kap_alert_rule rule = kap_rule_read(find_representative_rule(o));
+    *a = (struct kap_listed_alert){ .task = rule.task,
+                                    .node = rule.node,
+                                    .level = o->level,
+                                    .previous = o->previous,
+                                    .worst = o->worst,
+                                    .open_ns = o->open_ns,
+                                    .level_ns = o->level_ns,
+                                    .ended_ns = o->ended_ns,
+                                    .changed_ns = kap_alert_timestamps_latest(&o->timestamps),
+                                    .timestamps = o->timestamps,
+                                    .topics = { o->topic->name },
+                                    .ntopics = 1,
+                                    .by = KAP_STR(""),
+                                    .note = KAP_STR("") };
+}
+
+/* Adds the topic, the delivery results and the escalations of one row to its alert. */
+static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o, struct kap_arena *arena)
+{
+    if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
+        a->topics[a->ntopics++] = o->topic->name;
+    if (o->level == a->level)
+        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->timestamps));
+    a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
+    for (size_t i = 0; i < o->nflog_count && o->level == a->level; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
+        if (!r->listed_result)
+            continue;
+        a->results = KAP_ARENA_GROW(arena, a->results, a->nresults);
+        a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->listed_result,
+                                                                r->listed_result_ns,
+                                                                r->is_unanswered &&
+                                                                    r->listed_result == KAP_RESULT_REFUSED };
+    }
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        a->escalations = KAP_ARENA_GROW(arena, a->escalations, a->nescalations);
+        a->escalations[a->nescalations++] = (struct kap_listed_escalation){
+            o->topic->name, e->schedule, e->round, e->step, e->round_ns, e->round_ns + e->steps_ms[e->step] * KAP_MS,
+            e->is_paused
+        };
+    }
+}
+
+/* Adds the alert that consists of these rows to the set, with its event still encoded, and returns it. */
+static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_active_alert **rows,
+                             size_t n)
+{
+    const struct kap_active_alert *o = rows[0];
+    struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
+    kap_listed_alert_init(&c->alert, o);
+    c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
+    for (size_t i = 0; i < n; i++)
+        add_row(&c->alert, rows[i], to->arena);
+    if (o->past_ack) {
+        c->alert.by = kap_arena_str(to->arena, o->past_ack->by);
+        c->alert.note = kap_arena_str(to->arena, o->past_ack->note);
+        c->alert.by_ns = o->past_ack->since_ns;
+    }
+    c->event = kap_arena_str(to->arena, kap_row_get_representative(ts, o));
+    c->may_be_inhibited = (o->has_category || kap_map_len(ts->table.inhibitions)) && o->level != KAP_LEVEL_OK;
+    c->next = to->first;
+    to->first = c;
+    to->n++;
+    return c;
+}
+
+/* --- Decoding the events, without the lock --- */
+
+void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev)
+{
+    a->id = ev->id;
+    a->time_ns = ev->time_ns;
+    a->tags = ev->tags;
+    a->name = ev->name;
+    a->message = kap_utf8_cut(ev->message, KAP_LISTED_MESSAGE);
+    a->fields = ev->fields;
+    a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
+}
+
+void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries)
+{
+    like.event = a->id;
+    like.level = a->level;
+    like.seen_ns = a->changed_ns;
+    for (size_t i = 0; i < a->ntopics; i++) {
+        struct kap_json_tree tree;
+        struct kap_json j;
+        like.topic = kap_sym_str(a->topics[i]);
+        kap_json_tree_init(&j, &tree);
+        kap_silence_alert_json(&like, &j);
+        json_array_append_new(entries, kap_json_tree_done(&j));
+    }
+}
+
+/* Completes a copied alert with the data of its event, and checks whether it is inhibited. */
+static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena *arena)
+{
+    struct kap_listed_alert *a = &c->alert;
+    const struct kap_str id = a->id;
+    struct kap_event *ev;
+    if (kap_event_decode(c->event, &ev, NULL) != KAP_OK)
+        ev = kap_event_new();
+    kap_listed_alert_describe(a, ev);
+    a->id = id;
+    a->tags = kap_tags_ref(ev->tags);
+    a->name = kap_arena_str(arena, a->name);
+    a->message = kap_arena_str(arena, a->message);
+    a->fields = KAP_ARENA_ARRAY(arena, struct kap_field, a->nfields + 1);
+    for (size_t i = 0; i < a->nfields; i++) {
+        a->fields[i] = ev->fields[i];
+        if (ev->fields[i].v.type == KAP_STRING)
+            a->fields[i].v.s = kap_arena_str(arena, kap_utf8_cut(ev->fields[i].v.s, KAP_LISTED_MESSAGE));
+    }
+    a->is_inhibited = c->may_be_inhibited && kap_topics_is_inhibited(ts, ev);
+    kap_event_unref(ev);
+}
+
+/* --- The whole list --- */
+
+/* Copies all listed alerts. The caller holds the lock, which is released after each batch. If the index was rebuilt
+ * meanwhile, its rows have other positions, so copying starts again and runs without pauses. */
+static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
+{
+    const struct kap_table *index = &ts->table.by_alert;
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_active_alert *o, *rows[ROWS_MAX];
+    struct kap_listed_alerts *all = copies_new();
+    const uint32_t rebuilt = index->rebuilt;
+    bool pauses = true;
+    all->revision = ts->table.revision;
+    for (size_t i = 0, nchecked = 1; (o = kap_table_next(index, &i)); nchecked++) {
+        const size_t n = is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
+        if (n && rows[0] == o)
+            (void)add_copy(ts, all, rows, n);
+        if (!pauses || nchecked % BATCH_ROWS)
+            continue;
+        kap_unlock(&ts->lock);
+        kap_lock(&ts->lock);
+        if (index->rebuilt == rebuilt)
+            continue;
+        pauses = false;
+        i = all->n = 0;
+        all->first = NULL;
+    }
+    return all;
+}
+
+/* Returns a new reference to the cached list, or NULL if that is too old. The caller holds the lock. Ended alerts leave
+ * the list by time alone, so even the list of an unchanged table is used for at most a second. */
+static struct kap_listed_alerts *ref_cached_list(struct kap_topics *ts, int64_t now_ns)
+{
+    struct kap_listed_alerts *all = ts->table.listed;
+    const int64_t age_ns = all ? now_ns - all->made_ns : INT64_MAX;
+    if (age_ns > KAP_S ||
+        (all->revision != ts->table.revision && (all->n <= LARGE_LIST_ALERTS || age_ns > STALE_LIST_NS)))
+        return NULL;
+    atomic_fetch_add_explicit(&all->refs, 1, memory_order_relaxed);
+    return all;
+}
+
+/* Returns a reference to the whole list. It is the cached one, or a new one that replaces it. */
+static struct kap_listed_alerts *get_all_alerts(struct kap_topics *ts)
+{
+    kap_lock(&ts->lock);
+    struct kap_listed_alerts *cached = ref_cached_list(ts, kap_clock_mono(ts->opts.clock)),
+                             *all = cached ? NULL : copy_all(ts);
+    kap_unlock(&ts->lock);
+    if (cached)
+        return cached;
+    for (struct copy *c = all->first; c; c = c->next)
+        decode_copy(ts, c, all->arena);
+    all->made_ns = kap_clock_mono(ts->opts.clock);
+    atomic_init(&all->refs, 2);
+    kap_lock(&ts->lock);
+    cached = ts->table.listed;
+    ts->table.listed = all;
+    kap_unlock(&ts->lock);
+    kap_listed_alerts_unref(cached);
+    kap_alert_table_wake_driver(ts); /* kap_topics_run() frees the cached list when it has expired. */
+    return all;
+}
+
+struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_t now_ns)
+{
+    return ts->table.listed && now_ns - ts->table.listed->made_ns > KAP_S ? KAP_STEAL(ts->table.listed) : NULL;
+}
+
+void kap_listing_each(struct kap_listing *l, void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx)
+{
+    if (!l->all)
+        l->all = get_all_alerts(l->ts);
+    for (const struct copy *c = l->all->first; c; c = c->next)
+        fn(ctx, &c->alert);
+}
+
+const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct kap_str topic, struct kap_str id)
+{
+    struct kap_topics *ts = l->ts;
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_active_alert *rows[ROWS_MAX];
+    if (!l->found)
+        l->found = copies_new();
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, topic, id);
+    const size_t n = o && is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
+    struct copy *c = n ? add_copy(ts, l->found, rows, n) : NULL;
+    kap_unlock(&ts->lock);
+    if (c)
+        decode_copy(ts, c, l->found->arena);
+    return c ? &c->alert : NULL;
+}
+
+struct kap_listing *kap_listing_new(struct kap_topics *ts)
+{
+    struct kap_listing *l = KAP_NEW(struct kap_listing);
+    l->ts = ts;
+    if (ts->opts.changes)
+        kap_alert_changes_flush(ts->opts.changes);
+    return l;
+}
+
+void kap_listing_free(struct kap_listing *l)
+{
+    if (!l)
+        return;
+    kap_listed_alerts_unref(l->all);
+    kap_listed_alerts_unref(l->found);
+    kap_free(l);
+}

@@ -1,0 +1,170 @@
+/* Implements the basic operations on an active alert, which is the extra state of an open or recent row of the alert
+ * table: changes of its level, and its arrays of sources, notification log entries and escalations. active_alert.h
+ * explains these terms. */
+#include "alerts/state/table/active_alert.h"
+
+#include "alerts/notify/destination.h"
+#include "base/memory/mem.h"
+#include "base/memory/small_alloc.h"
+
+struct kap_active_alert *kap_active_alert_new(void)
+{
+    return kap_small_calloc(sizeof(struct kap_active_alert));
+}
+
+void kap_active_alert_free(struct kap_active_alert *alert)
+{
+    if (!alert)
+        return;
+    while (alert->nsources)
+        kap_alert_source_remove(alert, &alert->sources[alert->nsources - 1]);
+    kap_small_free(alert->sources);
+    kap_small_free(alert->nflog);
+    kap_small_free(alert->escalations);
+    kap_free(alert->past_ack);
+    kap_small_free(alert);
+}
+
+bool kap_active_alert_has_due(const struct kap_active_alert *alert)
+{
+    for (const struct kap_nflog_entry *entry = alert->nflog; entry && entry < alert->nflog + alert->nflog_count;
+         entry++) {
+        const bool lacks_recovery = entry->destination.options ? entry->is_open
+                                                               : entry->is_out_of_date && entry->level != KAP_LEVEL_OK;
+        if ((entry->result != KAP_RESULT_REFUSED && (lacks_recovery || entry->is_uncertain)) ||
+            (entry->is_from_reconcile && kap_nflog_is_pending(entry)))
+            return true;
+    }
+    return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
+}
+
+/* Resets the active alert when its row leaves OK. Nothing of the previous episode is kept, except the entries of
+ * destinations that still have to be sent something. If a pinned handler's recovery is still pending, its entry keeps
+ * only the levels that may be open there. */
+static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
+{
+    for (size_t i = alert->nflog_count; i-- > 0;) {
+        struct kap_nflog_entry *entry = &alert->nflog[i];
+        const bool is_pending = kap_nflog_is_pending(entry);
+        entry->thread = 0;
+        entry->announced_by = 0;
+        if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
+            (entry->is_from_reconcile && is_pending))
+            continue;
+        const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
+        /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
+        if (entry->was_acknowledged || (open_levels && !kap_is_contact(kap_sym_str(entry->handler))))
+            *entry = (struct kap_nflog_entry){ entry->handler, entry->destination,
+                                               .was_acknowledged = entry->was_acknowledged,
+                                               .possible_levels = open_levels & 0xf };
+        else
+            kap_nflog_remove(alert, entry);
+    }
+    kap_free(KAP_STEAL(alert->past_ack));
+    alert->timestamps = (struct kap_alert_timestamps){ .began_ns = began_ns };
+    alert->former_topic = NULL;
+    alert->worst = KAP_LEVEL_OK;
+    alert->ended_ns = 0;
+}
+
+void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level level, int64_t time_ns, int64_t wall_ns)
+{
+    const int64_t changed_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&alert->timestamps) + 1);
+    if (alert->level == KAP_LEVEL_OK)
+        begin_episode(alert, changed_ns);
+    alert->previous = alert->level;
+    alert->level = level;
+    alert->worst = level > alert->worst ? level : alert->worst;
+    alert->level_ns = time_ns;
+    alert->timestamps.reached_ns[level] = changed_ns;
+    for (size_t i = 0; i < alert->nflog_count; i++)
+        alert->nflog[i].listed_result = KAP_RESULT_NONE;
+    if (level != KAP_LEVEL_OK)
+        return;
+    alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);
+    kap_small_free(KAP_STEAL(alert->escalations));
+    alert->nescalations = 0;
+    if (alert->nsources == 0) /* Frees the empty array, as the ended alert stays listed for an hour. */
+        kap_small_free(KAP_STEAL(alert->sources));
+}
+
+void kap_active_alert_set_past_ack(struct kap_active_alert *alert, struct kap_str by, struct kap_str note,
+                                   int64_t since_ns)
+{
+    struct kap_past_acknowledgement *a = kap_alloc(sizeof *a + by.n + note.n + 1);
+    *a = (struct kap_past_acknowledgement){ kap_strn(a->text, by.n), kap_strn(a->text + by.n, note.n), since_ns };
+    (void)kap_put_bytes(kap_put_bytes(a->text, by.p, by.n), note.p, note.n);
+    kap_free(alert->past_ack);
+    alert->past_ack = a;
+}
+
+/* Returns an array with the `n` elements of `v` and space for one more. The capacity is not stored, so the array is
+ * doubled whenever `n` is a power of two. Most rows have one element in each array. The arrays outlive the events of a
+ * burst, so with malloc() they would keep the burst's pages in use. */
+static void *grow_array(void *v, size_t n, size_t size)
+{
+    if (v && (n == 0 || (n & (n - 1)) != 0))
+        return v;
+    void *larger = kap_small_alloc(KAP_MAX(2 * n, (size_t)1) * size);
+    if (v)
+        memcpy(larger, v, n * size);
+    kap_small_free(v);
+    return larger;
+}
+
+struct kap_alert_source *kap_alert_source_add(struct kap_active_alert *alert)
+{
+    alert->sources = grow_array(alert->sources, alert->nsources, sizeof *alert->sources);
+    alert->sources[alert->nsources] = (struct kap_alert_source){ 0 };
+    return &alert->sources[alert->nsources++];
+}
+
+void kap_alert_source_remove(struct kap_active_alert *alert, struct kap_alert_source *source)
+{
+    kap_free(source->event);
+    kap_free(source->inhibit_hashes);
+    alert->nsources--;
+    memmove(source, source + 1, (size_t)(alert->sources + alert->nsources - source) * sizeof *source);
+}
+
+struct kap_nflog_entry *kap_nflog_add(struct kap_active_alert *alert, const struct kap_sym *handler,
+                                      struct kap_destination to)
+{
+    if (alert->nflog_count == KAP_NFLOG_MAX)
+        kap_nflog_remove(alert, alert->nflog);
+    alert->nflog = grow_array(alert->nflog, alert->nflog_count, sizeof *alert->nflog);
+    alert->nflog[alert->nflog_count] = (struct kap_nflog_entry){ .handler = handler, .destination = to };
+    return &alert->nflog[alert->nflog_count++];
+}
+
+void kap_nflog_remove(struct kap_active_alert *alert, struct kap_nflog_entry *entry)
+{
+    alert->nflog_count--;
+    memmove(entry, entry + 1, (size_t)(alert->nflog + alert->nflog_count - entry) * sizeof *entry);
+}
+
+struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *alert, const struct kap_sym *handler,
+                                       uint64_t address)
+{
+    for (size_t i = 0; i < alert->nflog_count; i++)
+        if (alert->nflog[i].handler == handler && alert->nflog[i].destination.address == address)
+            return &alert->nflog[i];
+    return NULL;
+}
+
+struct kap_escalation *kap_escalation_add(struct kap_active_alert *alert, const struct kap_sym *schedule)
+{
+    if (alert->nescalations == KAP_ESCALATIONS_MAX)
+        return NULL;
+    alert->escalations = grow_array(alert->escalations, alert->nescalations, sizeof *alert->escalations);
+    alert->escalations[alert->nescalations] = (struct kap_escalation){ .schedule = schedule, .is_paused = true };
+    return &alert->escalations[alert->nescalations++];
+}
+
+struct kap_escalation *kap_escalation_find(const struct kap_active_alert *alert, struct kap_str schedule)
+{
+    for (size_t i = 0; i < alert->nescalations; i++)
+        if (kap_str_eq(kap_sym_str(alert->escalations[i].schedule), schedule))
+            return &alert->escalations[i];
+    return NULL;
+}

@@ -1,0 +1,132 @@
+/* Merges two versions of the same row of the alert table, one from each side of a partition. It combines their
+ * notification logs (what each destination was sent) and their escalations, which active_alert.h describes. If it is
+ * unclear what a destination has received, the destination is notified once too often rather than not at all. */
+#include "alerts/state/table/active_alert.h"
+
+#include "alerts/notify/destination.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+/* Returns the bits of all levels that may have reached the entry's destination, including that of a pending
+ * notification. */
+static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
+{
+    return kap_nflog_get_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
+}
+
+/* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
+ * and its entry wins. With `both_changed`, the later notification wins, and a pinned destination becomes uncertain if
+ * the two sides have sent it different things. */
+static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_nflog_entry *theirs, bool prefer_theirs,
+                              bool both_changed)
+{
+    struct kap_nflog_entry *entry = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
+    const bool is_new = !entry;
+    if (is_new)
+        entry = kap_nflog_add(alert, theirs->handler, theirs->destination);
+    const struct kap_nflog_entry ours = *entry;
+    const bool is_same = !is_new && ours.tag == theirs->tag && ours.level == theirs->level;
+    /* Both sides have queued the same level independently, for example when a silence ended, and our notification has
+     * arrived. */
+    const bool is_ours_delivered = both_changed && !is_new && ours.level == theirs->level &&
+                                   ours.confirmed_level == ours.level && !kap_nflog_is_pending(&ours) &&
+                                   kap_nflog_is_pending(theirs);
+    /* If both entries describe the same notification, the one that has its result is kept. */
+    if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
+                : is_new || prefer_theirs || (both_changed && !is_ours_delivered && theirs->queued_ns > ours.queued_ns))
+        *entry = *theirs;
+    /* The destination is not pinned. The replicated log sends it the newest event again if that is needed. */
+    if (!entry->destination.options) {
+        entry->is_out_of_date |= entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date);
+        return;
+    }
+    if (both_changed && !is_same)
+        kap_nflog_add_levels(entry, get_possible_levels(&ours) | get_possible_levels(theirs));
+    const bool both_notified = both_changed && !is_new && ours.queued_ns && theirs->queued_ns;
+    entry->is_uncertain |= both_notified && ours.is_open != theirs->is_open;
+    entry->is_uncertain |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
+    entry->is_out_of_date |= entry->level != alert->level;
+}
+
+/* Resets a contact's pending page that belongs to an earlier episode of the alert. The side that was cut off continued
+ * to escalate that episode after it had ended, but could send nothing. These people must not be paged for the present
+ * episode before their turn. They do get its recovery, as the old page may have arrived after all. */
+static void reset_stale_page(struct kap_nflog_entry *entry)
+{
+    if (!kap_is_contact(kap_sym_str(entry->handler)) || !kap_nflog_is_pending(entry) ||
+        entry->confirmed_level != KAP_LEVEL_OK)
+        return;
+    entry->is_uncertain |= entry->is_open;
+    entry->is_open = false;
+    entry->level = KAP_LEVEL_OK;
+    entry->result = KAP_RESULT_NONE;
+}
+
+/* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
+static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)
+{
+    if (a->round != b->round)
+        return a->round > b->round;
+    return a->step != b->step ? a->step > b->step : a->round_ns < b->round_ns;
+}
+
+/* Takes over the other version's escalation if it is ahead, or if the row has none for its schedule. */
+static void merge_escalation(struct kap_active_alert *alert, const struct kap_escalation *theirs)
+{
+    struct kap_escalation *e = kap_escalation_find(alert, kap_sym_str(theirs->schedule));
+    if (!e)
+        e = kap_escalation_add(alert, theirs->schedule);
+    else if (!is_further(theirs, e))
+        return;
+    if (!e)
+        return;
+    const int64_t our_round_ns = e->round == theirs->round ? e->round_ns : INT64_MAX;
+    *e = *theirs;
+    /* Each side has notified the people of this round after its own start of the round. The earlier start is kept, so
+     * that all these notifications count. */
+    const int64_t by_ms = our_round_ns < e->round_ns ? (e->round_ns - our_round_ns) / KAP_MS : 0;
+    e->round_ns = KAP_MIN(e->round_ns, our_round_ns);
+    for (size_t i = 1; i <= e->step; i++) /* The steps keep their absolute times. */
+        e->steps_ms[i] = (uint32_t)KAP_MIN(e->steps_ms[i] + by_ms, (int64_t)UINT32_MAX);
+}
+
+/* Keeps the earlier of each pair of timestamps. Both sides have recorded the same changes at slightly different times,
+ * and an acknowledgement that was made on either side has to apply. */
+static void merge_timestamps(struct kap_alert_timestamps *m, const struct kap_alert_timestamps *theirs, bool same_level)
+{
+    m->began_ns = KAP_MIN(m->began_ns, theirs->began_ns);
+    for (size_t i = 0; i < KAP_COUNT(m->reached_ns) && same_level; i++)
+        if (m->reached_ns[i] && theirs->reached_ns[i])
+            m->reached_ns[i] = KAP_MIN(m->reached_ns[i], theirs->reached_ns[i]);
+}
+
+void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_active_alert *other,
+                            const struct kap_active_alert *trusted)
+{
+    if (trusted == alert)
+        return;
+    const bool is_other_episode = alert->level != KAP_LEVEL_OK && alert->open_ns != other->open_ns;
+    const size_t nown = alert->nflog_count;
+    for (size_t i = 0; i < other->nflog_count; i++)
+        merge_nflog_entry(alert, &other->nflog[i], trusted == other, !trusted);
+    for (size_t i = nown; i < alert->nflog_count && is_other_episode; i++)
+        reset_stale_page(&alert->nflog[i]);
+    if (alert->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || alert->open_ns != other->open_ns)
+        return;
+    merge_timestamps(&alert->timestamps, &other->timestamps, alert->level_ns == other->level_ns);
+    for (size_t i = 0; i < other->nescalations; i++)
+        merge_escalation(alert, &other->escalations[i]);
+}
+
+void kap_active_alert_mark_uncertain(struct kap_active_alert *alert, const struct kap_active_alert *other)
+{
+    for (size_t i = 0; i < other->nflog_count; i++) {
+        const struct kap_nflog_entry *theirs = &other->nflog[i];
+        struct kap_nflog_entry *entry = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
+        if (!entry || !entry->destination.options || !kap_nflog_is_pending(theirs) ||
+            theirs->confirmed_level == entry->level)
+            continue;
+        entry->is_uncertain = true;
+        kap_nflog_add_levels(entry, get_possible_levels(theirs));
+    }
+}

@@ -1,0 +1,434 @@
+/* The leader's main loop of the alert table (table.h). To *reconcile* a row is to compare it with what each destination
+ * was sent, and to send the difference. This file decides when that happens, calls the files that make the decisions,
+ * and passes the results to the table's driver as *effects*.
+ *
+ * Each row has at most one timer. Nothing is due for a row without a timer, until an event, the result of a delivery, a
+ * command or a changed definition sets one. A new leader reconciles all rows that are open or have something due. */
+#include "alerts/state/table/table_internal.h"
+
+#include "alerts/state/escalation/announcements.h"
+#include "alerts/state/grouping/groups.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+/* How often silences and schedules are checked for changes while any row is open. */
+#define DEFINITION_POLL_NS (250 * KAP_MS)
+enum {
+    /* Number of rows that are reconciled before the driver gets to do other work. */
+    BATCH_ROWS = 1000,
+    /* Maximum number of earlier alerts of an incident that are requested from the driver. */
+    EARLIER_ALERTS_MAX = 8,
+};
+
+/* --- Timers --- */
+
+/* Orders rows by their timers, and those with equal timers by their latest change of level. */
+static int compare_timers(const void *a, const void *b)
+{
+    const struct kap_active_alert *x = a, *y = b;
+    if (x->wake_ns != y->wake_ns)
+        return x->wake_ns < y->wake_ns ? -1 : 1;
+    const int64_t x_ns = kap_alert_timestamps_latest(&x->timestamps),
+                  y_ns = kap_alert_timestamps_latest(&y->timestamps);
+    return x_ns < y_ns ? -1 : x_ns > y_ns;
+}
+
+static void on_timer_moved(void *item, size_t index)
+{
+    ((struct kap_active_alert *)item)->timer_slot = (uint32_t)index + 1;
+}
+
+void kap_alert_table_timers_init(struct kap_topics *ts)
+{
+    kap_heap_init(&ts->table.timers, compare_timers, on_timer_moved);
+}
+
+void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o)
+{
+    if (o->timer_slot)
+        (void)kap_heap_remove(&ts->table.timers, o->timer_slot - 1);
+    o->timer_slot = 0;
+}
+
+void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
+{
+    if (!ts->table.is_leader || at_ns == INT64_MAX || (o->timer_slot && o->wake_ns <= at_ns))
+        return;
+    kap_row_cancel_timer(ts, o);
+    o->wake_ns = at_ns;
+    kap_heap_push(&ts->table.timers, o);
+}
+
+void kap_topic_mark_changed(struct kap_topics *ts, struct kap_topic *t)
+{
+    t->reconcile_in_scan = ts->table.scan_count + 1;
+    ts->table.topics_changed = true;
+}
+
+void kap_alert_table_wake_driver(struct kap_topics *ts)
+{
+    if (ts->opts.driver.wake)
+        ts->opts.driver.wake(ts->opts.driver.ctx);
+}
+
+/* --- Effects: calls to the driver --- */
+
+struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row)
+{
+    if (!all->arena)
+        all->arena = kap_arena_new_small();
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n] = (struct kap_effect){ .kind = kind, .row = { row.topic, kap_arena_str(all->arena, row.id) } };
+    return &all->v[all->n++];
+}
+
+void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o)
+{
+    kap_row_note_change(ts, o);
+    kap_effects_add(all, KAP_EFFECT_CHANGED, kap_row_get_name(o))->time_ns = o->state->time_ns;
+}
+
+static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
+{
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    if (e->kind == KAP_EFFECT_NOTIFY) {
+        d->notify(d->ctx, e->ev, e->internal ? KAP_STR("") : e->handler, e->note);
+        if (e->internal)
+            kap_topics_run_internal(ts, e->internal, e->ev, kap_clock_mono(ts->opts.clock));
+    } else if (e->kind == KAP_EFFECT_CHANGED && d->changed) {
+        d->changed(d->ctx, e->row, e->time_ns);
+    } else if (e->kind == KAP_EFFECT_RAISE && d->raise) {
+        d->raise(d->ctx, e->ev);
+    } else if (e->kind == KAP_EFFECT_COPY_ACK && d->copy_acknowledgement) {
+        d->copy_acknowledgement(d->ctx, e->row, e->by, e->note, e->handler, e->time_ns);
+    }
+}
+
+void kap_effects_run(struct kap_topics *ts, struct kap_effects *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        run_effect(ts, &all->v[i]);
+        kap_event_unref(all->v[i].ev);
+        kap_handler_unref(all->v[i].internal);
+    }
+    kap_free(all->v);
+    kap_arena_free(all->arena);
+    *all = (struct kap_effects){ 0 };
+}
+
+/* --- Reconciling one row --- */
+
+struct kap_event *kap_reconcile_get_latest(struct kap_reconcile *v)
+{
+    if (!v->latest)
+        v->latest = kap_row_decode_event(v->alert, kap_state_get_event(v->ts, v->alert->topic, v->alert->state));
+    return v->latest;
+}
+
+struct kap_event *kap_reconcile_get_representative(struct kap_reconcile *v)
+{
+    if (v->alert->state->level == v->alert->level)
+        return kap_reconcile_get_latest(v);
+    if (!v->representative)
+        v->representative = kap_row_decode_event(v->alert, kap_row_get_representative(v->ts, v->alert));
+    v->representative->level = v->alert->level;
+    return v->representative;
+}
+
+unsigned kap_reconcile_get_mutes(struct kap_reconcile *v)
+{
+    if (!v->has_cached_mutes)
+        v->mutes = kap_due_get_mutes(v->ts, v->alert, kap_reconcile_get_representative(v), v->now_ns);
+    v->has_cached_mutes = true;
+    return v->mutes;
+}
+
+void kap_reconcile_done(struct kap_reconcile *v)
+{
+    kap_event_unref(v->latest);
+    kap_event_unref(v->representative);
+}
+
+/* Calls `fn` for each time in the row's notification log and escalations that is compared with the clock or with
+ * another of these times. */
+static void each_time(struct kap_active_alert *o, void (*fn)(int64_t *time_ns, int64_t *ctx), int64_t *ctx)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        fn(&o->nflog[i].queued_ns, ctx);
+    for (size_t i = 0; i < o->nescalations; i++) {
+        struct kap_escalation *e = &o->escalations[i];
+        int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->ack_copied_ns };
+        for (size_t k = 0; k < KAP_COUNT(times); k++)
+            fn(times[k], ctx);
+    }
+}
+
+/* Callback for each_time() that finds the latest time. */
+static void update_latest(int64_t *time_ns,
+                          int64_t *latest_ns) /* NOLINT(readability-non-const-parameter): each_time() */
+{
+    *latest_ns = KAP_MAX(*latest_ns, *time_ns);
+}
+
+/* Callback for each_time() that subtracts `*by_ns` from a time that is set. */
+static void move_back(int64_t *time_ns, int64_t *by_ns) /* NOLINT(readability-non-const-parameter): each_time() */
+{
+    if (*time_ns)
+        *time_ns = KAP_MAX(*time_ns - *by_ns, 1);
+}
+
+/* Shifts the row's times into the past if any is in the future, as happens after a leader whose clock was ahead. The
+ * times keep their order and distances, and the latest one ends up just before now. */
+static void move_times_back(struct kap_active_alert *o, int64_t now_ns)
+{
+    int64_t latest_ns = 0;
+    each_time(o, update_latest, &latest_ns);
+    int64_t by_ns = latest_ns - now_ns + 1;
+    if (by_ns > 0)
+        each_time(o, move_back, &by_ns);
+}
+
+/* Replaces the contents of `out` by all that the leader decides about the row, so that a change can be detected. */
+static void encode_decisions(const struct kap_active_alert *o, struct kap_buf *out)
+{
+    kap_buf_reset(out);
+    kap_buf_addc(out, (char)o->state->sent_level);
+    kap_decisions_encode(o, out);
+}
+
+/* Makes sure that followers get the row's new decisions. The log entry of each notification carries them as its note.
+ * If there is no notification but the decisions have changed, the row gets a log entry of its own. */
+static void log_decisions(struct kap_reconcile *v)
+{
+    struct kap_topics *ts = v->ts;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    bool is_logged = false;
+    for (size_t i = 0; i < v->effects->n; i++) {
+        struct kap_effect *e = &v->effects->v[i];
+        is_logged |= e->kind == KAP_EFFECT_NOTIFY;
+        if (e->kind != KAP_EFFECT_NOTIFY || !d->has_followers || !d->has_followers(d->ctx))
+            continue;
+        kap_buf_reset(&ts->table.after);
+        kap_alert_table_write_note(v->alert, e, &ts->table.after);
+        e->note = kap_arena_str(v->effects->arena, kap_buf_str(&ts->table.after));
+    }
+    encode_decisions(v->alert, &ts->table.after);
+    if (is_logged)
+        kap_row_note_change(ts, v->alert);
+    else if (!kap_str_eq(kap_buf_str(&ts->table.before), kap_buf_str(&ts->table.after)))
+        kap_effects_add_change(ts, v->effects, v->alert);
+}
+
+/* Reconciles one row, and sets its timer for the next time that something may be due. */
+static void reconcile_row(struct kap_reconcile *v)
+{
+    kap_row_cancel_timer(v->ts, v->alert);
+    encode_decisions(v->alert, &v->ts->table.before);
+    move_times_back(v->alert, v->now_ns);
+    if (v->alert->is_nflog_assumed)
+        kap_due_assume_nflog(v);
+    kap_due_reconcile(v);
+    kap_escalation_reconcile(v);
+    kap_storm_reconcile(v, v->effects->n > 0);
+    kap_acknowledgement_reconcile(v);
+    kap_announcements_reconcile(v);
+    log_decisions(v);
+    kap_tasks_reconcile(v);
+    kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
+    kap_reconcile_done(v);
+}
+
+/* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, and its
+ * storm. The lock is released for that, so `v->alert` is looked up again, and is NULL if the row was deleted
+ * meanwhile. */
+static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
+                         struct kap_row_name earlier[EARLIER_ALERTS_MAX])
+{
+    struct kap_topics *ts = v->ts;
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    const bool needs_inlines = d->load_inlines &&
+                               kap_topic_lacks_inlines(v->alert->topic, kap_rule_read(v->alert->rule).run);
+    const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
+    const bool needs_storm = d->find_storm && (v->alert->nescalations || v->alert->storm_key);
+    if (!needs_inlines && !needs_incident && !needs_storm)
+        return;
+    struct kap_listed_alert alert;
+    kap_listed_alert_init(&alert, v->alert);
+    alert.id = kap_arena_str(arena, kap_state_id(v->alert->state));
+    kap_unlock(&ts->lock);
+    if (needs_inlines)
+        d->load_inlines(d->ctx, kap_sym_str(alert.topics[0]));
+    v->earlier_alerts = earlier;
+    v->nearlier_alerts = needs_incident ? d->find_earlier_alerts(d->ctx, &alert, arena, earlier, EARLIER_ALERTS_MAX)
+                                        : 0;
+    if (needs_storm)
+        v->storm = d->find_storm(d->ctx, &alert);
+    kap_lock(&ts->lock);
+    v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
+}
+
+/* Reconciles the row with the earliest timer, and runs its effects. Returns false if no timer has fired. */
+static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
+{
+    struct kap_effects effects = { 0 };
+    struct kap_row_name earlier[EARLIER_ALERTS_MAX];
+    struct kap_reconcile v = {
+        .ts = ts, .effects = &effects, .now_ns = kap_clock_wall(ts->opts.clock), .wake_ns = INT64_MAX
+    };
+    kap_lock(&ts->lock);
+    v.alert = kap_heap_peek(&ts->table.timers);
+    const bool is_due = v.alert && v.alert->wake_ns <= v.now_ns;
+    if (is_due)
+        query_driver(&v, arena, earlier);
+    if (is_due && v.alert)
+        reconcile_row(&v);
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return is_due;
+}
+
+/* Processes the first group of a handler with `group` (groups.c), and returns the number of its rows, or 0 if no group
+ * is due. Groups wait while rows have to be reconciled at once, because those rows may join them. */
+static size_t reconcile_next_group(struct kap_topics *ts)
+{
+    struct kap_effects effects = { 0 };
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
+    const bool is_due = kap_groups_get_deadline(ts) <= now_ns && !(first && first->wake_ns == 0) &&
+                        !ts->table.topics_changed;
+    const size_t n = is_due ? kap_groups_reconcile_first(ts, now_ns, &effects) : 0;
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return n;
+}
+
+/* --- Selecting the rows to reconcile --- */
+
+/* The changes since the last scan of the rows. */
+struct causes {
+    /* `all` requires every row to be reconciled. The others mean that silences, inhibitors or on-call schedules have
+     * changed. */
+    bool all, silences, inhibition, schedules;
+};
+
+/* Returns whether muting or unmuting the row may change what is due. */
+static bool depends_on_muting(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].is_out_of_date || o->nflog[i].is_uncertain || o->nflog[i].result == KAP_RESULT_REFUSED)
+            return true;
+    const struct kap_handler *h;
+    for (size_t i = 0; o->level != KAP_LEVEL_OK && (h = kap_topic_handler_at(o->topic, i)); i++)
+        if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h) ||
+            h->rules.announces_acknowledgements)
+            return true;
+    return o->nescalations || o->state->sent_level != o->state->level;
+}
+
+/* Scans all rows, and sets the timers of those that the causes or a changed topic affect. After a change of the
+ * inhibitors the timer is delayed. An inhibited alert often ends with the same data as its inhibitor, but its recovery
+ * has a category and so waits on its way. It must arrive first, or the alert would be sent as open. */
+static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    struct kap_active_alert *o;
+    if (!c.all && !c.silences && !c.inhibition && !c.schedules && !table->topics_changed)
+        return;
+    table->scan_count++;
+    for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
+        const bool is_affected_by_silences = c.silences && depends_on_muting(o);
+        const bool has_people = c.schedules && (o->nescalations || o->has_pinned);
+        if (is_affected_by_silences ||
+            (!o->is_ended && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
+            kap_row_set_timer(ts, o, 0);
+        else if (c.inhibition && o->has_category && depends_on_muting(o))
+            kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
+    }
+    table->topics_changed = false;
+}
+
+/* Sets the timers of the rows that a changed silence names. A silence of one row may mute all rows of its alert. If the
+ * row was moved to another topic, it is found by the task in the name of its former, anonymous topic. */
+static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    struct kap_topics *ts = ctx;
+    struct kap_active_alert *other, *o = kap_row_find(ts, topic, id);
+    for (size_t at = 0; o && (other = kap_row_next_of_alert(ts, o, &at));)
+        if (depends_on_muting(other))
+            kap_row_set_timer(ts, other, 0);
+    if (o || !kap_topic_is_anonymous(topic))
+        return;
+    const char *task = topic.p + strlen("main:"), *colon = memchr(task, ':', topic.n - strlen("main:"));
+    for (size_t at = 0; (other = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), id, &at));)
+        kap_row_set_timer(ts, other, 0);
+}
+
+/* Finds out what has changed since the leader's last run, and sets the timers of the affected rows. */
+static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    const uint64_t revision = ts->schedules.revision ? ts->schedules.revision(ts->schedules.ctx) + 1 : 0;
+    /* This member has just become the leader, or the clock was set back. */
+    struct causes c = { .all = !table->is_leader || wall_ns < table->ran_ns - KAP_S,
+                        .inhibition = table->inhibition_changed,
+                        .schedules = revision != table->scanned_revision };
+    if (c.all) {
+        kap_escalation_forget_steps(ts);
+        kap_groups_forget_all(ts);
+    }
+    table->is_leader = true;
+    table->ran_ns = wall_ns;
+    table->inhibition_changed = false;
+    table->scanned_revision = revision;
+    c.silences = ts->opts.silences && kap_silences_take_changes(ts->opts.silences, wall_ns, on_silence_changed, ts);
+    schedule_affected_rows(ts, c, wall_ns);
+}
+
+void kap_topics_stop_leading(struct kap_topics *ts)
+{
+    struct kap_active_alert *o;
+    if (!ts->table.is_leader) /* Only this thread changes the flag, so reading it needs no lock. */
+        return;
+    kap_lock(&ts->lock);
+    while ((o = kap_heap_peek(&ts->table.timers)))
+        kap_row_cancel_timer(ts, o);
+    kap_groups_forget_all(ts);
+    ts->table.is_leader = false;
+    kap_unlock(&ts->lock);
+}
+
+int64_t kap_topics_run(struct kap_topics *ts, bool decides)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    int64_t next_ns = kap_tasks_poll(ts, wall_ns);
+    decides = decides && ts->opts.driver.notify;
+    kap_lock(&ts->lock);
+    kap_rows_expire(ts, wall_ns);
+    struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
+    if (decides)
+        check_for_changes(ts, wall_ns);
+    const struct kap_active_alert *first = kap_heap_peek(&ts->table.timers);
+    const bool has_due = decides && ((first && first->wake_ns <= wall_ns) || kap_groups_get_deadline(ts) <= wall_ns);
+    kap_unlock(&ts->lock);
+    kap_listed_alerts_unref(old);
+    KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
+    for (int n = 0; has_due && n < BATCH_ROWS && reconcile_next(ts, arena); n++)
+        continue;
+    for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows)
+        rows = reconcile_next_group(ts);
+    kap_lock(&ts->lock);
+    const struct kap_alert_table *table = &ts->table;
+    first = decides ? kap_heap_peek(&table->timers) : NULL;
+    next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_get_next_expiry(ts)), first ? first->wake_ns : INT64_MAX);
+    if (decides)
+        next_ns = KAP_MIN(next_ns, kap_groups_get_deadline(ts));
+    if (table->listed)
+        next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
+    if (table->is_leader && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))
+        next_ns = KAP_MIN(next_ns, wall_ns + DEFINITION_POLL_NS);
+    if (decides && (table->topics_changed || table->inhibition_changed))
+        next_ns = wall_ns;
+    kap_unlock(&ts->lock);
+    return next_ns == INT64_MAX ? INT64_MAX : KAP_MAX(next_ns - wall_ns, 0);
+}

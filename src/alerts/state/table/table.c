@@ -1,0 +1,535 @@
+/* Applies the entries of the replicated log to the alert table: events on the leader and on followers, and the results
+ * of deliveries. table.h describes the functions, and table_internal.h defines the terms.
+ *
+ * The leader logs its decision about an event as a *note*, from which followers get the same row. A note consists of:
+ * 1. a byte of flags (enum note_flag);
+ * 2. a byte with the event's `previous` and `level_before`, and the state's `sent_level`;
+ * 3. for a new event, its rule and the leader's wall-clock time;
+ * 4. the IDs of the internal handlers that get the event;
+ * 5. if the row has an active alert, the leader's decisions in it (kap_decisions_encode()). */
+#include "alerts/state/table/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/table/encoding.h"
+#include "alerts/state/lifecycle/evaluators.h"
+#include "base/memory/prefetch.h"
+#include "base/memory/mem.h"
+
+/* The flags of a note. IS_OUTDATED marks an ignored event of a replay, whose note ends after the first two bytes.
+ * IS_ENDED_BY_TABLE marks a recovery that the table has raised itself. */
+enum note_flag { IS_MUTED = 1, HAS_DECISIONS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
+
+/* Maximum number of internal handlers (`publish`, `aggregate`) that get one event. */
+enum { INTERNALS_MAX = 64 };
+
+void kap_decision_done(struct kap_decision *d)
+{
+    kap_free(d->ids);
+    kap_free(d->in_order);
+    *d = (struct kap_decision){ 0 };
+}
+
+struct internals { /* References to the internal handlers that get an event. They are run after the lock is released. */
+    struct kap_handler *v[INTERNALS_MAX];
+    size_t n;
+};
+
+static void run_internals(struct kap_topics *ts, const struct internals *in, struct kap_event *ev, int64_t now_ns)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        kap_topics_run_internal(ts, in->v[i], ev, now_ns);
+        kap_handler_unref(in->v[i]);
+    }
+}
+
+/* Adds a handler that gets the event to the decision, or to `in` if it is an internal one. */
+static void add_handler(struct kap_decision *d, struct internals *in, struct kap_handler *h)
+{
+    if (h->type->internal) {
+        if (in->n < INTERNALS_MAX)
+            in->v[in->n++] = kap_handler_ref(h);
+        return;
+    }
+    KAP_GROW(d->ids, d->cap, d->n + 1);
+    d->ids[d->n++] = h->id;
+    if (!h->type->send_many)
+        return;
+    KAP_GROW(d->in_order, d->in_order_cap, d->nin_order + 1);
+    d->in_order[d->nin_order++] = h->id;
+}
+
+/* The events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
+const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev)
+{
+    if (ev->rule)
+        return ev->rule;
+    const bool is_anonymous = kap_topic_is_anonymous(ev->topic);
+    const struct kap_alert_rule rule = {
+        .task = ev->task,
+        .node = ev->node,
+        .run = ev->run,
+        .topic = is_anonymous && t->named ? kap_sym_str(t->named) : KAP_STR(""),
+    };
+    return kap_rule_intern(&rule);
+}
+
+/* Returns the state of the ID, or NULL, and prefetches its active alert. That consists of several pieces of memory,
+ * which a flood of alerts has pushed out of the processor's caches. Fetching them together costs only one wait. */
+static struct kap_state *find_and_prefetch(const struct kap_topic *t, struct kap_str id)
+{
+    enum { LINE_BYTES = 64 };
+    struct kap_state *st = kap_state_find(t, id);
+    const struct kap_active_alert *o = st ? st->active_alert : NULL;
+    if (!o)
+        return st;
+    for (size_t at = 0; at < sizeof *o; at += LINE_BYTES)
+        kap_prefetch((const char *)o + at);
+    kap_prefetch(&o->has_pinned);
+    kap_prefetch(o->nflog);
+    kap_prefetch(o->sources);
+    kap_prefetch(o->next_ended);
+    kap_prefetch(o->prev_ended);
+    return st;
+}
+
+/* --- What every member does with a new event --- */
+
+/* The result of applying an event to its row. */
+struct applied {
+    struct kap_state *state;
+    /* The state's `level` and `sent_level` before the event. */
+    enum kap_level before, sent;
+    /* Whether the row was open before the event, and whether the event changed the row's level. */
+    bool was_open, has_changed;
+    /* The previous event came from another node or run. */
+    bool has_new_rule;
+    /* An alert with labels stays open at the same level, and only its annotations or evaluators (evaluators.h) have
+     * changed. */
+    bool is_update;
+};
+
+/* Makes the event the state of its ID, and updates the row's sources and level. `old` is the present state, or NULL. */
+static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
+                                const struct kap_event *ev, int64_t wall_ns, int64_t now_ns)
+{
+    struct kap_active_alert *o = old ? old->active_alert : NULL;
+    const enum kap_level default_level = ev->publish_count ? ev->previous : KAP_LEVEL_OK,
+                         level = o ? o->level : KAP_LEVEL_OK;
+    struct applied a = { .before = old ? old->level : default_level,
+                         .sent = old ? old->sent_level : default_level,
+                         .was_open = level };
+    if (!old && ev->is_quiet)
+        a.sent = ev->previous;
+    t->collected += !ev->is_quiet;
+    if (o) {
+        kap_table_prefetch(&ts->table.by_alert, o->alert_hash);
+        kap_sources_prepare(ts, o, ev);
+    }
+    a.state = kap_state_replace(ts, t, old, ev, a.sent, now_ns);
+    if (!o && ev->level == KAP_LEVEL_OK)
+        return a;
+    o = kap_row_ensure_active_alert(ts, t, a.state, ev->rule);
+    a.has_new_rule = o->rule != ev->rule;
+    const bool has_task_evaluator = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
+    if (has_task_evaluator)
+        kap_evaluators_drop_stale(ts, o, ev, wall_ns);
+    kap_sources_apply_event(ts, o, ev, wall_ns);
+    a.has_changed = o->level != level;
+    a.is_update = has_task_evaluator && a.was_open && !a.has_changed;
+    if (a.is_update && ev->level == KAP_LEVEL_OK)
+        kap_evaluators_show_remaining(ts, o, now_ns);
+    a.state = o->state;
+    return a;
+}
+
+/* Returns whether the event comes from a replay and is older than the state of its ID. States of the same replay do not
+ * count, because groups that share an ID are replayed one after the other. */
+static bool is_outdated(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st,
+                        const struct kap_event *ev)
+{
+    struct kap_str run;
+    return ev->is_replayed && st && st->time_ns > ev->time_ns &&
+           !(kap_encoded_event_get_run(kap_state_get_event(ts, t, st), &run) && kap_str_eq(run, ev->run));
+}
+
+bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_active_alert *o, struct kap_event *ev,
+                                     struct kap_alert_change *ret)
+{
+    if (!ts->opts.changes || o->is_published)
+        return false;
+    const struct kap_str named = kap_rule_read(o->rule).topic;
+    if (named.n && !kap_str_eq(named, kap_sym_str(o->topic->name)))
+        return false; /* The row in the named topic reports the alert. */
+    *ret = (struct kap_alert_change){ 0 };
+    ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    kap_listed_alert_init(&ret->alert, o);
+    kap_listed_alert_describe(&ret->alert, ret->ev);
+    ret->alert.former_topic = o->former_topic;
+    const struct kap_active_alert *other;
+    for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
+        if (other != o &&
+            (other->level != KAP_LEVEL_OK || other->timestamps.reached_ns[KAP_LEVEL_OK] >= o->timestamps.began_ns))
+            ret->alert.topics[ret->alert.ntopics++] = other->topic->name;
+    if (!o->past_ack)
+        return true;
+    const struct kap_past_acknowledgement *a = o->past_ack;
+    char *texts = ret->texts = kap_alloc(a->by.n + a->note.n + 1);
+    memcpy(texts, a->text, a->by.n + a->note.n);
+    ret->alert.by = kap_strn(texts, a->by.n);
+    ret->alert.note = kap_strn(texts + a->by.n, a->note.n);
+    ret->alert.by_ns = a->since_ns;
+    return true;
+}
+
+/* Updates the indexes after an event, releases the lock, and reports a changed level to the history. */
+static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_muted,
+                         int64_t wall_ns)
+{
+    struct kap_alert_change change;
+    struct kap_active_alert *o = a->state->active_alert;
+    const bool reports = a->has_changed && kap_alert_table_describe_change(ts, o, ev, &change);
+    if (o)
+        kap_row_note_change(ts, o);
+    kap_rows_expire(ts, wall_ns);
+    kap_unlock(&ts->lock);
+    if (!reports)
+        return;
+    change.is_muted = is_muted;
+    kap_alert_changes_add(ts->opts.changes, &change);
+}
+
+/* --- Notes for the followers --- */
+
+/* Appends the first two bytes of a note. `st` may be NULL. */
+static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event *ev, const struct kap_state *st)
+{
+    const char head[] = { (char)(flags | (st && st->active_alert ? HAS_DECISIONS : 0)),
+                          (char)(ev->previous | ev->level_before << 2 | (st ? st->sent_level : 0) << 4) };
+    kap_buf_addn(out, head, sizeof head);
+}
+
+/* Appends the last two parts of a note: the internal handlers, and the decisions in the active alert. */
+static void add_decisions(struct kap_buf *out, const struct internals *in, const struct kap_state *st)
+{
+    kap_add_u64(out, in->n);
+    for (size_t i = 0; i < in->n; i++)
+        add_sym(out, in->v[i]->name);
+    if (st && st->active_alert)
+        kap_decisions_encode(st->active_alert, out);
+}
+
+void kap_alert_table_write_note(const struct kap_active_alert *o, const struct kap_effect *e, struct kap_buf *out)
+{
+    add_head(out, 0, e->ev, o->state);
+    add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
+}
+
+/* --- Events on the leader --- */
+
+/* Stores the acknowledgement in the active alert at `ctx`, which has just ended. */
+static void store_past_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    kap_active_alert_set_past_ack(ctx, s->author, s->comment, s->created_ns);
+}
+
+/* Creates the notification log of a row that was loaded without one, before an event changes the row. */
+static void create_assumed_nflog(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
+{
+    struct kap_reconcile v = { .ts = ts, .alert = o, .now_ns = wall_ns };
+    kap_due_assume_nflog(&v);
+    kap_reconcile_done(&v);
+    kap_row_set_timer(ts, o, 0);
+}
+
+/* Takes the lock, and returns the event's topic. If that lacks the handlers in the task's script, it asks the driver to
+ * load them first. */
+static struct kap_topic *lock_topic_for_event(struct kap_topics *ts, const struct kap_event *ev)
+{
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
+    if (!d->load_inlines || !kap_topic_lacks_inlines_for(t, ev))
+        return t;
+    kap_unlock(&ts->lock);
+    d->load_inlines(d->ctx, ev->topic);
+    kap_lock(&ts->lock);
+    return kap_topics_get_for_event(ts, ev->topic);
+}
+
+/* Sets the event's previous levels, and the state's `sent_level`. The previous level for handlers is that of the latest
+ * event that was not muted. After a recovery that noRecoveries() suppresses, it is the level before that recovery, as
+ * in Kapacitor 1.5.7. */
+static void set_previous(const struct applied *a, struct kap_event *ev, bool is_muted)
+{
+    ev->level_before = a->before;
+    ev->previous = is_muted && a->before == KAP_LEVEL_OK && !ev->recoverable ? KAP_LEVEL_OK : a->sent;
+    a->state->sent_level = is_muted || ev->is_quiet || a->is_update ? ev->previous : ev->level;
+}
+
+/* Returns whether the handler may get the event. A mere update of an alert with labels goes only to `publish` handlers,
+ * and only if it is not a recovery. */
+static bool is_relevant_to(const struct applied *a, const struct kap_event *ev, const struct kap_handler *h)
+{
+    return !a->is_update || (h->type->passes_states && ev->level != KAP_LEVEL_OK);
+}
+
+void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
+{
+    struct internals in;
+    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
+                               .ev = ev,
+                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_state *old = find_and_prefetch(e.topic, ev->id);
+    in.n = ret->n = ret->nin_order = 0;
+    ret->is_muted = false;
+    if (is_outdated(ts, e.topic, old, ev)) {
+        e.topic->collected += !ev->is_quiet;
+        if (ret->note)
+            add_head(ret->note, IS_OUTDATED, ev, NULL);
+        kap_unlock(&ts->lock);
+        return;
+    }
+    if (old && old->active_alert && old->active_alert->is_nflog_assumed)
+        create_assumed_nflog(ts, old->active_alert, e.wall_ns);
+    ev->rule = kap_alert_table_get_rule(e.topic, ev);
+    const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
+    e.alert = a.state->active_alert;
+    e.was_open = a.was_open;
+    e.has_changed = a.has_changed;
+    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
+    ret->is_muted = e.mutes != 0;
+    set_previous(&a, ev, ret->is_muted);
+    struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
+        if (is_relevant_to(&a, ev, h) && kap_due_decide_event(ts, &e, h))
+            add_handler(ret, &in, h);
+    if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK)
+        (void)kap_due_find_acknowledgement(ts, e.alert, 0, store_past_ack, e.alert);
+    if (e.alert)
+        kap_due_finish_event(&e);
+    if (e.alert && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))
+        kap_row_set_timer(ts, e.alert, 0);
+    if (ev->is_forced)
+        a.state->end_count = (uint16_t)++ts->table.end_count;
+    if (ret->note) {
+        add_head(ret->note, (ret->is_muted ? IS_MUTED : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
+        add_sym(ret->note, ev->rule);
+        add_time(ret->note, e.wall_ns);
+        add_decisions(ret->note, &in, a.state);
+    }
+    finish_event(ts, &a, ev, ret->is_muted, e.wall_ns);
+    run_internals(ts, &in, ev, now_ns);
+}
+
+void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
+{
+    struct internals in = { .n = 0 };
+    struct kap_new_event e = { .topic = lock_topic_for_event(ts, ev),
+                               .ev = ev,
+                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_state *st = kap_state_find(e.topic, ev->id);
+    struct kap_handler *h;
+    ret->n = ret->nin_order = 0;
+    e.alert = st ? st->active_alert : NULL;
+    if (e.alert && e.alert->is_nflog_assumed)
+        create_assumed_nflog(ts, e.alert, e.wall_ns);
+    ev->level_before = ev->previous;
+    ev->is_quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
+    e.mutes = kap_due_get_mutes(ts, e.alert, ev, e.wall_ns);
+    ret->is_muted = e.mutes != 0;
+    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
+        if (!(ev->from_labels && ev->previous == ev->level) && kap_due_decide_repetition(ts, &e, h))
+            add_handler(ret, &in, h);
+    if (e.alert) {
+        kap_row_note_change(ts, e.alert);
+        kap_row_set_timer(ts, e.alert, 0);
+    }
+    if (ret->note) {
+        add_head(ret->note, 0, ev, st);
+        add_decisions(ret->note, &in, st);
+    }
+    kap_unlock(&ts->lock);
+}
+
+/* --- Events on followers --- */
+
+void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new,
+                                  int64_t now_ns)
+{
+    struct internals in;
+    struct kap_reader r = { .in = note };
+    const unsigned flags = kap_get_byte(&r, "flags"), levels = kap_get_byte(&r, "levels");
+    in.n = 0;
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_get_for_event(ts, ev->topic);
+    struct applied a = { .state = find_and_prefetch(t, ev->id) };
+    t->collected += flags & IS_OUTDATED && !ev->is_quiet;
+    if (r.bad || flags & IS_OUTDATED || (!is_new && !a.state)) {
+        kap_unlock(&ts->lock);
+        return;
+    }
+    ev->rule = is_new ? get_sym(&r) : a.state->active_alert ? a.state->active_alert->rule : NULL;
+    ev->rule = kap_alert_table_get_rule(t, ev);
+    const int64_t wall_ns = is_new ? get_wall_time(&r) : kap_clock_wall(ts->opts.clock);
+    if (is_new)
+        a = set_state(ts, t, a.state, ev, wall_ns, now_ns);
+    ev->previous = (enum kap_level)(levels & 3);
+    ev->level_before = (enum kap_level)(levels >> 2 & 3);
+    a.state->sent_level = (enum kap_level)(levels >> 4 & 3);
+    for (size_t left = kap_get_count(&r, "handlers"); left > 0 && !r.bad; left--) {
+        struct kap_handler *h = kap_topic_find_handler(t, get_sym(&r));
+        if (h && h->type->internal && in.n < INTERNALS_MAX)
+            in.v[in.n++] = kap_handler_ref(h);
+    }
+    if (flags & HAS_DECISIONS)
+        kap_decisions_decode(kap_row_ensure_active_alert(ts, t, a.state, ev->rule), &r);
+    if (flags & IS_ENDED_BY_TABLE)
+        a.state->end_count = (uint16_t)++ts->table.end_count;
+    finish_event(ts, &a, ev, flags & IS_MUTED, wall_ns);
+    run_internals(ts, &in, ev, now_ns);
+}
+
+/* --- Results of deliveries --- */
+
+/* The handler ID under which a former destination gets its recovery: "HANDLER@ADDRESS". */
+#define FORMER_FORMAT "%.*s@%016llx"
+
+void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_entry *r, struct kap_buf *name)
+{
+    KAP_AUTO_BUF struct kap_buf own = { 0 };
+    name = name ? name : &own;
+    kap_buf_addf(name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)), (unsigned long long)r->destination.address);
+    if (!r->destination.options || kap_map_get(ts->table.former_destinations, kap_buf_str(name)))
+        return;
+    struct kap_former_destination *f = KAP_NEW(struct kap_former_destination);
+    f->options = r->destination.options;
+    (void)kap_map_put(ts->table.former_destinations, kap_buf_str(name), f);
+}
+
+/* Returns the notification log entry that a result belongs to, or NULL. A handler may have several entries. The one
+ * with this pending notification is preferred, since the entry of a former address may have had the same tag. If a
+ * later notification has replaced it, the newest entry counts. The result of a grouped message applies only to its own
+ * group. */
+static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_alert *o,
+                                                     const struct kap_notification_result *n)
+{
+    struct kap_nflog_entry *found = NULL;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        struct kap_nflog_entry *r = &o->nflog[i];
+        KAP_AUTO_BUF struct kap_buf name = { 0 };
+        if (n->group && n->group != r->destination.address)
+            continue;
+        if (r->is_to_former_address)
+            kap_buf_addf(&name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)),
+                         (unsigned long long)r->destination.address);
+        if (!kap_str_eq(r->is_to_former_address ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
+            continue;
+        if (r->tag == n->tag && kap_nflog_is_pending(r))
+            return r;
+        found = found && found->queued_ns > r->queued_ns ? found : r;
+    }
+    return found;
+}
+
+/* Records the result in the entry. Returns true if the row has to be reconciled. */
+static bool apply_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
+{
+    const bool is_latest = r->tag == n->tag && kap_nflog_is_pending(r);
+    if (n->result == KAP_RESULT_SENT)
+        r->possible_levels = 0;
+    else
+        kap_nflog_add_levels(r, 1U << n->level);
+    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_from_reconcile))
+        r->confirmed_level = n->level;
+    if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
+        r->was_acknowledged = r->is_acknowledged = r->is_acknowledged && n->level != KAP_LEVEL_OK;
+    if (!is_latest)
+        return false;
+    r->result = n->result;
+    r->is_uncertain |= n->result == KAP_RESULT_NONE && r->is_from_reconcile;
+    if (n->result == KAP_RESULT_REFUSED) {
+        r->level = r->confirmed_level;
+        r->is_open = r->confirmed_level != KAP_LEVEL_OK;
+        /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
+        r->is_uncertain |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
+    }
+    return r->is_uncertain || n->result == KAP_RESULT_REFUSED;
+}
+
+/* Updates the result that the list of alerts shows, and returns whether it changed. The first success at a level is
+ * kept, whereas a failure may be replaced by a success. */
+static bool update_listed_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
+                                 const struct kap_notification_result *n)
+{
+    if (n->level != o->level || n->result == KAP_RESULT_NONE || r->listed_result == KAP_RESULT_SENT ||
+        r->listed_result == n->result)
+        return false;
+    r->listed_result = n->result;
+    r->is_unanswered = false;
+    r->listed_result_ns = n->wall_ns;
+    return true;
+}
+
+bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
+{
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_find(ts, n->row.topic);
+    const struct kap_state *st = t ? find_and_prefetch(t, n->row.id) : NULL;
+    struct kap_active_alert *o = st ? st->active_alert : NULL;
+    struct kap_nflog_entry *r = o ? find_entry_for_result(o, n) : NULL;
+    const bool is_list_changed = r && update_listed_result(o, r, n);
+    if (t && kap_is_contact(n->handler))
+        kap_escalation_note_attempt(ts, t, n);
+    /* Followers learn of a failed attempt only if the listed result changes and the row is logged. Otherwise the
+     * attempt must not change the row. */
+    if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
+        const bool needs_reconcile = apply_result(r, n);
+        if (needs_reconcile || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
+            kap_row_set_timer(ts, o, 0);
+        kap_row_note_change(ts, o);
+    }
+    kap_unlock(&ts->lock);
+    return is_list_changed;
+}
+
+bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
+{
+    bool found = false;
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        found |= o->nflog[i].confirmed_level != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
+    kap_unlock(&ts->lock);
+    return found;
+}
+
+/* Returns the bits (1 << level) of the levels at which other rows with the same task and event ID are open at the
+ * destination. */
+static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                   struct kap_destination to)
+{
+    unsigned levels = 0;
+    const struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.by_alert, o->alert_hash, &at));)
+        for (size_t i = 0; other != o && other->alert_hash == o->alert_hash && i < other->nflog_count; i++)
+            if (other->nflog[i].destination.options == to.options && other->nflog[i].confirmed_level == other->level)
+                levels |= 1U << other->level;
+    return levels;
+}
+
+unsigned kap_topics_find_levels_to_end(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    const unsigned others = 0xeU & ~(1U << ev->level);
+    const struct kap_notification_result n = { .handler = handler,
+                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
+    unsigned levels = ev->previous == KAP_LEVEL_OK ? 0 : others;
+    if (!ts)
+        return levels;
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *r = o ? find_entry_for_result(o, &n) : NULL;
+    if (r && (kap_nflog_get_levels(r) || ev->level != KAP_LEVEL_OK))
+        levels = kap_nflog_get_levels(r) & others & ~find_shared_levels(ts, o, r->destination);
+    kap_unlock(&ts->lock);
+    return levels;
+}

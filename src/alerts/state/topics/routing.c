@@ -1,0 +1,306 @@
+/* Evaluates which handlers of a topic match an alert, without sending anything or changing the state of their `match`
+ * expressions. This serves three purposes: *fallback* handlers, which get only what no other handler matches; the
+ * warning about open alerts that no handler matches; and the route of an imagined alert. routing.h and
+ * topics_internal.h declare the functions. */
+#include "alerts/state/topics/routing.h"
+
+#include "alerts/notify/service.h"
+#include "alerts/state/table/table_internal.h"
+#include "base/daemon/quarantine.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+
+/* Returns whether the handler's `match` accepts the event. It is false while the handler is in quarantine. */
+static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
+{
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    return !h->match || (!kap_is_quarantined(&work) && kap_match_try_event(h->match, ev));
+}
+
+/* Returns whether the handler would match the event as the start of a new alert. So a handler with changed() in its
+ * `match` stays responsible for an alert while the level stays the same. */
+static bool is_responsible(const struct kap_handler *h, const struct kap_event *ev)
+{
+    struct kap_event first = kap_event_borrow(ev);
+    first.previous = first.level_before = KAP_LEVEL_OK;
+    return !h->disabled && would_match(h, &first);
+}
+
+/* Returns whether the handler publishes to no topic, which is how alerts are dropped on purpose. */
+static bool drops_alerts(const struct kap_handler *h)
+{
+    return strcmp(h->type->kind, "publish") == 0 && kap_handler_get_targets(h).n == 0;
+}
+
+/* --- Fallback handlers --- */
+
+/* Returns the first handler of the topic that is responsible for the event and is not a fallback, or NULL. */
+static const struct kap_handler *find_responsible(const struct kap_topic *t, const struct kap_event *ev)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if (!h->rules.is_fallback && is_responsible(h, ev))
+            break;
+    return h;
+}
+
+/* A fallback does not match a recovery, because the notification log decides who gets that. The exception is a quiet
+ * recovery, which is not recorded there and only updates the state of other topics. */
+bool kap_topic_needs_fallback(const struct kap_topic *t, const struct kap_event *ev)
+{
+    return ev->level == KAP_LEVEL_OK ? ev->is_quiet : !find_responsible(t, ev);
+}
+
+bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_handler *h, const char *match,
+                                const struct kap_event *ev, struct kap_buf *out)
+{
+    const struct kap_handler *other = h->rules.is_fallback ? find_responsible(t, ev) : NULL;
+    if (other) {
+        kap_buf_addf(out, "it is a fallback, and %s matches", other->name->s);
+        return true;
+    }
+    if (would_match(h, ev))
+        return false;
+    kap_buf_addf(out, "its match is %s", match);
+    kap_match_write_values(h->match, ev, out);
+    return true;
+}
+
+/* --- Alerts that no handler matches --- */
+
+/* Returns whether any destination has accepted the open alert at its present level or a higher one. */
+static bool was_sent(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (o->nflog[i].is_open && o->nflog[i].confirmed_level >= o->level)
+            return true;
+    return false;
+}
+
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o)
+{
+    bool has_entry = false;
+    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates || drops_alerts(h))
+        return false;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
+        if (r->handler != h->name)
+            continue;
+        const bool has_lower_level = r->result == KAP_RESULT_SENT && r->confirmed_level < o->state->level;
+        if (r->is_out_of_date || r->is_uncertain || r->result == KAP_RESULT_REFUSED || (r->is_open && !has_lower_level))
+            return false;
+        has_entry = true;
+    }
+    return has_entry || h->type->internal || h->rules.deliver < KAP_DELIVER_NEWEST;
+}
+
+/* Returns whether the handler has missed the alert, for example because it was defined later. A row with an empty
+ * notification log was raised in a topic without handlers, which is not worth a warning, so there only a fallback
+ * counts. */
+static bool came_too_late(const struct kap_handler *h, const struct kap_active_alert *o)
+{
+    return (o->nflog_count || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
+}
+
+/* Returns whether a handler of the row's topic gets the alert now or may get it later. A handler may wait on purpose
+ * until the alert is critical, or has lasted for some time. `publish` handlers count only with `counts_publish`. */
+static bool has_receiver(const struct kap_active_alert *o, const struct kap_event *ev, bool counts_publish)
+{
+    const struct kap_handler *h;
+    struct kap_event later = kap_event_borrow(ev), worse = kap_event_borrow(ev);
+    later.duration_ns = worse.duration_ns = INT64_MAX;
+    worse.level = KAP_LEVEL_CRITICAL;
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
+        if ((counts_publish || !h->type->passes_states || drops_alerts(h)) &&
+            (is_responsible(h, ev) ? ev->is_quiet || !came_too_late(h, o)
+                                   : is_responsible(h, &later) || is_responsible(h, &worse)))
+            return true;
+    return false;
+}
+
+/* An alert with labels counts only if it is critical. As a warning it can never become critical, because its severity
+ * is one of the labels that identify it. */
+bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
+{
+    if (o->level < KAP_LEVEL_WARNING || !o->topic->ndefined || was_sent(o) || kap_rule_is_stopped(ts, o->rule))
+        return false;
+    for (size_t i = 0; i < o->topic->ndefined; i++)
+        if (!o->topic->defined[i].handler->match && !came_too_late(o->topic->defined[i].handler, o))
+            return false;
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    const struct kap_active_alert *row;
+    ev->level = o->level;
+    bool is_unmatched = !ev->is_internal_only && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
+    for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
+        is_unmatched = row->level == KAP_LEVEL_OK ||
+                       !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));
+    is_unmatched = is_unmatched && !kap_due_get_mutes(ts, o, ev, wall_ns);
+    kap_event_unref(ev);
+    return is_unmatched;
+}
+
+/* Returns whether the handler's `match` can be evaluated for the event. It cannot while the handler is in
+ * quarantine. */
+static bool can_evaluate(const struct kap_handler *h, const struct kap_event *ev)
+{
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    return !h->match || (!kap_is_quarantined(&work) && kap_match_can_evaluate(h->match, ev));
+}
+
+/* Returns whether all handlers of the row's topic leave the alert out on purpose. As in has_receiver(), a `match` is
+ * also tried with the alert at its worst, because a condition on the level or the duration may hide a missing tag. A
+ * `publish` handler that matches leaves the decision to the topics that it publishes to. */
+static bool is_left_out_on_purpose(const struct kap_active_alert *o, const struct kap_event *ev)
+{
+    const struct kap_handler *h;
+    struct kap_event worst = kap_event_borrow(ev);
+    worst.previous = worst.level_before = KAP_LEVEL_OK;
+    worst.level = KAP_LEVEL_CRITICAL;
+    worst.duration_ns = INT64_MAX;
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
+        if (h->disabled)
+            continue;
+        if (is_responsible(h, ev) ? !h->type->passes_states || came_too_late(h, o)
+                                  : !can_evaluate(h, ev) || !can_evaluate(h, &worst))
+            return false;
+    }
+    return true;
+}
+
+bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
+    const struct kap_active_alert *row;
+    bool is_filtered = true;
+    ev->level = o->level;
+    for (size_t at = 0; is_filtered && (row = kap_row_next_of_alert(ts, o, &at));)
+        is_filtered = row->level == KAP_LEVEL_OK || is_left_out_on_purpose(row, ev);
+    kap_event_unref(ev);
+    return is_filtered;
+}
+
+/* --- The route of an imagined alert --- */
+
+/* The state of writing a route. `ev` has the topic that is being written. */
+struct route {
+    struct kap_topics *ts;
+    struct kap_event ev;
+    struct kap_json *j;
+    int64_t wall_ns;
+    /* Topics that the event reaches, each once. The list grows while `publish` handlers are written. */
+    const struct kap_topic **topics;
+    size_t ntopics, cap;
+    /* A handler other than `publish` would be notified. */
+    bool reaches_somebody;
+};
+
+struct kap_strings kap_handler_get_targets(const struct kap_handler *h)
+{
+    if (strcmp(h->type->kind, "publish") != 0)
+        return (struct kap_strings){ 0 };
+    return *(const struct kap_strings *)((const char *)h->options + h->type->props[0].offset);
+}
+
+static void add_topic(struct route *r, struct kap_str name)
+{
+    const struct kap_topic *t = kap_topics_find(r->ts, name);
+    if (!t)
+        return;
+    for (size_t i = 0; i < r->ntopics; i++)
+        if (r->topics[i] == t)
+            return;
+    KAP_GROW(r->topics, r->cap, r->ntopics + 1);
+    r->topics[r->ntopics++] = t;
+}
+
+/* Appends why a matching handler would still not be notified, and returns true. Returns false if nothing prevents it.
+ * `out` must be empty. */
+static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
+{
+    const unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns);
+    struct kap_handler_env env;
+    struct kap_error err;
+    kap_topics_get_env(r->ts, h->type, &env);
+    if (h->disabled)
+        kap_buf_adds(out, "disable-handlers contains its kind");
+    else if (drops_alerts(h))
+        kap_buf_adds(out, "it drops the alert on purpose");
+    else if (kap_service_choose(h->type, h->options, &env, &err) != KAP_OK)
+        kap_buf_adds(out, err.msg);
+    else if (!kap_handler_is_in_hours(h, r->wall_ns))
+        kap_buf_adds(out, "outside the hours of the handler");
+    else if ((mutes & KAP_MUTED_SILENCE) && !h->rules.ignores_silences)
+        kap_buf_adds(out, "a silence matches the alert");
+    return out->n > 0;
+}
+
+/* Appends the people of a schedule, as in "schedule ops: ann, then ben, eva". Returns false if it has nobody or does
+ * not exist. */
+static bool write_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
+{
+    const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_get_steps(r->ts, schedule, r->wall_ns)
+                                                           : NULL;
+    size_t n = 0;
+    kap_buf_addf(out, "schedule %.*s", KAP_STR_ARG(schedule));
+    for (size_t i = 0; steps && i < steps->n; i++)
+        for (size_t k = 0; k < steps->v[i].n; k++, n++)
+            kap_buf_addf(out, "%s%.*s", n == 0 ? ": " : k ? ", " : ", then ", KAP_STR_ARG(steps->v[i].v[k].id));
+    if (n == 0)
+        kap_buf_adds(out, steps ? " has nobody on call" : " does not exist");
+    return n > 0;
+}
+
+/* Writes one element of "receivers", and adds the topics that the handler publishes to. `match` is the text of its
+ * expression. */
+static void write_receiver(struct route *r, const struct kap_topic *t, const struct kap_handler *h, const char *match)
+{
+    KAP_AUTO_BUF struct kap_buf detail = { 0 };
+    const struct kap_strings targets = kap_handler_get_targets(h);
+    const bool is_notified = !kap_topic_explain_mismatch(t, h, match, &r->ev, &detail) &&
+                             !explain_obstacle(r, h, &detail) &&
+                             (!h->type->escalates || write_people(r, *(const struct kap_str *)h->options, &detail));
+    for (size_t i = 0; is_notified && i < targets.n; i++) {
+        kap_buf_addf(&detail, "%s%.*s", i ? ", " : "publishes to ", KAP_STR_ARG(targets.v[i]));
+        add_topic(r, targets.v[i]);
+    }
+    if (detail.n == 0 && h->rules.is_fallback)
+        kap_buf_adds(&detail, "no other handler matches");
+    r->reaches_somebody |= is_notified && !h->type->passes_states;
+    kap_json_object(r->j);
+    kap_json_member_str(r->j, "topic", r->ev.topic);
+    kap_json_member_str(r->j, "handler", h->id);
+    kap_json_member_cstr(r->j, "kind", h->type->kind);
+    kap_json_member_bool(r->j, "notified", is_notified);
+    kap_json_member_str(r->j, "detail", kap_buf_str(&detail));
+    kap_json_object_end(r->j);
+}
+
+void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
+{
+    struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
+    kap_json_member_array(j, "receivers");
+    kap_lock(&ts->lock);
+    add_topic(&r, ev->topic);
+    for (size_t i = 0; i < r.ntopics; i++) {
+        const struct kap_topic *t = r.topics[i];
+        r.ev.topic = kap_sym_str(t->name);
+        for (size_t k = 0; k < t->ninlines; k++)
+            write_receiver(&r, t, t->inlines[k], "");
+        for (size_t k = 0; k < t->ndefined; k++)
+            write_receiver(&r, t, t->defined[k].handler, t->defined[k].spec.match);
+    }
+    kap_unlock(&ts->lock);
+    kap_json_array_end(j);
+    kap_json_member_bool(j, "reaches-somebody", r.reaches_somebody);
+    kap_free(r.topics);
+}
+
+void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
+                          void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    for (size_t i = 0; t && i < t->ndefined; i++)
+        fn(ctx, &t->defined[i].spec);
+    kap_unlock(&ts->lock);
+}

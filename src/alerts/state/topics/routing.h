@@ -1,0 +1,24 @@
+/* Finds out which handlers an alert would go to, without sending anything. The API uses this to show the route of an
+ * imagined alert, and to validate the handlers of a topic. Any thread may call these functions, unless a comment says
+ * otherwise. */
+#ifndef KAP_ALERTS_STATE_ROUTING_H
+#define KAP_ALERTS_STATE_ROUTING_H
+
+#include "alerts/state/topics/topics.h"
+
+/* Writes the members "receivers" and "reaches-somebody" into the open JSON object, for a new alert with this event. It
+ * includes the topics that `publish` handlers would pass the event to. */
+void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j);
+/* Calls `fn` with the definition of each defined handler of the topic. `fn` must not call the registry of topics. */
+void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
+                          void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx);
+/* Returns the topics to which a `publish` handler passes events. The list is empty for other kinds, and belongs to the
+ * handler. */
+struct kap_strings kap_handler_get_targets(const struct kap_handler *h);
+
+struct kap_active_alert;
+/* Returns whether the handler was not sent the open alert, and will not be sent it before the alert's next event. The
+ * caller holds the lock of the topics. */
+bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o);
+
+#endif

@@ -1,0 +1,143 @@
+/* Explains to users why a handler of a topic is not sent the latest event of an alert, or an event from the history. It
+ * implements kap_topics_each_receiver() and kap_topics_each_past_receiver() of topics.h. It checks the conditions that
+ * due_notifications.c applies, but changes nothing. */
+#include "alerts/state/table/table_internal.h"
+
+#include "alerts/state/grouping/groups.h"
+#include "alerts/state/topics/routing.h"
+#include "base/memory/mem.h"
+
+/* The event that is explained, with its topic and the time at which the handlers' hours are checked. */
+struct query {
+    const struct kap_topic *topic;
+    const struct kap_event *ev;
+    int64_t wall_ns;
+    struct kap_topics *ts;
+    /* Active alert of the event's row. It is NULL if the event is from the history, or if the row has none. */
+    const struct kap_active_alert *alert;
+};
+
+/* Appends what inhibits the event. */
+static enum kap_unsent_reason explain_inhibition(const struct query *v, struct kap_buf *out)
+{
+    struct kap_str id;
+    const struct kap_active_alert *source = kap_inhibitions_find_source(v->ts, v->ev, &id);
+    if (source)
+        kap_buf_addf(out, "%.*s inhibits it (inhibition %.*s)", KAP_STR_ARG(kap_state_id(source->state)),
+                     KAP_STR_ARG(id));
+    else
+        kap_buf_adds(out, "another alert inhibits its category");
+    return KAP_UNSENT_INHIBITED;
+}
+
+/* Returns the first reason why the handler is not sent the event, and may append an explanation to `mismatch`. `match`
+ * is the text of the handler's expression. */
+static enum kap_unsent_reason find_unsent_reason(const struct query *v, const struct kap_handler *h, const char *match,
+                                                 struct kap_buf *mismatch)
+{
+    if (h->disabled)
+        return KAP_UNSENT_DISABLED;
+    if (!kap_handler_is_in_hours(h, v->wall_ns))
+        return KAP_UNSENT_HOURS;
+    const uint64_t address = kap_handler_has_groups(h) ? kap_group_find_address(h, v->ev) : h->destination.address;
+    const struct kap_nflog_entry *r = v->alert ? kap_nflog_find(v->alert, h->name, address) : NULL;
+    if (r && kap_due_is_refused(r, h))
+        return KAP_UNSENT_REFUSED;
+    if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
+        return KAP_UNSENT_MATCH;
+    if (v->alert && kap_inhibitors_mute_event(v->ts, v->ev))
+        return explain_inhibition(v, mismatch);
+    if (v->alert && v->alert->level && kap_rule_is_stopped(v->ts, v->alert->rule))
+        return KAP_UNSENT_STOPPED;
+    if (r && r->is_out_of_date && kap_handler_has_groups(h) &&
+        !kap_due_is_muted(h, kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))) {
+        kap_groups_explain_wait(h, v->ev, mismatch);
+        return KAP_UNSENT_MATCH;
+    }
+    if (r && r->result == KAP_RESULT_QUEUED && r->level == v->alert->level) {
+        kap_buf_adds(mismatch, "it is waiting in the handler's queue");
+        return KAP_UNSENT_MATCH;
+    }
+    if (!v->alert || v->ev->is_quiet || v->ev->is_internal_only || !kap_handler_has_missed_row(h, v->alert) ||
+        kap_due_get_mutes(v->ts, v->alert, v->ev, v->wall_ns))
+        return KAP_UNSENT_NO_REASON;
+    kap_buf_adds(mismatch, "it did not exist or match at the alert's latest event, and waits for the next one");
+    return KAP_UNSENT_MATCH;
+}
+
+/* The context of report_contact(): the caller's callback, and what to report for each contact. */
+struct contacts {
+    void (*fn)(void *ctx, const struct kap_topic_receiver *r);
+    void *ctx;
+    const char *kind;
+    enum kap_unsent_reason reason;
+    const char *mismatch;
+};
+
+/* Returns whether the row has notified any person's contact, whose IDs are the only ones with a slash. `o` may be
+ * NULL. */
+static bool has_contacts(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        if (memchr(o->nflog[i].handler->s, '/', o->nflog[i].handler->n))
+            return true;
+    return false;
+}
+
+static void report_contact(void *ctx, struct kap_str contact)
+{
+    const struct contacts *c = ctx;
+    c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, c->mismatch, c->reason });
+}
+
+/* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
+ * apply and has notified nobody. These get the reason KAP_UNSENT_TURN by default, and the caller knows from the
+ * delivery results which of them were notified. */
+static void report_handler(const struct query *v, const struct kap_handler *h, const char *match,
+                           void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
+    const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
+    const struct kap_schedules *e = &v->ts->schedules;
+    struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
+                          kap_buf_str(&mismatch).p };
+    if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
+        e->contacts(e->ctx, *(const struct kap_str *)h->options, report_contact, &c);
+    else
+        fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, c.mismatch, reason });
+}
+
+static void report_all_handlers(const struct query *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r),
+                                void *ctx)
+{
+    const struct kap_topic *t = v->topic;
+    for (size_t i = 0; i < t->ninlines; i++)
+        report_handler(v, t->inlines[i], "", fn, ctx);
+    for (size_t i = 0; i < t->ndefined; i++)
+        report_handler(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
+}
+
+void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                              void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    struct kap_event *ev = NULL;
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
+    if (st && kap_event_decode(st->active_alert ? kap_row_get_representative(ts, st->active_alert)
+                                                : kap_state_get_event(ts, t, st),
+                               &ev, NULL) == KAP_OK)
+        report_all_handlers(&(struct query){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->active_alert }, fn, ctx);
+    kap_event_unref(ev);
+    kap_unlock(&ts->lock);
+}
+
+void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event *ev, int64_t wall_ns,
+                                   void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, ev->topic);
+    if (t)
+        report_all_handlers(&(struct query){ t, ev, wall_ns, ts, NULL }, fn, ctx);
+    kap_unlock(&ts->lock);
+}

@@ -1,0 +1,623 @@
+/* The routes by which users act on open alerts, and the functions of alert_acknowledge.h:
+ *
+ * - POST /alerts/take acknowledges alerts. An acknowledgement is stored as a silence of the kind "on-it", which has the
+ *   user's name and lists the alerts.
+ * - POST /alerts/release removes alerts from their acknowledgements.
+ * - POST /alerts/end and /alerts/escalate send commands to the leader, which ends the alerts or moves them to the next
+ *   step of their on-call schedule.
+ *
+ * All four name their *targets* in the same way: as a list of topics and event IDs, as an incident, or by the key of a
+ * folded row (alert_fold.h). */
+#include "api/console/alerts/alert_acknowledge.h"
+
+#include "api/console/alerts/alert_incident.h"
+#include "api/console/alerts/alert_retire.h"
+#include "api/v1/resource.h"
+
+#include "base/daemon/actor.h"
+#include "cluster/alerts/alerts_api.h"
+#include "oncall/oncall.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/threads/lock.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/numbers/uuid.h"
+#include "config/definitions/silences.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+#include <openssl/evp.h>
+
+enum { NOTE_MAX = 4000 }; /* Maximum length of a note, in bytes. */
+
+/* Serializes acknowledgements, so that the second of two simultaneous users sees the acknowledgement of the first. */
+static kap_mutex acknowledge_lock = KAP_MUTEX("console/alert_take");
+
+/* The alerts that a request acts on. */
+struct targets {
+    const struct kap_api *api;
+    /* The request, or NULL in the functions of the header. */
+    struct kap_request *rq;
+    /* The alerts as a silence lists them, with one entry for each topic of an alert. */
+    json_t *entries;
+    /* Number of alerts. */
+    size_t nalerts;
+    /* The latest time at which one of the alerts left OK. */
+    int64_t open_ns;
+    /* The flags that each element of `entries` gets. */
+    struct kap_silence_alert entry_flags;
+    /* When the acknowledgement expires, or 0 if it does not. */
+    int64_t expires_ns;
+    /* Sends a command for one alert, and returns false if the command does not apply to it. NULL if the request is
+     * about acknowledgements. */
+    bool (*send_command)(const struct targets *t, const struct kap_listed_alert *a);
+    /* The user who sends the commands. */
+    struct kap_str by;
+};
+
+/* --- Finding the targets --- */
+
+static json_t *make_json_string(struct kap_str s)
+{
+    return json_stringn(s.p, s.n);
+}
+
+/* Adds an alert to the targets. For a command, also sends it and notes the alert for the audit. */
+static void add_target(struct targets *t, const struct kap_listed_alert *a)
+{
+    if (t->send_command && !t->send_command(t, a))
+        return;
+    if (t->send_command)
+        kap_actor_note_subject("alert", kap_sym_str(a->topics[0]), a->id);
+    kap_listed_alert_add_to_silence(a, t->entry_flags, t->entries);
+    /* An acknowledgement that is to be removed or replaced may still name the alert by its former topic. */
+    if (a->former_topic) {
+        struct kap_listed_alert former = *a;
+        former.topics[0] = a->former_topic;
+        former.ntopics = 1;
+        kap_listed_alert_add_to_silence(&former, t->entry_flags, t->entries);
+    }
+    t->nalerts++;
+    t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
+}
+
+/* Adds the open alerts that `list` names by topic and event ID. Responds with an error and returns false if the list is
+ * invalid, or if `must_be_open` is set and one of them is not open. No alert is added in that case. */
+static bool add_named_alerts(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
+{
+    const json_t *v;
+    size_t i;
+    if (!json_is_array(list) || json_array_size(list) == 0) {
+        kap_reply_error(
+            t->rq, 400,
+            "\"alerts\" must be a list of {\"topic\": .., \"id\": ..}, \"incident\" the ID of one, or \"fold\" "
+            "the key of a row");
+        return false;
+    }
+    KAP_AUTO_FREE const struct kap_listed_alert **open = KAP_ARRAY(const struct kap_listed_alert *,
+                                                                   json_array_size(list));
+    size_t n = 0;
+    json_array_foreach(list, i, v)
+    {
+        const struct kap_str topic = kap_json_get_str(v, "topic"), id = kap_json_get_str(v, "id");
+        const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
+        if (a && !a->ended_ns) {
+            open[n++] = a;
+        } else if (must_be_open) {
+            kap_reply_error(t->rq, 404, "there is no open alert \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id),
+                            KAP_STR_ARG(topic));
+            return false;
+        }
+    }
+    for (i = 0; i < n; i++)
+        add_target(t, open[i]);
+    return true;
+}
+
+/* Adds the open alerts of a folded row or an incident, as a list with the same filter, state and level shows them.
+ * `fold` is the row's key or the incident's ID. "taken-by" in the body keeps only the alerts that this user has
+ * acknowledged. */
+static enum kap_status add_row_alerts(struct targets *t, struct alert_selection *s, const json_t *body,
+                                      struct kap_str fold, struct kap_error *err)
+{
+    const struct kap_str taken_by = kap_json_get_str(body, "taken-by");
+    size_t n = 0;
+    for (size_t i = 0; i < s->n; i++)
+        if (taken_by.n == 0 || kap_str_eq(s->items[i].ack_by, taken_by))
+            s->items[n++] = s->items[i];
+    s->n = n;
+    t->entry_flags.covers_incident = alert_is_incident_id(fold) || kap_json_get_str(body, "incident").n;
+    if (t->entry_flags.covers_incident)
+        KAP_TRY(alert_keep_incident(s, fold, err));
+    else
+        KAP_TRY(alert_fold_keep_row(fold, s->items, &s->n, s->arena, err));
+    /* Commands take the lock of the alerts, which comes before that of the incidents in the lock order. */
+    alert_unlock_incidents(s);
+    for (size_t i = 0; i < s->n; i++)
+        if (!s->items[i].alert->ended_ns)
+            add_target(t, s->items[i].alert);
+    return KAP_OK;
+}
+
+/* Sends the command that ends the alert. */
+static bool send_end_command(const struct targets *t, const struct kap_listed_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_alert_retire_if_silent(t->api, a, t->by);
+    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
+    kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
+    return true;
+}
+
+/* Counts an upcoming escalation step, unless it is the first step of the round. */
+static void count_step(void *ctx, const struct kap_next_step *s)
+{
+    *(size_t *)ctx += s->step > 0;
+}
+
+/* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
+static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
+{
+    bool has_steps = false;
+    for (size_t i = 0; i < a->nescalations; i++) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        size_t n = 0;
+        kap_topics_each_next_step(t->api->topics, &a->escalations[i], count_step, &n);
+        kap_command_escalate(a->id, &a->escalations[i], &command);
+        if (n)
+            kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
+        has_steps |= n > 0;
+    }
+    return has_steps;
+}
+
+/* Adds the alerts that the request's body names. Responds with an error and returns false if the body is invalid, or if
+ * `must_be_open` is set and no target was found. */
+static bool find_targets(struct targets *t, const json_t *body, bool must_be_open)
+{
+    const struct kap_str incident = kap_json_get_str(body, "incident"),
+                         fold = incident.n ? incident : kap_json_get_str(body, "fold"),
+                         state = kap_json_get_str(body, "state");
+    const struct kap_alert_query q = { .filter = kap_json_get_str(body, "filter"),
+                                       .state = state.n ? state : KAP_STR("free,taken,silenced"),
+                                       .level = kap_json_get_str(body, "level"),
+                                       .fold = fold };
+    struct alert_selection s;
+    struct kap_error err;
+    if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        return false;
+    }
+    bool good = true;
+    if (fold.n && add_row_alerts(t, &s, body, fold, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        good = false;
+    } else if (!fold.n) {
+        good = add_named_alerts(t, s.listing, json_object_get(body, "alerts"), must_be_open);
+    }
+    alert_select_done(&s);
+    if (good && t->nalerts == 0 && must_be_open) {
+        kap_reply_error(t->rq, 404,
+                        t->send_command == send_escalate_command ? "none of these alerts has a further step"
+                                                                 : "none of these alerts is open");
+        good = false;
+    }
+    return good;
+}
+
+/* Calls `fn` with the current acknowledgement of the alert that `entry` names, if there is one. */
+static void find_acknowledgement(const struct targets *t, const json_t *entry,
+                                 void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                                 void *ctx)
+{
+    const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
+    struct kap_alert_timestamps timestamps;
+    (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
+    (void)kap_silences_find_ack(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &timestamps,
+                                kap_clock_wall(t->api->clock), fn, ctx);
+}
+
+/* A search for an acknowledgement by another user, for the option "if-free". */
+struct conflict_search {
+    struct kap_request *rq;
+    struct kap_str by; /* The user who makes the request. */
+    bool found;
+};
+
+/* Responds with 409 for the first acknowledgement that is another user's. */
+static void report_conflict(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct conflict_search *r = ctx;
+    if (r->found || kap_str_eq(s->author, r->by))
+        return;
+    r->found = true;
+    kap_reply_error(r->rq, 409, "%.*s is on \"%.*s\" already", KAP_STR_ARG(s->author), KAP_STR_ARG(a->event));
+}
+
+/* Returns true if no other user has acknowledged any of the targets. Otherwise responds with 409. */
+static bool check_no_conflict(const struct targets *t, struct kap_str by)
+{
+    struct conflict_search r = { .rq = t->rq, .by = by };
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->entries, i, v)
+    {
+        find_acknowledgement(t, v, report_conflict, &r);
+    }
+    return !r.found;
+}
+
+/* --- Removing acknowledgements --- */
+
+/* The removal of alerts from the silences that acknowledge them. */
+struct removal {
+    struct kap_map *alerts; /* The alerts to remove, with keys from make_key(). */
+    const json_t *kept;     /* An object whose keys are the IDs of the silences that stay as they are, or NULL. */
+    json_t *changed;        /* The JSON definitions of the affected silences, without those alerts. */
+};
+
+static struct kap_str make_key(struct kap_buf *b, struct kap_str topic, struct kap_str event)
+{
+    kap_buf_reset(b);
+    kap_buf_add(b, topic);
+    kap_buf_addc(b, '\n');
+    kap_buf_add(b, event);
+    return kap_buf_str(b);
+}
+
+/* Appends the silence to `changed`, without the alerts to remove, if it is an acknowledgement of any of them. */
+static void collect_changed_silence(void *ctx, const struct kap_silence *s)
+{
+    struct removal *r = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    size_t nremoved = 0;
+    for (size_t i = 0; i < s->nalerts && s->is_acknowledgement; i++)
+        nremoved += kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
+    if (nremoved == 0 || json_object_get(r->kept, s->id.p))
+        return;
+    kap_json_tree_init(&j, &tree);
+    kap_silence_json(s, &j);
+    json_t *silence = kap_json_tree_done(&j), *alerts = json_object_get(silence, "alerts");
+    for (size_t i = s->nalerts; i-- > 0;)
+        if (kap_map_get(r->alerts, make_key(&key, s->alerts[i].topic, s->alerts[i].event)))
+            json_array_remove(alerts, i);
+    json_array_append_new(r->changed, silence);
+}
+
+/* Parses and stores a silence. Also writes it to `shown`, unless that is NULL. */
+static enum kap_status store_silence(const struct kap_api *api, const json_t *json, struct kap_json *shown,
+                                     struct kap_error *err)
+{
+    struct kap_silence s;
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    KAP_TRY(kap_silence_read(json, now_ns, &s, err));
+    if (shown)
+        kap_silence_json(&s, shown);
+    return kap_stored_silences_put(api->silences, &s, now_ns, err);
+}
+
+/* Removes the targets from all acknowledgements that are not in `kept`, and deletes those that have no alerts left. */
+static enum kap_status remove_acknowledgements(const struct targets *t, const json_t *kept, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct removal r = { .alerts = kap_map_new(), .kept = kept, .changed = json_array() };
+    enum kap_status st = KAP_OK;
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->entries, i, v)
+    {
+        (void)kap_map_put(r.alerts, make_key(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
+    }
+    kap_silences_each(kap_stored_silences_registry(t->api->silences), collect_changed_silence, &r);
+    json_array_foreach(r.changed, i, v)
+    {
+        if (st != KAP_OK)
+            break;
+        st = json_array_size(json_object_get(v, "alerts"))
+                 ? store_silence(t->api, v, NULL, err)
+                 : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
+        if (st == KAP_ENOTFOUND) /* Another request has already deleted the silence. */
+            st = KAP_OK;
+    }
+    json_decref(r.changed);
+    kap_map_free(r.alerts);
+    return st;
+}
+
+/* --- The routes --- */
+
+/* Returns the JSON object in the request's body, which the caller owns. Responds with 400 and returns NULL if there is
+ * none. */
+static json_t *read_body(struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    if (json_is_object(json))
+        return json;
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    if (json)
+        kap_buf_adds(&problem, "an object is wanted");
+    else
+        kap_json_describe_error(body, &problem);
+    json_decref(json);
+    kap_reply_error(rq, 400, "invalid json: %s", problem.p);
+    return NULL;
+}
+
+/* Reads who acknowledges: "by" in the body, else the user who is logged in. Responds with an error and returns false if
+ * there is no name, or if a user who is not an admin names somebody else. */
+static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str *ret)
+{
+    const struct kap_str user = kap_request_user(rq), by = kap_str_trim(kap_json_get_str(body, "by"));
+    *ret = by.n ? by : user;
+    if (ret->n && (user.n == 0 || kap_request_is_admin(rq) || kap_str_eq(by.n ? by : user, user)))
+        return true;
+    if (ret->n)
+        kap_reply_error(rq, 403, "you are %.*s: only an admin takes alerts for others", KAP_STR_ARG(user));
+    else
+        kap_reply_error(rq, 400, "\"by\" is missing: who is on it?");
+    return false;
+}
+
+/* Derives the ID of an acknowledgement from the user, the alerts and the time when they left OK. A client that repeats
+ * its request, because the response was lost or on another member, thus gets the same silence instead of a second
+ * one. */
+static void derive_silence_id(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    struct kap_random r;
+    uint64_t seed;
+    json_t *v;
+    size_t i;
+    kap_buf_addf(&text, "%lld %zu:", (long long)t->open_ns, by.n);
+    kap_buf_add(&text, by);
+    json_array_foreach(alerts, i, v)
+    {
+        const struct kap_str topic = kap_json_get_str(v, "topic"), event = kap_json_get_str(v, "event");
+        kap_buf_addf(&text, "%zu %zu:", topic.n, event.n);
+        kap_buf_add(&text, topic);
+        kap_buf_add(&text, event);
+    }
+    EVP_Digest(text.p, text.n, digest, NULL, EVP_sha256(), NULL);
+    memcpy(&seed, digest, sizeof seed);
+    kap_random_seed(&r, seed);
+    kap_uuid_random(&r, ret);
+}
+
+/* A search for the time of a user's existing acknowledgement. */
+struct ack_time_search {
+    struct kap_str by;
+    int64_t time_ns; /* When `by` acknowledged the alert, or 0 if that user has not. */
+};
+
+static void note_ack_time(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct ack_time_search *search = ctx;
+    if (kap_str_eq(s->author, search->by))
+        search->time_ns = s->created_ns;
+}
+
+/* Returns the creation time for a new acknowledgement. If the same user has already acknowledged the first alert, that
+ * time is kept, so that adding a note does not reset it. */
+static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
+{
+    const json_t *first = json_array_get(alerts, 0);
+    const int64_t now_ns = kap_clock_wall(t->api->clock);
+    struct ack_time_search search = { .by = by };
+    find_acknowledgement(t, first, note_ack_time, &search);
+    return search.time_ns ? search.time_ns : now_ns;
+}
+
+/* Returns the definition of the silence that acknowledges the entries with an index in [`from`, `to`). The caller owns
+ * it. */
+static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, struct kap_str note, size_t from,
+                                    size_t to)
+{
+    json_t *silence = json_object(), *entries = json_array();
+    KAP_AUTO_BUF struct kap_buf created = { 0 };
+    kap_uuid id;
+    for (size_t i = from; i < to; i++)
+        json_array_append(entries, json_array_get(t->entries, i));
+    derive_silence_id(t, by, entries, id);
+    kap_time_rfc3339nano(&created, get_ack_time(t, by, entries));
+    json_object_set_new(silence, "id", json_string(id));
+    json_object_set_new(silence, "created", make_json_string(kap_buf_str(&created)));
+    json_object_set_new(silence, "kind", json_string("on-it"));
+    json_object_set_new(silence, "until", json_string("ok"));
+    json_object_set_new(silence, "author", make_json_string(by));
+    json_object_set_new(silence, "comment", make_json_string(note));
+    json_object_set_new(silence, "alerts", entries);
+    if (t->expires_ns) {
+        KAP_AUTO_BUF struct kap_buf expires = { 0 };
+        kap_time_rfc3339nano(&expires, t->expires_ns);
+        json_object_set_new(silence, "expires", make_json_string(kap_buf_str(&expires)));
+    }
+    return silence;
+}
+
+/* Replaces the acknowledgements of the targets by new ones, which are also written to `j` unless it is NULL. A silence
+ * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. The new ones are stored first, because the leader would page people in any moment without an acknowledgement. */
+static enum kap_status acknowledge_targets(const struct targets *t, struct kap_str by, struct kap_str note,
+                                           struct kap_json *j, struct kap_error *err)
+{
+    const size_t n = json_array_size(t->entries);
+    json_auto_t *silences = json_object();
+    enum kap_status st = KAP_OK;
+    for (size_t from = 0; from < n && st == KAP_OK; from += KAP_SILENCE_ALERTS) {
+        json_t *silence = make_acknowledgement(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS));
+        st = store_silence(t->api, silence, j, err);
+        json_object_set_new(silences, kap_json_get_str(silence, "id").p, silence);
+    }
+    if (st == KAP_OK)
+        st = remove_acknowledgements(t, silences, err);
+    return st;
+}
+
+/* Does nothing. read_assignee() lists the contacts of a person only to find out whether the person exists. */
+static void skip_contact(void *ctx, struct kap_str contact)
+{
+}
+
+/* Reads in whose name the alerts are acknowledged: the person to whom "to" hands them over, who is then notified, else
+ * the user of read_name(). Responds with an error and returns false on failure. */
+static bool read_assignee(struct targets *t, const json_t *body, struct kap_str *ret)
+{
+    *ret = kap_str_trim(kap_json_get_str(body, "to"));
+    t->entry_flags.notifies = ret->n > 0;
+    if (ret->n == 0)
+        return read_name(t->rq, body, ret);
+    if (t->api->oncall && kap_oncall_each_contact(t->api->oncall, *ret, skip_contact, NULL))
+        return true;
+    kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));
+    return false;
+}
+
+/* Sets `expires_ns` from the optional duration "for". Responds with 400 and returns false if the duration is
+ * invalid. */
+static bool read_expiry(struct targets *t, const json_t *body)
+{
+    int64_t for_ns;
+    if (!json_object_get(body, "for"))
+        return true;
+    if (kap_duration_parse_influx(kap_json_get_str(body, "for"), &for_ns, NULL) == KAP_OK && for_ns > 0 &&
+        !__builtin_add_overflow(kap_clock_wall(t->api->clock), for_ns, &t->expires_ns))
+        return true;
+    kap_reply_error(t->rq, 400, "\"for\" must be a duration like \"2h\"");
+    return false;
+}
+
+/* Handles POST /alerts/take, and responds with the new silences and the number of alerts. */
+static void handle_acknowledge(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_str by, note;
+    struct kap_error err;
+    kap_lock(&acknowledge_lock);
+    if (body && read_assignee(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
+        (!json_is_true(json_object_get(body, "if-free")) || check_no_conflict(&t, by))) {
+        note = kap_json_get_str(body, "note");
+        KAP_AUTO_BUF struct kap_buf shown = { 0 };
+        struct kap_json j;
+        kap_json_init(&j, &shown, true);
+        kap_json_object(&j);
+        kap_json_member_array(&j, "silences");
+        if (note.n > NOTE_MAX) {
+            kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
+        } else if (acknowledge_targets(&t, by, note, &j, &err) != KAP_OK) {
+            kap_reply_failure(rq, err.status, &err);
+        } else {
+            kap_json_array_end(&j);
+            kap_json_member_u64(&j, "alerts", t.nalerts);
+            kap_json_object_end(&j);
+            kap_buf_add(kap_request_out(rq), kap_buf_str(&shown));
+            kap_reply_body(rq, 200, NULL);
+        }
+    }
+    kap_unlock(&acknowledge_lock);
+    json_decref(body);
+    json_decref(t.entries);
+}
+
+/* Handles POST /alerts/release. */
+static void handle_unacknowledge(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .entries = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_error err;
+    if (body && find_targets(&t, body, false)) {
+        if (remove_acknowledgements(&t, NULL, &err) == KAP_OK)
+            kap_reply(rq, 204);
+        else
+            kap_reply_failure(rq, err.status, &err);
+    }
+    json_decref(body);
+    json_decref(t.entries);
+}
+
+/* Sends a command for each target and responds with their number. The status is 202 if the leader has not executed the
+ * commands in time. */
+static void run_command(struct targets t)
+{
+    json_t *body = read_body(t.rq);
+    t.entries = json_array();
+    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
+    if (body && find_targets(&t, body, true)) {
+        const bool is_done = kap_alerts_await_commands(t.api->alerts);
+        struct kap_json j;
+        kap_reply_json(t.rq, &j);
+        kap_json_object(&j);
+        kap_json_member_u64(&j, "alerts", t.nalerts);
+        kap_json_object_end(&j);
+        kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
+    }
+    json_decref(body);
+    json_decref(t.entries);
+}
+
+static void end_alerts(void *ctx, struct kap_request *rq)
+{
+    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_end_command });
+}
+
+static void escalate_alerts(void *ctx, struct kap_request *rq)
+{
+    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
+}
+
+/* --- The alerts of action links --- */
+
+/* Adds the chosen alerts that are open to the targets. Returns KAP_ENOTFOUND if none is. */
+static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
+{
+    struct kap_listing *listing = kap_listing_new(t->api->topics);
+    t->entry_flags.covers_incident = which.incident_receiver.n > 0;
+    t->entry_flags.sent_to = which.incident_receiver;
+    for (size_t i = 0; i < which.n; i++) {
+        const struct kap_listed_alert *a = kap_listing_find(listing, which.rows[i].topic, which.rows[i].id);
+        if (a && !a->ended_ns)
+            add_target(t, a);
+    }
+    kap_listing_free(listing);
+    return t->nalerts ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
+}
+
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
+                                      struct kap_str note, struct kap_error *err)
+{
+    struct targets t = { .api = api, .entries = json_array() };
+    kap_lock(&acknowledge_lock);
+    enum kap_status st = find_chosen_alerts(&t, which, err);
+    if (st == KAP_OK)
+        st = acknowledge_targets(&t, by, note, NULL, err);
+    kap_unlock(&acknowledge_lock);
+    json_decref(t.entries);
+    return st;
+}
+
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
+{
+    struct targets t = { .api = api, .entries = json_array() };
+    enum kap_status st = find_chosen_alerts(&t, which, err);
+    if (st == KAP_OK)
+        st = remove_acknowledgements(&t, NULL, err);
+    json_decref(t.entries);
+    return st;
+}
+
+const struct kap_route kap_routes_alert_acknowledge[] = {
+    { "POST", "/alerts/take", handle_acknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+      "alerts incident fold filter state level taken-by by to for note if-free" },
+    { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+    { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+    { "POST", "/alerts/release", handle_unacknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
+      "alerts incident fold filter state level taken-by" },
+    { 0 },
+};

@@ -1,0 +1,31 @@
+/* Acknowledges and unacknowledges alerts, as POST /alerts/take and POST /alerts/release do. Action links
+ * (action_links.c) use these functions. An acknowledgement says that a user is working on an open alert. It is stored
+ * as a silence that lasts until the alert is OK.
+ *
+ * Threads: thread-safe. The functions block, so call them only on HTTP threads that may block. */
+#ifndef KAP_API_CONSOLE_ALERT_ACKNOWLEDGE_H
+#define KAP_API_CONSOLE_ALERT_ACKNOWLEDGE_H
+
+#include "alerts/state/table/table.h"
+#include "api/v1/api.h"
+
+/* Names the alerts to act on. */
+struct kap_alert_choice {
+    /* One topic and the event ID of each alert. */
+    struct kap_row_name *rows;
+    size_t n;
+    /* If it is not empty, an acknowledgement also applies to the alerts of this receiver (alerts/state/receivers.h) that
+     * join the same incident later. */
+    struct kap_str incident_receiver;
+};
+
+/* Acknowledges the alerts in the name of `by`, with an optional `note`, and replaces any earlier acknowledgement.
+ * Returns KAP_ENOTFOUND if none of the chosen alerts is open. */
+enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
+                                      struct kap_str note, struct kap_error *err);
+/* Removes the acknowledgements that the alerts have. Returns KAP_ENOTFOUND if none of the chosen alerts is
+ * open. */
+enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
+                                        struct kap_error *err);
+
+#endif

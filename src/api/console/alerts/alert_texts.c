@@ -1,0 +1,71 @@
+/* Implements alert_texts.h. The texts of the server's own alerts come from the table of problems, and those of other
+ * alerts from the script of their task. */
+#include "api/console/alerts/alert_texts.h"
+
+#include "alerts/notify/content/problem_report.h"
+#include "base/encoding/json_member.h"
+#include "tasks/rule_facts.h"
+
+static void write_optional_text(struct kap_json *j, const char *key, struct kap_str text)
+{
+    if (text.n)
+        kap_json_member_str(j, key, text);
+}
+
+/* Returns whether the message begins with "ID is ", as the default messages do. */
+static bool looks_like_default_message(const struct kap_listed_alert *a)
+{
+    return a->message.n > a->id.n && kap_str_has_prefix(a->message, a->id) &&
+           kap_str_has_prefix(kap_strn(a->message.p + a->id.n, a->message.n - a->id.n), KAP_STR(" is "));
+}
+
+/* Returns the tags as "host=a, site=b". They stand for the alert's group, which a listing does not have. */
+static struct kap_str join_tags(const struct kap_tags *tags, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (uint32_t i = 0; i < tags->n; i++)
+        kap_buf_addf(&text, "%s%s=%.*s", i ? ", " : "", tags->v[i].key->s, KAP_STR_ARG(tags->v[i].val));
+    return kap_arena_str(arena, kap_buf_str(&text));
+}
+
+static struct kap_str copy_text(struct kap_arena *arena, struct kap_str text)
+{
+    return text.n ? kap_arena_str(arena, text) : KAP_STR("");
+}
+
+struct alert_texts alert_make_texts(const struct alert_selection *s, const struct alert_row *row)
+{
+    struct alert_texts texts = { 0 };
+    if (row->n != 1)
+        return texts;
+    const struct kap_listed_alert *a = row->items[0].alert;
+    struct kap_event ev = alert_as_event(a, a->topics[0]);
+    ev.previous = a->previous;
+    ev.time_ns = a->time_ns;
+    ev.message = a->message;
+    ev.fields = a->fields;
+    ev.nfields = a->nfields;
+    struct kap_problem_report problem;
+    if (kap_problem_report_make(&ev, s->arena, &problem)) {
+        texts.title = copy_text(s->arena, problem.headline);
+        texts.summary = a->level == KAP_LEVEL_OK ? KAP_STR("The problem has ended.")
+                                                 : copy_text(s->arena, problem.cause);
+        texts.advice = copy_text(s->arena, problem.advice);
+    } else if (s->api->tasks && !s->holds_incidents_lock && !kap_event_is_posted(&ev) &&
+               looks_like_default_message(a)) {
+        struct kap_rule_facts rule = { 0 };
+        ev.group = join_tags(a->tags, s->arena);
+        kap_tasks_find_rule_facts(s->api->tasks, s->rule_cache, &ev, s->arena, &rule);
+        texts.title = copy_text(s->arena, rule.headline);
+        if (!rule.has_message)
+            texts.summary = copy_text(s->arena, rule.value);
+    }
+    return texts;
+}
+
+void alert_write_texts(const struct alert_texts *texts, struct kap_json *j)
+{
+    write_optional_text(j, "title", texts->title);
+    write_optional_text(j, "summary", texts->summary);
+    write_optional_text(j, "advice", texts->advice);
+}

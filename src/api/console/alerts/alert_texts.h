@@ -1,0 +1,23 @@
+/* Describes a listed alert for people, in the words that its notifications have (alerts/notify/report.h). The console
+ * shows these texts in place of an ID or a message that nobody has written. Any thread that may block can call this. */
+#ifndef KAP_API_CONSOLE_ALERT_TEXTS_H
+#define KAP_API_CONSOLE_ALERT_TEXTS_H
+
+#include "api/console/alerts/alert_select.h"
+
+/* Each text is empty if the alert has none. */
+struct alert_texts {
+    /* Replacements for the ID and for the message. */
+    struct kap_str title, summary;
+    /* What to do about a problem of the server. */
+    struct kap_str advice;
+};
+
+/* Returns the texts of a row, which are allocated in the selection's arena. A row of several alerts has none. For an
+ * alert with the default message, this evaluates the script of its task, once for each selection. That is left out
+ * while the selection holds the lock of the incidents, which comes after that of the tasks. */
+struct alert_texts alert_make_texts(const struct alert_selection *s, const struct alert_row *row);
+/* Writes the texts that are not empty as members of the current JSON object. */
+void alert_write_texts(const struct alert_texts *texts, struct kap_json *j);
+
+#endif

@@ -1,0 +1,159 @@
+/* Counts the messages that were sent about each incident (incident_sent.h). It first copies the deliveries from the
+ * history. Then it assigns each to the incident that its alert belonged to at that time, and sums them up by incident
+ * and handler. */
+#include "api/console/incidents/incident_sent.h"
+
+#include "api/v1/forwarding/merged_list.h"
+#include "alerts/state/topics/topics.h"
+#include "base/encoding/json_member.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "alerts/incidents/incidents.h"
+#include "history/history.h"
+
+enum { DELIVERIES_MAX = 100000 }; /* At most this many of the latest deliveries are read. */
+
+/* One delivery from the history: an event that was sent to a handler, or given up. */
+struct notification {
+    /* The event ID. */
+    struct kap_str event;
+    const struct kap_sym *topic, *handler;
+    /* The kind of the handler. */
+    const char *kind;
+    /* The time of the event's data, and when the last attempt ended. */
+    int64_t time_ns, ended_ns;
+    /* The delivery succeeded. */
+    bool is_sent;
+};
+
+/* The deliveries that have been read, newest first. */
+struct notification_list {
+    struct kap_arena *arena;
+    struct notification *v;
+    size_t n, cap;
+};
+
+static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
+{
+    struct notification_list *r = ctx;
+    KAP_GROW(r->v, r->cap, r->n + 1);
+    r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
+                                          .topic = kap_sym(d->topic),
+                                          .handler = kap_sym(d->handler),
+                                          .kind = kap_sym(d->kind)->s,
+                                          .time_ns = d->time_ns,
+                                          .ended_ns = d->last.at_ns,
+                                          .is_sent = d->sent };
+    return r->n < DELIVERIES_MAX;
+}
+
+/* The counts for one incident and one handler. */
+struct entry {
+    /* The latest delivery, which supplies the topic, the handler and its kind. */
+    const struct notification *latest;
+    /* The ID of the incident. */
+    char incident[KAP_INCIDENT_ID_LEN + 1];
+    /* When the first and the last successful delivery ended. */
+    int64_t first_ns, last_ns;
+    /* Number of messages sent, of alerts in them, and of deliveries that were given up. */
+    size_t messages, alerts, failed;
+};
+
+/* Returns the entry for the incident and the delivery's handler, which is created on first use. */
+static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
+                                  const struct notification *n)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%s %u %u", in->id, n->topic->id, n->handler->id);
+    struct entry *e = kap_map_get(all, kap_buf_str(&key));
+    if (e)
+        return e;
+    e = KAP_ARENA_NEW(arena, struct entry);
+    *e = (struct entry){ .latest = n };
+    memcpy(e->incident, in->id, sizeof e->incident);
+    (void)kap_map_put(all, kap_buf_str(&key), e);
+    return e;
+}
+
+/* Adds a delivery to an entry. Deliveries come newest first, and consecutive ones that ended at the same time were one
+ * message. */
+static void count_notification(struct entry *e, const struct notification *n)
+{
+    e->failed += !n->is_sent;
+    if (!n->is_sent)
+        return;
+    e->messages += e->messages == 0 || e->first_ns != n->ended_ns;
+    e->alerts++;
+    e->first_ns = n->ended_ns;
+    e->last_ns = e->last_ns ? e->last_ns : n->ended_ns;
+}
+
+/* Returns whom a handler notifies: "people", "on-call" or "programs". This follows from the handler's current delivery
+ * rule, or from the default of its kind if the handler was deleted. */
+static const char *get_audience(const struct kap_api *api, const struct notification *n)
+{
+    struct kap_handler *h = kap_topics_find_handler(api->topics, kap_sym_str(n->topic), kap_sym_str(n->handler));
+    enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
+    for (const struct kap_handler_type *const *t = api->handler_types; t && *t && !h; t++)
+        deliver = strcmp((*t)->kind, n->kind) == 0 ? (*t)->deliver : deliver;
+    kap_handler_unref(h);
+    return deliver == KAP_DELIVER_NEWEST ? "people" : deliver == KAP_DELIVER_INCIDENT ? "on-call" : "programs";
+}
+
+static void write_entry(struct kap_json *j, const struct kap_api *api, const struct entry *e)
+{
+    const struct {
+        const char *key, *text;
+    } texts[] = { { "incident", e->incident },
+                  { "topic", e->latest->topic->s },
+                  { "handler", e->latest->handler->s },
+                  { "kind", e->latest->kind },
+                  { "to", get_audience(api, e->latest) } };
+    const struct {
+        const char *key;
+        size_t n;
+    } numbers[] = { { "messages", e->messages }, { "alerts", e->alerts }, { "failed", e->failed } };
+    kap_json_object(j);
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        kap_json_member_cstr(j, texts[i].key, texts[i].text);
+    kap_json_member_time(j, "first", e->messages ? e->first_ns : e->latest->ended_ns);
+    kap_json_member_time(j, "last", e->messages ? e->last_ns : e->latest->ended_ns);
+    for (size_t i = 0; i < KAP_COUNT(numbers); i++)
+        kap_json_member_u64(j, numbers[i].key, numbers[i].n);
+    kap_json_object_end(j);
+}
+
+json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
+                                struct kap_str incident_id)
+{
+    struct kap_history_query q = { .from_ns = from_ns,
+                                   .to_ns = INT64_MAX,
+                                   .event = KAP_STR(""),
+                                   .topic = KAP_STR(""),
+                                   .task = KAP_STR(""),
+                                   .handler = KAP_STR("") };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct notification_list r = { .arena = arena };
+    struct kap_map *all = kap_map_new();
+    struct kap_json_tree tree;
+    struct kap_json j;
+    void *e;
+    kap_merged_list_cover_absent(api, rq, &q);
+    kap_history_read(api->history, &q, &r, NULL, copy_delivery);
+    kap_incidents_lock(api->incidents); /* Lock only after the history has been read, which may take long. */
+    const struct kap_incident *wanted = incident_id.n ? kap_incidents_find(api->incidents, incident_id) : NULL;
+    for (size_t i = 0; i < r.n; i++) {
+        const struct kap_incident *in = kap_incidents_at(api->incidents, r.v[i].event, r.v[i].time_ns);
+        if (in && (incident_id.n == 0 || in == wanted))
+            count_notification(ensure_entry(all, arena, in, &r.v[i]), &r.v[i]);
+    }
+    kap_incidents_unlock(api->incidents);
+    kap_json_tree_init(&j, &tree);
+    kap_json_array(&j);
+    for (size_t i = 0; kap_map_next(all, &i, NULL, &e);)
+        write_entry(&j, api, e);
+    kap_json_array_end(&j);
+    kap_map_free(all);
+    kap_free(r.v);
+    return kap_json_tree_done(&j);
+}

@@ -1,0 +1,51 @@
+/* Finds the alerts that the token of an action link (alerts/notify/action_link.h) stands for, with their present state.
+ * The link's page lists these alerts, and its actions apply to them. They were all sent to the link's *receiver*, which
+ * is a handler or a person's contact.
+ *
+ * Ownership: results are in the caller's arena. Threads: use it only on HTTP threads that may block. */
+#ifndef KAP_API_CONSOLE_LINKED_ALERTS_H
+#define KAP_API_CONSOLE_LINKED_ALERTS_H
+
+#include "alerts/notify/content/action_link.h"
+#include "api/console/alerts/alert_acknowledge.h"
+#include "api/console/alerts/alert_list.h"
+
+struct linked_alert {
+    struct kap_row_name row;
+    /* All topics of the alert. */
+    struct kap_strings topics;
+    struct kap_str message;
+    enum kap_level level;
+    enum kap_alert_state state;
+    /* When the alert reached its level, or when it ended. */
+    int64_t since_ns;
+    /* Who has acknowledged the alert; empty if nobody has. */
+    struct kap_str ack_by;
+};
+
+struct linked_alerts {
+    /* The contents of the verified token. */
+    struct kap_action_link link;
+    /* The `n` alerts, of which there is at least one, with the highest level first. So the first `nopen` are open. */
+    struct linked_alert *v;
+    size_t n, nopen, nacknowledged, nsilenced;
+    /* Who has acknowledged the open alerts, if one user has acknowledged them all; else empty. */
+    struct kap_str ack_by;
+    /* ID of the receiver, and the person if that is a contact. Each is empty if it is not known. */
+    struct kap_str receiver, person;
+    /* See struct kap_alert_choice. */
+    struct kap_str incident_receiver;
+    /* Changes when the alerts are acknowledged, or silenced by a link, so that an outdated request can be recognized. */
+    struct kap_action_link_state state;
+    int64_t now_ns;
+};
+
+/* Verifies the token and loads its alerts. Returns false, and leaves `ret` unchanged, if action links are turned off,
+ * the token is invalid or has expired, or its alerts ended more than an hour ago. */
+bool linked_alerts_load(const struct kap_api *api, struct kap_str token, struct kap_arena *arena,
+                        struct linked_alerts *ret);
+/* Returns the open alerts up to `max_level`. Acknowledged ones are included only `with_acknowledged`. */
+struct kap_alert_choice linked_alerts_choose(const struct linked_alerts *all, enum kap_level max_level,
+                                             bool with_acknowledged, struct kap_arena *arena);
+
+#endif

@@ -1,0 +1,215 @@
+/* The routes /alerts/silences, which list, create and delete silences. A silence keeps matching events from being sent
+ * to handlers for a time (alerts/silences/silence.h). POST with preview=true stores nothing, and shows which alerts the
+ * silence would match (silence_preview.c). The routes run in the `http call` pool. */
+#include "api/console/silences/silence_preview.h"
+
+#include "alerts/silences/silences.h"
+#include "alerts/state/listing/filter.h"
+#include "api/console/alerts/alert_select.h"
+#include "api/v1/accounts/access.h"
+#include "api/v1/resource.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "config/definitions/silences.h"
+#include "api/console/routes.h"
+
+/* --- Listing --- */
+
+/* The list of silences while it is written. */
+struct listing {
+    struct kap_json *j;
+    /* All open alerts, for counting those that a silence matches. NULL unless the request has hits=true. */
+    struct alert_selection *open;
+    int64_t now_ns;
+};
+
+static void list_silence(void *ctx, const struct kap_silence *s)
+{
+    const struct listing *l = ctx;
+    kap_json_object(l->j);
+    kap_silence_members_json(s, l->j);
+    if (l->open) {
+        const bool over = s->expires_ns <= l->now_ns;
+        kap_json_member_cstr(l->j, "state",
+                             over                                     ? "ended"
+                             : kap_silence_is_active_at(s, l->now_ns) ? "holds"
+                                                                      : "pending");
+        kap_json_member_u64(l->j, "hits", over ? 0 : silence_count_hits(s, l->open));
+    }
+    kap_json_object_end(l->j);
+}
+
+/* Handles GET /alerts/silences. It lists all silences, including expired ones and acknowledgements. With the parameter
+ * "limit", silence_list.c responds with one page instead. */
+static void list_silences(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct alert_selection open;
+    struct kap_error err;
+    struct kap_json j;
+    struct listing l = { .j = &j, .now_ns = kap_clock_wall(api->clock) };
+    bool hits;
+    if (!kap_query_word(rq, "hits", "false", "true", &hits))
+        return;
+    if (kap_request_has_query(rq, "limit")) {
+        silence_list_page(api, rq);
+        return;
+    }
+    if (hits && alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    l.open = hits ? &open : NULL;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/silences");
+    kap_json_member_array(&j, "silences");
+    kap_silences_each(kap_stored_silences_registry(api->silences), list_silence, &l);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    if (hits)
+        alert_select_done(&open);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* --- Creating and deleting --- */
+
+/* Returns whether the definition restricts the alerts in any way besides "filter". */
+static bool has_other_condition(const json_t *json)
+{
+    static const char *const keys[] = { "topic", "event", "tags", "levels", "matchers", "alerts" };
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        const json_t *value = json_object_get(json, keys[i]);
+        if (json_string_length(value) || json_array_size(value) || json_object_size(value))
+            return true;
+    }
+    return false;
+}
+
+/* Replaces "filter" in the definition by matchers, which is how a silence is stored. Rejects a filter that matches all
+ * alerts without its tags, unless the definition has another condition. */
+static enum kap_status expand_filter(json_t *json, struct kap_error *err)
+{
+    const json_t *text = json_object_get(json, "filter");
+    struct kap_alert_filter *filter;
+    if (!text)
+        return KAP_OK;
+    if (!json_is_string(text))
+        return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
+    KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
+    if (kap_alert_filter_matches_untagged(filter) && !has_other_condition(json)) {
+        kap_alert_filter_free(filter);
+        return kap_fail(err, KAP_EINVAL,
+                        "filter: it would silence all alerts that lack its tags: "
+                        "add a term such as TAG=?* to require a tag, or topic=NAME");
+    }
+    if (!json_object_get(json, "matchers"))
+        json_object_set_new(json, "matchers", json_array());
+    const enum kap_status st = kap_alert_filter_add_matchers(filter, json_object_get(json, "matchers"), err);
+    kap_alert_filter_free(filter);
+    json_object_del(json, "filter");
+    return st;
+}
+
+/* Rejects a silence that has a start, and whose intended end is in the past. A duration counts from now if the start
+ * has passed, so a mistyped date would otherwise silence the present. */
+static enum kap_status check_range(const struct kap_silence *s, const json_t *json, int64_t now_ns,
+                                   struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf end = { 0 };
+    int64_t end_ns = s->expires_ns, duration_ns;
+    if (s->starts_ns && kap_duration_parse_influx(kap_json_get_str(json, "duration"), &duration_ns, NULL) == KAP_OK &&
+        __builtin_add_overflow(s->starts_ns, duration_ns, &end_ns))
+        return KAP_OK;
+    if (!s->starts_ns || end_ns > now_ns)
+        return KAP_OK;
+    kap_time_rfc3339nano(&end, end_ns);
+    return kap_fail(err, KAP_EINVAL, "silence: its end, %s, is in the past", end.p);
+}
+
+/* Parses and checks a new silence. If it is to last until its alerts are OK and does not list them, the open alerts
+ * that it matches are first added to `json`. */
+static enum kap_status make_silence(const struct kap_api *api, json_t *json, struct kap_arena *arena,
+                                    struct kap_silence *ret, struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    KAP_TRY(kap_silence_make(json, now_ns, ret, err));
+    if (check_range(ret, json, now_ns, err) != KAP_OK) {
+        kap_silence_done(ret);
+        return err->status;
+    }
+    if (!ret->until_ok || ret->nalerts)
+        return KAP_OK;
+    const enum kap_status st = silence_name_alerts(api, ret, json, arena, err);
+    kap_silence_done(ret);
+    KAP_TRY(st);
+    return kap_silence_make(json, now_ns, ret, err);
+}
+
+/* Stores the silence that `json` defines, and responds with it. */
+static void store_and_reply(const struct kap_api *api, struct kap_request *rq, json_t *json)
+{
+    struct kap_silence s;
+    struct kap_error err;
+    kap_api_set_author(rq, json, "author", kap_str_is(kap_json_get_str(json, "kind"), "on-it"));
+    const enum kap_status status = make_silence(api, json, kap_request_arena(rq), &s, &err);
+    if (status != KAP_OK) {
+        kap_reply_failure(rq, status, &err);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &shown, false);
+    kap_silence_json(&s, &j);
+    if (kap_stored_silences_put(api->silences, &s, kap_clock_wall(api->clock), &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_raw(&j, kap_buf_str(&shown));
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* Handles POST /alerts/silences, with or without a preview. */
+static void create_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    bool preview;
+    if (!kap_query_word(rq, "preview", "false", "true", &preview))
+        return;
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    if (json == NULL) {
+        KAP_AUTO_BUF struct kap_buf problem = { 0 };
+        kap_json_describe_error(body, &problem);
+        kap_reply_error(rq, 400, "invalid silence json: %s", problem.p);
+        return;
+    }
+    struct kap_error err;
+    if (expand_filter(json, &err) != KAP_OK)
+        kap_reply_error(rq, 400, "%s", err.msg);
+    else if (preview)
+        silence_reply_preview(ctx, rq, json);
+    else
+        store_and_reply(ctx, rq, json);
+    json_decref(json);
+}
+
+static void delete_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    if (kap_stored_silences_drop(api->silences, kap_request_tail(rq), &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, err.status, &err);
+}
+
+const struct kap_route kap_routes_silences[] = {
+    { "GET", "/alerts/silences", list_silences, KAP_FOR_API, 0, "hits filter offset limit" },
+    { "POST", "/alerts/silences", create_silence,
+      KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0, "preview" },
+    { "DELETE", "/alerts/silences/", delete_silence, KAP_FOR_API | KAP_FOR_RESPONDERS, 0 },
+    { 0 },
+};

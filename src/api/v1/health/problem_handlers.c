@@ -1,0 +1,152 @@
+/* The health check of alert handlers and on-call schedules (problem_checks.h). It raises a *problem*, which is a fault
+ * that the server reports about itself, for those whose alerts reach nobody.
+ *
+ * Many handlers can fail for one cause, such as a mail server that is down. So failures are collected first, and a
+ * large group with the same cause becomes one problem. A problem that lasts gets an alert in the topic
+ * KAP_TASK_ALERTS_TOPIC; kap_problem_limit_delay() with 0 makes that alert due at once. */
+#include "api/v1/health/problem_checks.h"
+
+#include "alerts/state/table/table.h"
+#include "base/memory/mem.h"
+#include "base/time/gotime.h"
+#include "cluster/alerts/alerts.h"
+#include "cluster/alerts/alerts_api.h"
+#include "tasks/task.h"
+
+/* A handler must have accepted nothing for this long before its problem gets an alert. */
+#define ALERT_AFTER_NS (60 * KAP_S)
+/* Up to this many handlers with the same cause get a problem each. More are combined into one. */
+enum { SEPARATE_MAX = 3 };
+
+/* One failing handler. */
+struct failure {
+    /* The subject of its problem ("TOPIC/HANDLER"), and the problem's text. */
+    const char *subject, *text;
+    /* The key for grouping: the error, or else the handler's name. For a handler in a script, the name shows its
+     * kind. */
+    const char *cause;
+    /* `is_open` means that the handler already has a problem of its own. `needs_alert` means that the failure must be
+     * alerted at once. */
+    bool is_open, needs_alert;
+};
+
+/* The failures that one check has found. They and their strings are in `arena`. */
+struct failures {
+    const struct kap_api *api;
+    struct kap_arena *arena;
+    struct failure *v;
+    size_t n;
+};
+
+static const char *make_subject(const struct failures *all, struct kap_str topic, struct kap_str name)
+{
+    return kap_arena_printf(all->arena, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(name));
+}
+
+/* Adds a failing handler to `all`. A handler of the topic for the server's own problems is raised separately and
+ * without an alert instead, because an alert about a handler of its own topic would keep itself open. */
+static void add_failure(struct failures *all, struct kap_str topic, struct kap_str handler, struct failure f)
+{
+    f.subject = make_subject(all, topic, handler);
+    if (kap_str_is(topic, KAP_TASK_ALERTS_TOPIC)) {
+        kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(f.subject), "%s", f.text);
+        return;
+    }
+    f.text = kap_arena_strdup(all->arena, f.text);
+    f.cause = kap_arena_str(all->arena, f.cause[0] ? kap_str(f.cause) : handler).p;
+    f.is_open = kap_problem_is_open(KAP_PROBLEM_HANDLER_FAILS, kap_str(f.subject));
+    all->v = KAP_ARENA_GROW(all->arena, all->v, all->n);
+    all->v[all->n++] = f;
+}
+
+/* Adds a failure for a handler that has accepted no delivery for KAP_HANDLER_STUCK_NS. */
+static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
+{
+    struct failures *all = ctx;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (s->for_ns < KAP_HANDLER_STUCK_NS)
+        return;
+    kap_buf_addf(&text, "handler %.*s of topic %.*s has taken no alerts from %.*s since ", KAP_STR_ARG(s->handler),
+                 KAP_STR_ARG(s->topic), KAP_STR_ARG(all->api->hostname));
+    kap_time_rfc3339nano(&text, (kap_clock_wall(all->api->clock) - s->for_ns) / KAP_S * KAP_S);
+    if (s->waiting) /* If no events wait here, another member has taken over their delivery. */
+        kap_buf_addf(&text, ", %zu wait there", s->waiting);
+    if (s->error[0])
+        kap_buf_addf(&text, ": %s", s->error);
+    add_failure(all, s->topic, s->handler,
+                (struct failure){ .text = text.p, .cause = s->error, .needs_alert = s->for_ns >= ALERT_AFTER_NS });
+}
+
+/* Handles open alerts that have not reached their recipients. Alerts that a handler's endpoint has refused count as a
+ * failure of that handler. Other reasons, such as a missing schedule or no matching handler, are raised as a problem
+ * directly. Alerts that the user's filters leave out are only a warning. */
+static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_unreached_write_text(u, &text);
+    if (u->why == KAP_UNREACHED_REFUSED) {
+        /* If other handlers have got the alerts, an alert about the problem is only of use if somebody is sent it. */
+        const struct failures *all = ctx;
+        const bool needs_alert = u->has_reached_nobody ||
+                                 kap_topics_has_handlers(all->api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC));
+        add_failure(ctx, u->topic, u->name,
+                    (struct failure){ .text = text.p, .cause = "", .needs_alert = needs_alert });
+        return;
+    }
+    if (u->why == KAP_UNREACHED_FILTERED) {
+        kap_problem_raise(KAP_PROBLEM_ALERTS_FILTERED, u->topic, "%s", text.p);
+        return;
+    }
+    const struct kap_str subject = kap_str(make_subject(ctx, u->topic, u->name));
+    kap_problem_raise(KAP_PROBLEM_NOBODY_REACHED, subject, "%s", text.p);
+    if (!kap_str_is(u->topic, KAP_TASK_ALERTS_TOPIC))
+        kap_problem_limit_delay(KAP_PROBLEM_NOBODY_REACHED, subject, 0);
+}
+
+/* Orders failures by cause, then those with an open problem first, then by subject. */
+static int compare_failures(const void *a, const void *b)
+{
+    const struct failure *x = a, *y = b;
+    const int order = strcmp(x->cause, y->cause);
+    return order ? order : x->is_open != y->is_open ? y->is_open - x->is_open : strcmp(x->subject, y->subject);
+}
+
+/* Raises the problems for `n` failures with the same cause. If there are many, the first one represents those that get
+ * no problem of their own. Problems that are already open are kept, because ending them would send a false recovery. */
+static void raise_failure_group(const struct failure *v, size_t n)
+{
+    size_t raised = n <= SEPARATE_MAX ? n : 1;
+    while (raised < n && v[raised].is_open)
+        raised++;
+    for (size_t i = 0; i < raised; i++) {
+        if (i == 0 && raised < n)
+            kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i].subject),
+                              "%s; %zu more handlers fail in the same way, such as %s", v[i].text, n - raised,
+                              v[raised].subject);
+        else
+            kap_problem_raise(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i].subject), "%s", v[i].text);
+    }
+    for (size_t i = 0; i < n; i++)
+        if (v[i].needs_alert)
+            kap_problem_limit_delay(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i < raised ? i : 0].subject), 0);
+}
+
+void kap_problems_check_handlers(const struct kap_api *api)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct failures all = { api, arena };
+    kap_alerts_each_stuck_handler(api->alerts, on_stuck_handler, &all);
+    kap_topics_each_unreached(api->topics, on_unreached_alerts, &all);
+    if (all.n)
+        qsort(all.v, all.n, sizeof *all.v, compare_failures);
+    for (size_t first = 0, end = 0; first < all.n; first = end) {
+        while (end < all.n && strcmp(all.v[end].cause, all.v[first].cause) == 0)
+            end++;
+        raise_failure_group(all.v + first, end - first);
+    }
+    if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) && kap_tasks_count(api->tasks).enabled)
+        kap_problem_raise(
+            KAP_PROBLEM_NOT_MONITORED, KAP_STR(""),
+            "topic " KAP_TASK_ALERTS_TOPIC
+            " has no handler: nobody is notified when a task cannot run (see docs/operation/monitoring.md)");
+}

@@ -1,0 +1,406 @@
+/* The health check of this member's tasks (problem_checks.h). It raises a *problem*, which is a fault that the server
+ * reports about itself, for tasks that cannot run, get no data, or have a node at which all points fail. Failing nodes
+ * are found by comparing their counters with those of the previous check.
+ *
+ * A problem that lasts also gets an alert; kap_problem_limit_delay() sets how soon. A *store* is a database that batch
+ * tasks query, such as InfluxDB. */
+#include "api/v1/health/problem_checks.h"
+
+#include "base/encoding/json_member.h"
+#include "base/threads/lock.h"
+#include "base/containers/map.h"
+#include "base/memory/mem.h"
+#include "base/daemon/quarantine.h"
+#include "inputs/batch/source.h"
+#include "stream/nodes/sources/from.h"
+#include "stream/nodes/prometheus_rule/rule.h"
+#include "stream/engine/engine.h"
+#include "stream/engine/explain.h"
+#include "tasks/failing.h"
+#include "tasks/task.h"
+#include "stream/runtime/failing_hosts.h"
+
+/* How long a task may get no data if its input has no known rhythm. Some senders write only once a minute. */
+#define IRREGULAR_GAP_NS (75 * KAP_S)
+/* How long a steady input may pause while no other data arrives either. All senders may have stopped. */
+#define TOTAL_GAP_NS (20 * KAP_S)
+#define STEADY_GAP_NS (8 * KAP_S) /* How long a steady input may pause while other data keeps arriving. */
+/* The server counts as receiving data if its latest point arrived less than this long ago. */
+#define RECENT_DATA_NS (5 * KAP_S)
+/* How long all points must have failed at a node that worked before, until that is a problem. */
+#define PROBLEM_AFTER_NS (30 * KAP_S)
+/* How long all points must have failed at any node, until the problem gets an alert. */
+#define ALERT_AFTER_NS (60 * KAP_S)
+#define RESUME_NS (20 * KAP_S) /* Time to retry queries after a store has recovered. */
+enum {
+    /* The problem of a task that has not run for this many seconds gets an alert. */
+    DOWN_S = 30,
+    /* The problem of a task also gets an alert after this many failed starts in a row. */
+    FAILURES_MIN = 3,
+    /* The number of errors without a success from which a node counts as failing. */
+    ERRORS_MIN = 3,
+    /* The maximum number of tasks that the text of one problem names. */
+    NAMED_MAX = 3,
+    /* The maximum number of error texts that one check fetches, because each fetch waits for a worker thread. */
+    REASONS_MAX = 20,
+};
+
+/* What the checks remember about one node of a task. */
+struct watched_node {
+    /* The node's counters at the latest check: messages received, successes (messages emitted and query responses), and
+     * errors. */
+    int64_t collected, succeeded, errors;
+    /* The number of errors since the last success, and the wall time at which the first of them was seen. */
+    int64_t failed, since_ns;
+    /* For a query node, the wall time of the latest check at which its store had a problem. */
+    int64_t store_failed_ns;
+};
+
+/* What the checks remember about an enabled task of this member. */
+struct watched_task {
+    /* One entry for each of the task's `n` nodes. */
+    struct watched_node *nodes;
+    size_t n;
+    /* The reason why the task is failing, owned. NULL if it works. */
+    char *error;
+    /* The node whose error is cached in `reason`. */
+    const struct watched_node *reason_node;
+    /* The result of fetch_reason(), owned, or NULL. */
+    char *reason;
+    /* The current check has seen the task. Tasks that it has not seen are forgotten at its end. */
+    bool is_seen;
+};
+
+static kap_mutex lock = KAP_MUTEX("v1/problem_tasks"); /* Protects `tasks`, and is held during a whole check. */
+static struct kap_map *tasks;                          /* Maps a task ID to its struct watched_task. */
+
+/* A set of tasks that get no data. */
+struct idle_tasks {
+    /* The IDs of the first few tasks, for the problem's text. */
+    struct kap_buf names;
+    /* The number of tasks. */
+    size_t n;
+    /* The longest time that one of them has been without data. */
+    int64_t longest_ns;
+};
+
+/* The state of one run of the check. */
+struct check {
+    const struct kap_api *api;
+    /* The time of the check. */
+    int64_t wall_ns;
+    /* Maps the name of each failing store to the text of its problem. */
+    struct kap_map *failing_stores;
+    /* This member has received some data recently. */
+    bool has_recent_data;
+    /* Counts the error texts that were needed, to enforce REASONS_MAX. */
+    size_t nreasons;
+    /* The tasks that have never got data, and those whose data has stopped. */
+    struct idle_tasks never, stopped;
+};
+
+/* Returns the entry of a task, which is added if it is new, and marks it as seen. The first call in a check clears the
+ * error of the previous check. */
+static struct watched_task *watch_task(struct kap_str id)
+{
+    struct watched_task *w = kap_map_get(tasks, id);
+    if (!w) {
+        w = KAP_NEW(struct watched_task);
+        kap_map_put(tasks, id, w);
+    }
+    if (!w->is_seen)
+        kap_free(KAP_STEAL(w->error));
+    w->is_seen = true;
+    return w;
+}
+
+/* --- Failing nodes --- */
+
+/* Returns ": " and the latest error of a node, as `kapacitor explain` shows it, or an empty string if there is none.
+ * Waits for the task's worker thread. The caller frees the result. */
+static char *fetch_reason(const struct kap_api *api, struct kap_str task, const char *node)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    const char *why = "";
+    kap_json_tree_init(&j, &tree);
+    (void)kap_engine_explain(api->engine, task, NULL, NULL, NULL, &j, NULL);
+    json_t *explained = kap_json_tree_done(&j), *nodes = json_object_get(explained, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        if (kap_str_is(kap_json_get_str(json_array_get(nodes, i), "node"), node))
+            why = kap_json_get_cstr(json_array_get(json_object_get(json_array_get(nodes, i), "errors"), 0), "error");
+    char *reason = kap_asprintf("%s%s", why[0] ? ": " : "", why);
+    json_decref(explained);
+    return reason;
+}
+
+/* Updates a node's entry from its current counters. Any success resets the count of failures.
+ *
+ * A query that got a response has succeeded, even without rows. A node that received more messages than it had errors
+ * has also handled some. That does not hold for a rule node (an alerting rule of Prometheus), which counts one error
+ * for all series of a response. */
+static void update_node(struct watched_node *n, const struct kap_node_stats *now, int64_t now_ns)
+{
+    const int64_t succeeded = now->emitted + now->responses;
+    if (now->errors < n->errors || now->collected < n->collected || succeeded < n->succeeded)
+        *n = (struct watched_node){ 0 }; /* The counters have gone down, so the task has restarted. */
+    const bool has_passed_some = now->node->type != &kap_node_rule &&
+                                 now->collected - n->collected > now->errors - n->errors;
+    const int64_t errors = now->errors - n->errors;
+    if (n->failed == 0)
+        n->since_ns = now_ns;
+    n->failed = succeeded > n->succeeded || has_passed_some ? 0 : n->failed + errors;
+    n->collected = now->collected;
+    n->succeeded = succeeded;
+    n->errors = now->errors;
+}
+
+static bool has_failed_for(const struct check *c, const struct watched_node *n, int64_t ns)
+{
+    return n->failed >= ERRORS_MIN && c->wall_ns - n->since_ns >= ns;
+}
+
+/* Returns true if `query` is a query node whose store is failing, or was failing within RESUME_NS. The node then gets
+ * no problem, so that a failing store is one problem instead of one for each of its tasks. The store's failure still
+ * becomes the error of each task, even if its queries are waiting and have made no attempt. */
+static bool is_waiting_for_store(const struct check *c, struct watched_task *w, struct watched_node *n,
+                                 const struct kap_graph_node *query)
+{
+    KAP_AUTO_BUF struct kap_buf store = { 0 };
+    if (!c->api->influxdb || !kap_batch_source_is_query_node(query))
+        return false;
+    kap_batch_source_name_store(query, c->api->influxdb, &store);
+    const char *failure = kap_map_get(c->failing_stores, kap_buf_str(&store));
+    if (failure && !w->error)
+        w->error = kap_strdup(failure);
+    if (failure)
+        n->store_failed_ns = n->since_ns = c->wall_ns;
+    return llabs(c->wall_ns - n->store_failed_ns) < RESUME_NS;
+}
+
+/* Raises a problem if everything has always failed at a node, or has failed for PROBLEM_AFTER_NS, and sets the task's
+ * error. For a query or rule node, a single failure already sets the task's error, without a problem. */
+static void check_node(struct check *c, struct kap_str task, struct watched_task *w, struct watched_node *n,
+                       const struct kap_graph_node *node)
+{
+    const bool never_worked = n->errors > 0 && n->errors >= n->collected && n->succeeded == 0;
+    const bool is_problem = !is_waiting_for_store(c, w, n, node) &&
+                            (never_worked || has_failed_for(c, n, PROBLEM_AFTER_NS));
+    if (!is_problem && !((kap_batch_source_is_query_node(node) || node->type == &kap_node_rule) && n->failed))
+        return;
+    if (!w->error) {
+        if (w->reason_node != n)
+            kap_free(KAP_STEAL(w->reason));
+        w->reason_node = n;
+        if (!w->reason && c->nreasons++ < REASONS_MAX)
+            w->reason = fetch_reason(c->api, task, node->name);
+        w->error = kap_asprintf("all that comes to its node %s fails%s", node->name, w->reason ? w->reason : "");
+    }
+    if (!is_problem)
+        return;
+    kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), w->error);
+    if (has_failed_for(c, n, ALERT_AFTER_NS))
+        kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, 0);
+}
+
+/* Updates and checks the entries of all nodes of a task. They start afresh if the number of nodes has changed. */
+static void check_nodes(struct check *c, struct kap_str task, struct watched_task *w, const struct kap_task_stats *st)
+{
+    if (w->n != st->n) {
+        kap_free(w->nodes);
+        w->nodes = KAP_ARRAY(struct watched_node, st->n + 1);
+        w->n = st->n;
+        w->reason_node = NULL;
+    }
+    for (size_t i = 0; i < st->n; i++) {
+        const struct kap_graph_node *node = st->nodes[i].node;
+        update_node(&w->nodes[i], &st->nodes[i], c->wall_ns);
+        check_node(c, task, w, &w->nodes[i], node);
+    }
+    if (!w->error)
+        w->reason_node = NULL;
+}
+
+static void describe_failing_hosts(struct kap_instance *s, void *text)
+{
+    kap_failing_hosts_describe(s, text);
+}
+
+/* Raises a problem if a node fails for all points of some hosts. Waits for the task's worker thread. */
+static void check_hosts(const struct check *c, struct kap_str task)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (kap_engine_with_task(c->api->engine, task, describe_failing_hosts, &text, NULL) != KAP_OK || text.n == 0)
+        return;
+    kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), text.p);
+    kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
+}
+
+/* --- Tasks without data --- */
+
+static void add_idle_task(struct idle_tasks *s, struct kap_str task, int64_t ns)
+{
+    if (s->n++ < NAMED_MAX)
+        kap_buf_addf(&s->names, "%s%.*s", s->n > 1 ? ", " : "", KAP_STR_ARG(task));
+    else if (s->n == NAMED_MAX + 1)
+        kap_buf_adds(&s->names, " and others");
+    s->longest_ns = KAP_MAX(s->longest_ns, ns);
+}
+
+/* Returns false if all from() nodes of the task are marked with rare(). A measurement that is written only rarely, as
+ * on errors, looks like a misspelled one, so the script has to mark it. */
+static bool expects_data(const struct kap_graph *g)
+{
+    bool has_from = false;
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->nodes[i]->type != &kap_node_from)
+            continue;
+        const struct kap_from *from = g->nodes[i]->config;
+        if (!from->is_rare)
+            return true;
+        has_from = true;
+    }
+    return !has_from;
+}
+
+/* Adds a stream task to the tasks without data if it has never got any, or if its data has paused for too long. A pause
+ * of up to twice the longest earlier one is always tolerated. */
+static void check_input(struct check *c, const struct kap_task_input *in, const struct kap_task_stats *st)
+{
+    const int64_t began_ns = KAP_MAX(in->run_ns, c->api->started_ns);
+    const int64_t silent_ns = c->wall_ns - KAP_MAX(st->latest_ns, began_ns);
+    const int64_t allowed_ns = !st->is_steady ? IRREGULAR_GAP_NS : c->has_recent_data ? STEADY_GAP_NS : TOTAL_GAP_NS;
+    if (st->latest_ns == 0 && silent_ns > IRREGULAR_GAP_NS)
+        add_idle_task(&c->never, in->id, silent_ns);
+    else if (st->latest_ns && silent_ns > KAP_MAX(allowed_ns, 2 * st->pause_ns))
+        add_idle_task(&c->stopped, in->id, silent_ns);
+}
+
+/* Raises one problem for the tasks that never got data, and one for those whose data has stopped. They are separate
+ * kinds, so that a task that never gets data does not hide that all data has stopped. */
+static void raise_missing_data(const struct check *c)
+{
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    if (c->never.n)
+        kap_problem_raise(KAP_PROBLEM_NO_DATA, KAP_STR(""),
+                          "%zu task%s got no data here yet (%s): are their measurements written? "
+                          "Mark rare ones with from().rare()",
+                          c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p);
+    if (c->stopped.n == 0)
+        return;
+    kap_duration_format_go(&time, c->stopped.longest_ns / KAP_S * KAP_S);
+    kap_problem_raise(KAP_PROBLEM_DATA_STOPPED, KAP_STR(""),
+                      "data stopped coming here %s ago for %zu task%s (%s): are their measurements still written?",
+                      time.p, c->stopped.n, c->stopped.n > 1 ? "s" : "", c->stopped.names.p);
+}
+
+/* --- Tasks --- */
+
+/* Checks the input, the nodes and the number of groups of an enabled task, if it runs on this member. */
+static void check_task(void *ctx, const struct kap_task_input *in)
+{
+    struct check *c = ctx;
+    struct kap_task_stats st;
+    struct kap_graph *graph;
+    if (in->status == KAP_TASK_ABSENT)
+        return;
+    struct watched_task *w = watch_task(in->id);
+    if (in->status != KAP_TASK_PRESENT || kap_engine_task_stats(c->api->engine, in->id, &st, &graph, NULL) != KAP_OK)
+        return;
+    if (graph->type == KAP_TASK_STREAM && expects_data(graph))
+        check_input(c, in, &st);
+    check_nodes(c, in->id, w, &st);
+    if (st.may_have_failing_hosts && !w->error)
+        check_hosts(c, in->id);
+    if (st.silent_groups)
+        kap_problem_raise(KAP_PROBLEM_GROUPS_GROW, in->id,
+                          "the groups of task %.*s only grow: %lld have had no data for %d hours; [task] "
+                          "forget-groups-after or barrier().idle().delete(TRUE) deletes them",
+                          KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS);
+    kap_task_stats_done(&st);
+    kap_graph_unref(graph);
+}
+
+/* Records the error of an enabled task that does not run, and raises its problem. */
+static void raise_stopped_task(void *ctx, struct kap_str task, const char *error)
+{
+    struct watched_task *w = watch_task(task);
+    kap_free(w->error);
+    w->error = kap_strdup(error);
+    if (kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { task } }))
+        return; /* The task is suspected of crashing the server, which the problem "Quarantined" already reports. */
+    kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s does not run here: %s", KAP_STR_ARG(task), error);
+    kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
+}
+
+/* Raises a problem with an immediate alert for a task that has failed several times in a row. A task that fails soon
+ * after each start may be running at the moment of the check, so raise_stopped_task() can miss it. */
+static void raise_restarting_task(void *ctx, const struct kap_task_failing *f)
+{
+    if (f->failures < FAILURES_MIN)
+        return;
+    (void)watch_task(f->id);
+    if (!f->error[0])
+        kap_problem_raise(KAP_PROBLEM_TASK_FAILS, f->id, "task %.*s has failed here %u times in a row",
+                          KAP_STR_ARG(f->id), f->failures);
+    kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, f->id, 0);
+}
+
+/* Frees the entries of the tasks that this check has not seen, and ends their problems. Only problems in `before`, the
+ * list from before the check, are ended, so that those of a task that has started meanwhile stay. */
+static void forget_absent_tasks(struct kap_problem_list before)
+{
+    struct kap_str id;
+    void *v;
+    for (size_t i = 0; kap_map_next(tasks, &i, &id, &v);) {
+        struct watched_task *w = v;
+        if (w->is_seen) {
+            w->is_seen = false;
+            continue;
+        }
+        kap_map_del(tasks, id);
+        kap_free(w->nodes);
+        kap_free(w->error);
+        kap_free(w->reason);
+        kap_free(w);
+    }
+    for (size_t i = 0; i < before.n; i++)
+        if (strcmp(kap_problem_types[before.v[i].kind].tag, "task") == 0 && !kap_map_get(tasks, before.v[i].subject))
+            kap_problem_end(before.v[i].kind, before.v[i].subject);
+}
+
+void kap_problems_check_tasks(const struct kap_api *api)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_problem_list before = kap_problems_list(arena);
+    struct kap_engine_stats engine;
+    kap_lock(&lock);
+    struct check c = { api, kap_clock_wall(api->clock), kap_map_new() };
+    for (size_t i = 0; i < before.n; i++)
+        if (before.v[i].kind == KAP_PROBLEM_STORE_FAILS)
+            kap_map_put(c.failing_stores, before.v[i].subject, kap_arena_strdup(arena, before.v[i].text.p));
+    kap_engine_stats(api->engine, &engine);
+    c.has_recent_data = engine.last_arrival_ns && c.wall_ns - engine.last_arrival_ns < RECENT_DATA_NS;
+    if (!tasks)
+        tasks = kap_map_new();
+    kap_tasks_each_enabled(api->tasks, check_task, &c);
+    kap_tasks_each_failed(api->tasks, raise_stopped_task, NULL);
+    kap_tasks_each_failing(api->tasks, raise_restarting_task, NULL);
+    forget_absent_tasks(before);
+    kap_unlock(&lock);
+    raise_missing_data(&c);
+    kap_map_free(c.failing_stores);
+    kap_buf_done(&c.never.names);
+    kap_buf_done(&c.stopped.names);
+}
+
+bool kap_problems_get_task_error(struct kap_str task, struct kap_buf *ret)
+{
+    kap_lock(&lock);
+    const struct watched_task *w = tasks ? kap_map_get(tasks, task) : NULL;
+    const bool fails = w && w->error;
+    if (fails)
+        kap_buf_adds(ret, w->error);
+    kap_unlock(&lock);
+    return fails;
+}

@@ -1,0 +1,202 @@
+/* Saves and loads the snapshots of the alert node, which alert_impl.h explains. The data of a group have the state of
+ * its current event ID, followed by the states of any other IDs. The node-wide data have the warm-up of windows above
+ * the node, and the states of stateful expressions. */
+#include "stream/nodes/alert/alert_impl.h"
+
+#include "base/memory/mem.h"
+#include "stream/runtime/instance.h"
+#include "stream/runtime/services.h"
+#include "stream/runtime/snapshot.h"
+
+#define SNAPSHOT_VERSION 2
+/* The older format, which members with earlier releases can read. It is used for a group that always has the same event
+ * ID and whose latest event has the present level. It is also used for the node-wide data unless they include a
+ * warm-up. */
+#define PLAIN_VERSION 1
+
+/* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
+static void save_state(struct kap_snap *w, const struct state *s, const struct group *g)
+{
+    KAP_AUTO_FREE struct alerted *temporary = g->kind == ALERTED ? NULL : alert_new_alerted(s, g);
+    const struct alerted *a = temporary ? temporary : g->alerted;
+    kap_snap_bytes(w, kap_strn((const char *)a->history, s->history_len));
+    kap_snap_u64(w, a->newest);
+    kap_snap_u64(w, a->has_event);
+    kap_snap_u64(w, a->is_flapping);
+    kap_snap_i64(w, a->first_ns);
+    kap_snap_i64(w, a->last_ns);
+    if (w->version == PLAIN_VERSION)
+        return;
+    kap_snap_u64(w, a->id ? a->id : g->id);
+    kap_snap_bytes(w, kap_str(a->id_text ? a->id_text : ""));
+    kap_snap_i64(w, a->seen_ns);
+    kap_snap_byte(w, g->event_level);
+    /* The format has a second level: that of the latest event that a topic has received. */
+    kap_snap_byte(w, g->event_level);
+}
+
+/* The context of count_other() and save_other(). */
+struct save_context {
+    struct kap_snap *w;
+    const struct state *s;
+    /* Number of the group's other event IDs. */
+    uint64_t n;
+};
+
+static void count_other(void *ctx, const struct group *state)
+{
+    ((struct save_context *)ctx)->n++;
+}
+
+static void save_other(void *ctx, const struct group *state)
+{
+    const struct save_context *to = ctx;
+    save_state(to->w, to->s, state);
+}
+
+/* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. */
+static void save_group(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
+{
+    if (g->kind == ALWAYS_OK && !g->has_other_ids)
+        return;
+    const enum kap_level level = alert_current_level(g);
+    const bool is_plain = !s->id_has_tags && !g->has_other_ids && g->event_level == level;
+    struct kap_snap w = kap_snap_writer(out, is_plain ? PLAIN_VERSION : SNAPSHOT_VERSION);
+    struct save_context to = { .w = &w, .s = s };
+    save_state(&w, s, g);
+    if (is_plain)
+        return;
+    alert_ids_each(s, g, kg, count_other, &to);
+    kap_snap_byte(&w, g->has_other_ids);
+    if (!g->has_other_ids)
+        return;
+    kap_snap_u64(&w, to.n);
+    alert_ids_each(s, g, kg, save_other, &to);
+    const struct alert_times *t = alert_ids_times(s, kg);
+    const int64_t times[] = { t->latest_ns, t->ok_ns[0], t->ok_ns[1], t->checked_ns, t->are_shared };
+    for (size_t i = 0; i < KAP_COUNT(times); i++)
+        kap_snap_i64(&w, times[i]);
+}
+
+/* Reads what save_state() wrote into an empty state. */
+static enum kap_status load_state(struct kap_node *n, const struct state *s, struct group *g, struct kap_snap *r,
+                                  struct kap_error *err)
+{
+    const struct kap_str history = kap_snap_get_bytes(r);
+    const uint64_t at = kap_snap_get_u64(r);
+    bool bad = history.n != s->history_len || at >= s->history_len;
+    for (size_t i = 0; i < history.n; i++)
+        bad |= (uint8_t)history.p[i] >= LEVELS;
+    if (r->bad || bad)
+        return kap_fail(err, KAP_EINVAL, "snapshot of alert is damaged");
+    struct alerted *a = alert_ensure_alerted(n, s, g);
+    memcpy(a->history, history.p, history.n);
+    a->newest = at;
+    a->has_event = kap_snap_get_u64(r) != 0;
+    a->is_flapping = kap_snap_get_u64(r) != 0;
+    a->first_ns = kap_snap_get_i64(r);
+    a->last_ns = kap_snap_get_i64(r);
+    a->seen_ns = a->last_ns;
+    g->is_restored = a->is_inherited = true;
+    g->event_level = a->history[a->newest] & 3U;
+    if (r->version != PLAIN_VERSION) {
+        a->id = kap_snap_get_u64(r);
+        const struct kap_str id = kap_snap_get_bytes(r);
+        a->id_text = id.n ? kap_strndup(id.p, id.n) : NULL;
+        a->seen_ns = kap_snap_get_i64(r);
+        g->id = a->id & ID_BITS;
+        /* The first level is not used. It differs from the second if release 0.2.0 has inhibited the event. */
+        (void)kap_snap_get_byte(r);
+        g->event_level = kap_snap_get_byte(r) & 3U;
+    }
+    alert_shrink_if_recovered(n, s, g);
+    return KAP_OK;
+}
+
+/* Reads the states of the group's other event IDs, and the data times of its messages. */
+static enum kap_status load_others(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                                   struct kap_snap *r, struct kap_error *err)
+{
+    alert_ids_begin(n, s, g, kg);
+    for (uint64_t left = kap_snap_get_u64(r); left && !r->bad; left--) {
+        struct group state = { 0 };
+        alert_state_open(n, s, &state);
+        const enum kap_status status = load_state(n, s, &state, r, err);
+        if (status != KAP_OK) {
+            alert_state_close(n, s, &state);
+            return status;
+        }
+        alert_ids_add(n, s, g, kg, &state);
+    }
+    struct alert_times *t = alert_ids_times(s, kg);
+    int64_t *const times[] = { &t->latest_ns, &t->ok_ns[0], &t->ok_ns[1], &t->checked_ns };
+    for (size_t i = 0; i < KAP_COUNT(times); i++)
+        *times[i] = kap_snap_get_i64(r);
+    t->are_shared = kap_snap_get_i64(r) != 0;
+    return KAP_OK;
+}
+
+static enum kap_status load_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                                  struct kap_str data, struct kap_error *err)
+{
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, SNAPSHOT_VERSION, err));
+    KAP_TRY(load_state(n, s, g, &r, err));
+    if (r.version != PLAIN_VERSION && kap_snap_get_byte(&r))
+        KAP_TRY(load_others(n, s, g, kg, &r, err));
+    return kap_snap_end(&r, err);
+}
+
+void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+{
+    const struct state *s = state;
+    bool has_lambda_state = false;
+    if (g)
+        save_group(s, gs, g, out);
+    for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
+        has_lambda_state = has_lambda_state || s->compiled->level_states[l] || s->compiled->reset_states[l];
+    /* The warm-up of a new task without data needs no checkpoint, as it begins again at the next start. */
+    const bool has_warmup = s->period_warmup.span_ns &&
+                            (s->period_warmup.is_saved || kap_counter_get(&n->instance->activity_count) > 0);
+    if (g || !(has_lambda_state || has_warmup))
+        return;
+    struct kap_snap w = kap_snap_writer(out, has_warmup ? SNAPSHOT_VERSION : PLAIN_VERSION);
+    if (has_warmup) {
+        kap_snap_i64(&w, s->period_warmup.span_ns);
+        kap_snap_i64(&w, s->period_warmup.since_ns);
+        kap_snap_byte(&w, s->period_warmup.is_after_change);
+        kap_snap_byte(&w, has_lambda_state);
+    }
+    for (int l = KAP_LEVEL_INFO; l < LEVELS && has_lambda_state; l++) {
+        kap_snap_lambda(&w, s->compiled->level_states[l]);
+        kap_snap_lambda(&w, s->compiled->reset_states[l]);
+    }
+}
+
+enum kap_status alert_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                           struct kap_error *err)
+{
+    struct state *s = state;
+    if (!data.n)
+        return KAP_OK;
+    if (g)
+        return load_group(n, s, gs, g, data, err);
+    if (!s->compiled)
+        alert_compile(n, s);
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, SNAPSHOT_VERSION, err));
+    if (r.version != PLAIN_VERSION) {
+        s->period_warmup.span_ns = kap_snap_get_i64(&r);
+        s->period_warmup.since_ns = kap_snap_get_i64(&r);
+        s->period_warmup.is_after_change = kap_snap_get_byte(&r) != 0;
+        s->period_warmup.is_saved = true;
+        r.bad |= s->period_warmup.span_ns <= 0;
+        if (!kap_snap_get_byte(&r))
+            return kap_snap_end(&r, err);
+    }
+    for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
+        KAP_TRY(kap_snap_get_lambda(&r, s->compiled->level_states[l], err));
+        KAP_TRY(kap_snap_get_lambda(&r, s->compiled->reset_states[l], err));
+    }
+    return kap_snap_end(&r, err);
+}

@@ -1,0 +1,54 @@
+/* Withholds the low rates of a deadman for intervals in which the server refused writes or lagged in reading from
+ * Kafka, so that they raise no false alerts. deadman_suspension.h explains this. The decision is made at the first rate
+ * of each interval, for all groups. */
+#include "stream/nodes/deadman/deadman_suspension.h"
+
+#include "base/daemon/problems.h"
+#include "base/memory/mem.h"
+
+/* Returns the time of the latest refused write or input lag in the interval before `time_ns`, or 0 if there was
+ * none. */
+static int64_t find_refusal(const struct kap_deadman_suspension *x, const struct kap_node *n, int64_t time_ns)
+{
+    const int64_t refused_ns = kap_node_find_refused_write(n, time_ns), lag_ns = kap_node_find_input_lag(n, time_ns);
+    const int64_t noticed_ns = KAP_MAX(refused_ns, lag_ns), latest_ns = KAP_MAX(noticed_ns, x->refused_ns);
+    const bool is_clock_set_back = latest_ns - time_ns > x->interval_ns;
+    return time_ns - latest_ns < x->interval_ns && !is_clock_set_back ? latest_ns : 0;
+}
+
+void kap_deadman_suspension_end_problem(struct kap_deadman_suspension *x, const struct kap_node *n)
+{
+    if (x->has_problem)
+        kap_problem_end(KAP_PROBLEM_DEADMAN_SUSPENDED, kap_node_task(n));
+    x->has_problem = false;
+}
+
+bool kap_deadman_suspension_withholds_rate(struct kap_deadman_suspension *x, struct kap_node *n, int64_t time_ns,
+                                           bool is_low)
+{
+    if (time_ns != x->interval_end_ns) {
+        x->interval_end_ns = time_ns;
+        x->refused_ns = find_refusal(x, n, time_ns);
+        if (!x->refused_ns || !x->has_withheld)
+            kap_deadman_suspension_end_problem(x, n);
+        x->has_withheld = false;
+    }
+    if (!is_low || !x->refused_ns)
+        return false;
+    const bool is_lag = x->refused_ns == kap_node_find_input_lag(n, time_ns);
+    if (!x->has_withheld)
+        kap_problem_raise(KAP_PROBLEM_DEADMAN_SUSPENDED, kap_node_task(n),
+                          "the deadman of task %.*s does not report its silent groups, as %s",
+                          KAP_STR_ARG(kap_node_task(n)),
+                          is_lag ? "its input from Kafka was behind" : "writes to its database were refused");
+    x->has_withheld = x->has_problem = true;
+    kap_node_note_dropped(n, 1,
+                          is_lag ? "the input from Kafka was behind in this interval"
+                                 : "the server has refused writes in this interval");
+    return true;
+}
+
+int64_t kap_deadman_suspension_find_unreported(const struct kap_deadman_suspension *x, const struct kap_node *n)
+{
+    return x->interval_ns ? find_refusal(x, n, kap_node_now(n)) : 0;
+}
