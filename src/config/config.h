@@ -22,7 +22,7 @@
 struct kap_handler_type; /* Defined in lang/pipeline/handler.h. */
 struct kap_handler_need; /* Defined in lang/pipeline/handler.h. */
 struct kap_config;
-struct kap_json; /* Defined in base/json.h. */
+struct kap_json; /* Defined in base/encoding/json.h. */
 
 /* The static description of a section. */
 struct kap_section {
@@ -174,7 +174,7 @@ struct kap_config_root {
     /* The kinds of handlers that send nothing, and the networks that HTTP requests must not reach ("10.0.0.0/8" or
      * "private"). */
     struct kap_strings disable_handlers, blacklist_cidrs;
-    /* Shadow mode: the server processes data, but changes nothing outside itself (base/shadow.h). */
+    /* Shadow mode: the server processes data, but changes nothing outside itself (base/daemon/shadow.h). */
     bool shadow;
 };
 

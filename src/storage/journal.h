@@ -40,7 +40,7 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
  * memory for a later flush, and further ones are dropped. */
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
 /* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age limit. A wall clock that
- * jumps ahead does not delete records early, because struct kap_retention (base/steady_clock.h) distrusts it. */
+ * jumps ahead does not delete records early, because struct kap_retention (base/time/steady_clock.h) distrusts it. */
 void kap_journal_expire(struct kap_journal *j);
 
 /* Receives a record, which is valid only during the call. Returns false to stop reading. */

@@ -117,7 +117,7 @@ void kap_seglog_end_segment(struct kap_seglog *log);
 
 /* --- Deleting --- */
 
-/* Returns a tracker for the age limit (base/steady_clock.h) that knows the times of the stored records. Call it after
+/* Returns a tracker for the age limit (base/time/steady_clock.h) that knows the times of the stored records. Call it after
  * the segments have been scanned. */
 struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock,
                                                 int64_t age_ns);

@@ -417,7 +417,7 @@ void kap_tasks_note_failure(struct kap_tasks *t, struct kap_str id, const char *
 /* Returns the nanoseconds until the next restart is due, or INT64_MAX if none is scheduled. */
 int64_t kap_tasks_time_until_restart(struct kap_tasks *t);
 /* Returns true if the task is quarantined, that is, barred from running because it has crashed the server
- * (base/quarantine.h). The task then shows this as its error. */
+ * (base/daemon/quarantine.h). The task then shows this as its error. */
 bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id);
 /* Stops the task if it was quarantined while it ran, and starts it if its quarantine has ended. */
 void kap_tasks_apply_quarantine(struct kap_tasks *t, struct kap_definition *def);

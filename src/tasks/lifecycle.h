@@ -28,7 +28,7 @@ enum kap_task_lifecycle_state {
     KAP_LIFECYCLE_LEAVING,
     /* The start or a node has failed. The task is started again after a pause. */
     KAP_LIFECYCLE_FAILED,
-    /* The task has crashed the server, and is barred from running (base/quarantine.h). */
+    /* The task has crashed the server, and is barred from running (base/daemon/quarantine.h). */
     KAP_LIFECYCLE_QUARANTINED,
     /* Number of states. */
     KAP_LIFECYCLE_STATES

@@ -1,6 +1,6 @@
 /* Restarts tasks that have failed, after pauses that double from one second to five minutes. A task that keeps crashing
  * is restarted without its state. This file also stops and starts tasks as their quarantine begins and ends; a task is
- * quarantined if it has crashed the server (base/quarantine.h).
+ * quarantined if it has crashed the server (base/daemon/quarantine.h).
  *
  * Each task's struct kap_restart is under the table lock, and the apply timer (apply.c) makes the restarts that are
  * due. internal.h and failing.h declare the functions. */

@@ -1,4 +1,4 @@
-"""For each kind of problem in src/base/problem_kinds.h, how to cause it and how to end it. test_problems.py runs the cases:
+"""For each kind of problem in src/base/daemon/problem_kinds.h, how to cause it and how to end it. test_problems.py runs the cases:
 
     KAP_SOAK=1 tests/e2e/parts.py run BUILD BUILD problems.Kinds.test_MemberDown
 """

@@ -31,7 +31,7 @@ class Kind(NamedTuple):
 
 
 def read_kinds():
-    lines = re.findall(r'^KIND\((.*),$', (ROOT / 'src/base/problem_kinds.h').read_text(), re.M)
+    lines = re.findall(r'^KIND\((.*),$', (ROOT / 'src/base/daemon/problem_kinds.h').read_text(), re.M)
     rows = [[cell.strip(' "') for cell in line.split(',')] for line in lines]
     return {name: Kind(severity, alert, lasts) for _, name, _, _, severity, _, alert, lasts in rows}
 

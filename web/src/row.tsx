@@ -1,4 +1,4 @@
-/* A list of alerts and incidents. src/api/console/console_list.c writes the same markup for the first response. */
+/* A list of alerts and incidents. src/api/console/page/console_list.c writes the same markup for the first response. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { clock, count, since, span, word } from './format'

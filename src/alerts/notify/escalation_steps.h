@@ -1,6 +1,6 @@
 /* The interface between the alert table and on-call schedules. It gives the steps of a schedule, with the people whom
  * each step names at a given time. A handler whose type `escalates` notifies the steps one after the other, until
- * somebody acknowledges the alert (alerts/state/escalation.c). One pass through all steps is a round. The module
+ * somebody acknowledges the alert (alerts/state/escalation/escalation.c). One pass through all steps is a round. The module
  * `oncall` implements struct kap_schedules.
  *
  * Ownership: the caller owns the steps that it gets. Threads: any thread may call the functions. */

@@ -13,12 +13,12 @@
 #include "base/time/clock.h"
 #include "history/entries.h"
 
-struct kap_json;            /* base/json.h */
+struct kap_json;            /* base/encoding/json.h */
 struct kap_tasks;           /* tasks/task.h */
 struct kap_engine;          /* stream/engine/engine.h */
 struct kap_outputs;         /* stream/engine/outputs.h */
 struct kap_replays;         /* tasks/offline/replay/replay.h */
-struct kap_topics;          /* alerts/state/topics.h */
+struct kap_topics;          /* alerts/state/topics/topics.h */
 struct kap_changes;         /* api/console/changes.h */
 struct kap_incidents;       /* alerts/incidents/incidents.h */
 struct kap_config;          /* config/config.h */

@@ -1,4 +1,4 @@
-/* Implements the sets of names and of HTTP headers of base/name_set.h. A small set is searched linearly. A larger one
+/* Implements the sets of names and of HTTP headers of base/containers/name_set.h. A small set is searched linearly. A larger one
  * gets a hash table with linear probing. */
 #include "base/containers/name_set.h"
 

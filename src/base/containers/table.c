@@ -1,4 +1,4 @@
-/* Implements the compact hash table of base/table.h, with open addressing and linear probing. A slot refers to its item
+/* Implements the compact hash table of base/containers/table.h, with open addressing and linear probing. A slot refers to its item
  * by a 32-bit number. That is the item's kap_small_number() if it has one, and otherwise IS_OTHER plus an index into
  * the pointer array `others`.
  *

@@ -1,4 +1,4 @@
-/* A compact hash table for items that contain their own keys. For keys that are not part of an item, use base/map.h.
+/* A compact hash table for items that contain their own keys. For keys that are not part of an item, use base/containers/map.h.
  * The table stores only 32 bits of each hash and a 32-bit reference to the item, so the caller hashes the key and
  * compares the candidates:
  *
@@ -7,7 +7,7 @@
  *             return x;
  *
  * An item costs 11 bytes on average, and up to 32 in a small table whose items change often. Items from
- * base/small_alloc.h cost the least, because other items also need a full pointer.
+ * base/memory/small_alloc.h cost the least, because other items also need a full pointer.
  *
  * A zeroed struct is an empty table. The table does not own its items, and keeps them in no particular order. Only one
  * thread at a time may use it. */
@@ -27,7 +27,7 @@ struct kap_table_slot {
 
 struct kap_table {
     struct kap_table_slot *slots;
-    /* Pointers to the items that are not in the pages of base/small_alloc.h. */
+    /* Pointers to the items that are not in the pages of base/memory/small_alloc.h. */
     void **others;
     /* The numbers of items, of slots with an item or a tombstone, and of all slots. */
     uint32_t n, used, nslots;

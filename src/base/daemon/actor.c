@@ -1,4 +1,4 @@
-/* Implements base/actor.h, which tracks on whose behalf a thread works, for the audit log. The actor is a thread-local
+/* Implements base/daemon/actor.h, which tracks on whose behalf a thread works, for the audit log. The actor is a thread-local
  * pointer. */
 #include "base/daemon/actor.h"
 

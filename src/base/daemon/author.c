@@ -1,4 +1,4 @@
-/* Writes and reads authors of the form "USER (for NAME)" (base/author.h). */
+/* Writes and reads authors of the form "USER (for NAME)" (base/daemon/author.h). */
 #include "base/daemon/author.h"
 
 #define BEFORE_CLAIMED " (for "

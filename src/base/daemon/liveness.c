@@ -1,4 +1,4 @@
-/* Implements the failure detector of base/liveness.h, which decides whether another member of the cluster is alive. The
+/* Implements the failure detector of base/daemon/liveness.h, which decides whether another member of the cluster is alive. The
  * evidence is the member's gossip status, failures of the RPC connection to it, and the time of its latest message. */
 #include "base/daemon/liveness.h"
 

@@ -8,7 +8,7 @@
  *    result of step 1. So a failure is known before gossip declares it, and a member counts as alive as soon as a
  *    message from it arrives again.
  *
- * The functions only touch their arguments. The timeouts are in base/timeouts.h. */
+ * The functions only touch their arguments. The timeouts are in base/daemon/timeouts.h. */
 #ifndef KAP_BASE_LIVENESS_H
 #define KAP_BASE_LIVENESS_H
 

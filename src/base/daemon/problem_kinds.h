@@ -1,8 +1,8 @@
 /* The table of all kinds of problems. A problem is a fault that the server reports about itself, such as an unreachable
- * member of the cluster. Code raises and ends problems through base/problems.h. A problem has a kind and a subject,
+ * member of the cluster. Code raises and ends problems through base/daemon/problems.h. A problem has a kind and a subject,
  * which names the affected thing.
  *
- * This file is an X macro: base/problems.h and base/problems.c include it with different definitions of KIND(). Each
+ * This file is an X macro: base/daemon/problems.h and base/daemon/problems.c include it with different definitions of KIND(). Each
  * kind also needs a case in tests/e2e/problem_cases.py. `make docs` writes docs/operation/problems.md from this table.
  * The columns are:
  *
@@ -19,7 +19,7 @@
  * lasts     With 0, the problem lasts until the code ends it. With a positive number, it also ends that many
  *           seconds after it was last raised, which suits momentary faults such as lost data. `show` and `alert`
  *           are then compared with the time from the first raise to the last one. With POLLED, the periodic checks
- *           of api/v1/problem_checks.h raise the problem, and end it whenever they do not find it.
+ *           of api/v1/health/problem_checks.h raise the problem, and end it whenever they do not find it.
  * title     The headline of a notification. {subject} and {host} stand for the subject and, with the scope MEMBER, the
  *           member. Of "[is/was]", an open problem has the first form and a recovery the second.
  * meaning   What has happened, in Markdown. Only the manual has it, because a notification has the problem's own text.

@@ -1,4 +1,4 @@
-/* Implements base/problem_texts.h. The patterns come only from base/problem_kinds.h, which explains their syntax. */
+/* Implements base/daemon/problem_texts.h. The patterns come only from base/daemon/problem_kinds.h, which explains their syntax. */
 #include "base/daemon/problem_texts.h"
 
 #include "base/containers/buf.h"

@@ -1,4 +1,4 @@
-/* Implements base/problems.h, the list of faults that the server reports about itself. Each kind of problem has a map
+/* Implements base/daemon/problems.h, the list of faults that the server reports about itself. Each kind of problem has a map
  * from subject to entry, and one mutex protects them all. Expired entries are only removed when they are next looked up
  * or listed. */
 #include "base/daemon/problems.h"
@@ -13,7 +13,7 @@
 #include <limits.h>
 #include <stdatomic.h>
 
-/* The special values in the table of base/problem_kinds.h. */
+/* The special values in the table of base/daemon/problem_kinds.h. */
 enum { NEVER = INT_MAX, VARIES = INT_MAX, POLLED = KAP_PROBLEM_POLLED };
 
 const struct kap_problem_type kap_problem_types[KAP_PROBLEM_KINDS] = {

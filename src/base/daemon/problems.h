@@ -2,7 +2,7 @@
  * itself. Any module raises a problem when it finds the fault, and ends it when things work again. `kapacitor-ctl
  * status`, the web console, /metrics, the server's log and the alerts of the topic `kapacitor` all present this list.
  *
- * A problem is identified by its kind (base/problem_kinds.h) and its subject. The subject names the cause, such as the
+ * A problem is identified by its kind (base/daemon/problem_kinds.h) and its subject. The subject names the cause, such as the
  * database that fails, and not each task that suffers from it. Subjects and texts are shown to all readers, so they
  * must not contain credentials.
  *
@@ -15,7 +15,7 @@
 #include "base/text/str.h"
 #include "base/time/clock.h"
 
-/* One constant for each row of base/problem_kinds.h. KAP_PROBLEM_KINDS is their number. */
+/* One constant for each row of base/daemon/problem_kinds.h. KAP_PROBLEM_KINDS is their number. */
 enum kap_problem_kind {
 #define KIND(constant, ...) KAP_PROBLEM_##constant,
 #include "base/daemon/problem_kinds.h"
@@ -25,7 +25,7 @@ enum kap_problem_kind {
 
 /* Opens a problem, or replaces its text if it is already open. The text is a sentence without a full stop that names
  * the subject, as in "InfluxDB main answers no queries: connection refused". `subject` is empty if the kind has no
- * subject, that is, no `tag` in base/problem_kinds.h. */
+ * subject, that is, no `tag` in base/daemon/problem_kinds.h. */
 void kap_problem_raise(enum kap_problem_kind kind, struct kap_str subject, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Ends a problem if it is open. This takes no lock while the kind has no open problem, so it is cheap enough to call
@@ -58,7 +58,7 @@ enum kap_problem_severity {
     KAP_SEVERITY_CRITICAL, /* `status` fails. The alert is CRITICAL. */
 };
 
-/* The properties of a kind: one row of base/problem_kinds.h, which explains them in full. */
+/* The properties of a kind: one row of base/daemon/problem_kinds.h, which explains them in full. */
 struct kap_problem_type {
     /* The name of the kind's alert, and the alert's tag that holds the subject. */
     const char *name, *tag;
@@ -67,7 +67,7 @@ struct kap_problem_type {
     /* Seconds until a problem is shown, until it causes an alert, and (if positive) until it expires after its last
      * raise. */
     int show_s, alert_s, lasts_s;
-    /* The pattern of the headline, and the advice in Markdown. base/problem_texts.h makes plain texts of them. */
+    /* The pattern of the headline, and the advice in Markdown. base/daemon/problem_texts.h makes plain texts of them. */
     const char *title, *advice;
 };
 enum { KAP_PROBLEM_POLLED = -1 }; /* The `lasts_s` of a kind that periodic checks raise and end. */

@@ -1,4 +1,4 @@
-/* The list of quarantined work. Work, such as a task or the delivery of an event (base/activity.h), is quarantined when
+/* The list of quarantined work. Work, such as a task or the delivery of an event (base/threads/activity.h), is quarantined when
  * two server processes have crashed or hung on it. It is not tried again until an operator asks for that. All members
  * of a cluster run the same program on the same input, so without quarantine one bug would crash all of them, and again
  * after each restart.

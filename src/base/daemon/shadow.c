@@ -1,4 +1,4 @@
-/* Implements base/shadow.h, the flag for shadow mode, in which the server processes data but causes no external
+/* Implements base/daemon/shadow.h, the flag for shadow mode, in which the server processes data but causes no external
  * effects. The flag needs no lock, because it is set before other threads start. */
 #include "base/daemon/shadow.h"
 

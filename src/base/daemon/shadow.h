@@ -2,7 +2,7 @@
  * server that runs beside it, but changes nothing outside itself. Each module with external effects has to respect the
  * mode. The main ones are:
  *
- * - alerts/notify/dispatch_run.c, for notifications
+ * - alerts/notify/dispatcher/dispatch_run.c, for notifications
  * - stream/runtime/shadow_services.c, for the external effects of tasks
  * - net/influxdb, for queries and write queues
  * - inputs/listeners/subscriptions.c, for InfluxDB subscriptions

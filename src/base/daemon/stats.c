@@ -1,4 +1,4 @@
-/* Implements base/stats.h by forwarding each statistic to the callbacks of the writer's output format, with the tags
+/* Implements base/daemon/stats.h by forwarding each statistic to the callbacks of the writer's output format, with the tags
  * that identify this server. */
 #include "base/daemon/stats.h"
 

@@ -1,4 +1,4 @@
-/* Defines the flag of base/stopping.h, which is set when a shutdown has taken too long and all waits for other programs
+/* Defines the flag of base/daemon/stopping.h, which is set when a shutdown has taken too long and all waits for other programs
  * must fail. */
 #include "base/daemon/stopping.h"
 

@@ -1,6 +1,6 @@
 /* All timeouts by which a member (one server of the cluster) decides whether another member is slow, cut off or down.
  * They are in one file because they depend on each other, as the assertions at the end show. Only gossip has its own
- * timeouts, those of the SWIM protocol (net/gossip/swim.c). The failure detector (base/liveness.h) applies them, and
+ * timeouts, those of the SWIM protocol (net/gossip/swim.c). The failure detector (base/daemon/liveness.h) applies them, and
  * docs/internals/protocol.md shows the main ones on a time line.
  *
  * Members that reach each other form a view. One of them is the leader, which orders the entries of the replicated log

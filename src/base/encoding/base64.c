@@ -1,4 +1,4 @@
-/* Implements base/base64.h. The standard and the URL-safe variant share one encoder and one decoder, which take the
+/* Implements base/encoding/base64.h. The standard and the URL-safe variant share one encoder and one decoder, which take the
  * alphabet as an argument. */
 #include "base/encoding/base64.h"
 

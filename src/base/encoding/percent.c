@@ -1,4 +1,4 @@
-/* Implements the percent-encoding of base/percent.h. All encoders are kap_percent_encode() with different sets of
+/* Implements the percent-encoding of base/encoding/percent.h. All encoders are kap_percent_encode() with different sets of
  * characters to keep. */
 #include "base/encoding/percent.h"
 

@@ -1,4 +1,4 @@
-/* Implements base/snappy.h with Google's library. */
+/* Implements base/encoding/snappy.h with Google's library. */
 #include "base/encoding/snappy.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* Implements base/yaml.h with the event API of libyaml. The reader builds a jansson tree by recursive descent, and
+/* Implements base/encoding/yaml.h with the event API of libyaml. The reader builds a jansson tree by recursive descent, and
  * resolves anchors and merges itself. Much of the code explains typical editing mistakes, such as tabs or typographic
  * spaces, in the error messages.
  *

@@ -1,4 +1,4 @@
-/* Implements the server's log (base/log.h), and kap_log_fatal() of base/log_fatal.h, which logs a line from a signal
+/* Implements the server's log (base/logging/log.h), and kap_log_fatal() of base/logging/log_fatal.h, which logs a line from a signal
  * handler during a crash. This file formats lines as logfmt or JSON, and applies rate limits. log_output.c writes the
  * finished lines.
  *

@@ -2,7 +2,7 @@
  *   ts=2018-01-02T15:04:05.678Z lvl=info msg="opened service" service=http addr=:9092
  *
  * There is one logger for the process, whose level and output the daemon sets. A line is dropped if the output does not
- * accept it in time (base/log_output.h). All functions are thread-safe. */
+ * accept it in time (base/logging/log_output.h). All functions are thread-safe. */
 #ifndef KAP_BASE_LOG_H
 #define KAP_BASE_LOG_H
 

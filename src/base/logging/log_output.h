@@ -1,4 +1,4 @@
-/* Writes the finished lines of the server's log (base/log.h) to a file, a pipe, a socket or a terminal. Only log.c
+/* Writes the finished lines of the server's log (base/logging/log.h) to a file, a pipe, a socket or a terminal. Only log.c
  * writes through it.
  *
  * A slow or stalled reader of the output must not stall the server. So logging waits for the reader for at most a tenth
@@ -10,7 +10,7 @@
 #include "base/logging/log.h"
 
 /* Writes a line, which includes its line feed. Returns false if the line was dropped, and then raises the problem
- * LogLinesDropped (base/problems.h). */
+ * LogLinesDropped (base/daemon/problems.h). */
 bool kap_log_output_line(enum kap_log_level level, struct kap_str line);
 /* Writes a line with the level "error" without taking a lock, so that a signal handler may call it. */
 void kap_log_output_fatal(struct kap_str line);

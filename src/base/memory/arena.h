@@ -2,7 +2,7 @@
  * task, a batch or a request. The arena owns all memory that it returns, until kap_arena_reset() or kap_arena_free().
  *
  * Only one thread at a time may use an arena. Allocations never fail, because running out of memory aborts the process
- * (base/mem.h), so callers must limit the size of their input. */
+ * (base/memory/mem.h), so callers must limit the size of their input. */
 #ifndef KAP_BASE_ARENA_H
 #define KAP_BASE_ARENA_H
 

@@ -1,4 +1,4 @@
-/* Implements the cache of freed memory blocks of base/free_list.h. Each size class is a stack, linked through the first
+/* Implements the cache of freed memory blocks of base/memory/free_list.h. Each size class is a stack, linked through the first
  * bytes of its blocks. Taking a block prefetches the next one. */
 #include "base/memory/free_list.h"
 

@@ -3,7 +3,7 @@
  * to a few classes, and the block that was returned last is reused first.
  *
  * Only one thread at a time may use a list. Allocation never fails, because running out of memory aborts the process
- * (base/mem.h). */
+ * (base/memory/mem.h). */
 #ifndef KAP_BASE_FREE_LIST_H
 #define KAP_BASE_FREE_LIST_H
 

@@ -1,4 +1,4 @@
-/* Implements the allocation functions of base/mem.h, which wrap those of the C library and abort when memory runs
+/* Implements the allocation functions of base/memory/mem.h, which wrap those of the C library and abort when memory runs
  * out. */
 #include "base/memory/mem.h"
 #include <stdarg.h>

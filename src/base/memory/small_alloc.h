@@ -4,7 +4,7 @@
  * bytes come from malloc().
  *
  * All functions are thread-safe. Allocation never fails, because running out of memory aborts the process
- * (base/mem.h). */
+ * (base/memory/mem.h). */
 #ifndef KAP_BASE_SMALL_ALLOC_H
 #define KAP_BASE_SMALL_ALLOC_H
 

@@ -1,4 +1,4 @@
-/* Implements base/address.h, which splits "host:port" texts into their parts. */
+/* Implements base/network/address.h, which splits "host:port" texts into their parts. */
 #include "base/network/address.h"
 
 /* Splits the text into host and port at `colon`. If `colon` is NULL, the whole text is the host. */

@@ -1,4 +1,4 @@
-/* Implements base/blocked_addresses.h, which keeps HTTP requests away from forbidden networks. The check runs in the
+/* Implements base/network/blocked_addresses.h, which keeps HTTP requests away from forbidden networks. The check runs in the
  * callback with which libcurl opens its sockets. */
 #include "base/network/blocked_addresses.h"
 

@@ -1,4 +1,4 @@
-/* Implements base/cert_authorities.h, the cache of trusted certificate authorities (CAs). It keeps one OpenSSL
+/* Implements base/network/cert_authorities.h, the cache of trusted certificate authorities (CAs). It keeps one OpenSSL
  * X509_STORE for each CA file, reloads it when the file changes, and attaches it to each new TLS connection from a
  * libcurl callback. */
 #include "base/network/cert_authorities.h"

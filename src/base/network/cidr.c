@@ -1,4 +1,4 @@
-/* Implements the lists of IP networks of base/cidr.h. All networks are stored in IPv6 form, so one comparison serves
+/* Implements the lists of IP networks of base/network/cidr.h. All networks are stored in IPv6 form, so one comparison serves
  * both address families. */
 #include "base/network/cidr.h"
 

@@ -1,4 +1,4 @@
-/* Implements base/http.h, the common libcurl settings for all outgoing HTTP requests: proxies from the environment,
+/* Implements base/network/http.h, the common libcurl settings for all outgoing HTTP requests: proxies from the environment,
  * protection against dead connections, cancellation, and the cleaning of URLs and headers. */
 #include "base/network/http.h"
 

@@ -16,14 +16,14 @@
 /* Sets the URL of the request, and the proxy that the environment specifies for it. As in Go programs, HTTP_PROXY also
  * counts in upper case, and loopback addresses never use a proxy, whatever no_proxy says. Bytes that are not allowed in
  * a URL are percent-encoded, as in a browser's address bar. Unless the scheme is smtp or smtps, this also makes the
- * request respect the blocked addresses (base/blocked_addresses.h). */
+ * request respect the blocked addresses (base/network/blocked_addresses.h). */
 void kap_http_url(CURL *h, struct kap_str url);
 /* Makes the request use this proxy for every address, regardless of the environment. "" means no proxy. Call it after
  * kap_http_url(). */
 void kap_http_proxy(CURL *h, const char *proxy);
 /* The TLS settings of a client. The strings are paths of PEM files, and NULL or "" means that there is no such file. */
 struct kap_http_tls {
-    /* The certificate authorities to trust in place of the system's (base/cert_authorities.h). */
+    /* The certificate authorities to trust in place of the system's (base/network/cert_authorities.h). */
     const char *ca_file;
     /* The client's own certificate and private key. */
     const char *cert_file, *key_file;
@@ -51,7 +51,7 @@ void kap_http_note_result(CURL *h, CURLcode code);
 void kap_http_follow(CURL *h);
 /* Performs the request like curl_easy_perform(), and blocks until it ends, so it must not be called on the main
  * thread's event loop. Returns CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true, or when the
- * server's shutdown has exceeded its time limit (base/stopping.h). `cancel` may be NULL. */
+ * server's shutdown has exceeded its time limit (base/daemon/stopping.h). `cancel` may be NULL. */
 CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel);
 /* Returns whether a response body is an HTML page, such as a login form or the error page of a proxy. Such a response
  * did not come from the service itself. */

@@ -22,7 +22,7 @@ struct kap_url {
     struct kap_str login;
     /* The parts of `login`, still percent-encoded. */
     struct kap_str user, password;
-    /* "host" or "host:port", which base/address.h can split. */
+    /* "host" or "host:port", which base/network/address.h can split. */
     struct kap_str address;
     /* The path, query and fragment. */
     struct kap_str rest;

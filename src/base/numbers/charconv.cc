@@ -1,4 +1,4 @@
-/* Implements base/charconv.h. This file is C++ in order to use the conversions of doubles in <charconv>. */
+/* Implements base/numbers/charconv.h. This file is C++ in order to use the conversions of doubles in <charconv>. */
 #include "base/numbers/charconv.h"
 
 #include <cassert>

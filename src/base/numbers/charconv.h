@@ -1,4 +1,4 @@
-/* C wrappers around the C++ functions std::to_chars() and std::from_chars() for doubles. base/number.c uses them
+/* C wrappers around the C++ functions std::to_chars() and std::from_chars() for doubles. base/numbers/number.c uses them
  * because the C library cannot print the shortest digits that identify a double. Thread-safe. */
 #ifndef KAP_BASE_CHARCONV_H
 #define KAP_BASE_CHARCONV_H

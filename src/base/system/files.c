@@ -1,4 +1,4 @@
-/* Implements the helpers for private and durable files of base/files.h. An atomic replacement writes PATH.new, syncs
+/* Implements the helpers for private and durable files of base/system/files.h. An atomic replacement writes PATH.new, syncs
  * it, renames it, and then syncs the folder. */
 #include "base/system/files.h"
 

@@ -1,4 +1,4 @@
-/* Implements base/memory_size.h, which reports the memory limit and the memory use of this process, as the Linux kernel
+/* Implements base/system/memory_size.h, which reports the memory limit and the memory use of this process, as the Linux kernel
  * sees them. */
 #include "base/system/memory_size.h"
 

@@ -1,4 +1,4 @@
-/* Implements base/processors.h, which counts the processors that this process can use, from its CPU affinity and its
+/* Implements base/system/processors.h, which counts the processors that this process can use, from its CPU affinity and its
  * control group. */
 #include "base/system/processors.h"
 

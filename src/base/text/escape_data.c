@@ -1,4 +1,4 @@
-/* Implements base/escape_data.h, which escapes the data in a marked text for a chat or a URL. */
+/* Implements base/text/escape_data.h, which escapes the data in a marked text for a chat or a URL. */
 #include "base/text/escape_data.h"
 
 #include "base/containers/buf.h"

@@ -1,4 +1,4 @@
-/* Implements base/marked_text.h: texts that know which of their bytes came from data. */
+/* Implements base/text/marked_text.h: texts that know which of their bytes came from data. */
 #include "base/text/marked_text.h"
 
 #include <ctype.h>

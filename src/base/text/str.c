@@ -1,4 +1,4 @@
-/* Implements the functions on string slices of base/str.h: comparing, hashing (with the xxHash library), parsing
+/* Implements the functions on string slices of base/text/str.h: comparing, hashing (with the xxHash library), parsing
  * numbers, UTF-8, glob patterns and edit distance. */
 #include "base/text/str.h"
 #include "base/memory/mem.h"

@@ -1,4 +1,4 @@
-/* Implements base/text.h, which reads text files that people have edited. Decoding detects the encoding, converts
+/* Implements base/text/text.h, which reads text files that people have edited. Decoding detects the encoding, converts
  * UTF-16 and UTF-32 to UTF-8, validates the result, and then normalizes the line endings. BOM stands for the byte-order
  * mark U+FEFF. */
 #include "base/text/text.h"

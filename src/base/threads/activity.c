@@ -1,4 +1,4 @@
-/* Implements base/activity.h: the names of work for crash reports, the marking of waits, and the list of threads that
+/* Implements base/threads/activity.h: the names of work for crash reports, the marking of waits, and the list of threads that
  * the watchdog checks for hangs. */
 #include "base/threads/activity.h"
 

@@ -1,7 +1,7 @@
 /* Mutexes, read-write locks and condition waits. All code uses these in place of the pthread functions, so that the
  * order of locks can be checked.
  *
- * Each lock has a name, which gives it a rank in the list in base/lock_order.c. A thread may only take a lock that is
+ * Each lock has a name, which gives it a rank in the list in base/threads/lock_order.c. A thread may only take a lock that is
  * listed after all locks that it holds, which rules out deadlocks between locks. Debug builds check this whenever a
  * lock is taken, and abort on a violation. Unlocking never runs deferred work; any work that has to follow it is up to
  * the caller. */
@@ -33,7 +33,7 @@ typedef struct {
         .mutex = PTHREAD_MUTEX_INITIALIZER, .order.name = (lock_name) \
     }
 
-/* Initializes a mutex. `name` must be a string literal that is listed in base/lock_order.c. */
+/* Initializes a mutex. `name` must be a string literal that is listed in base/threads/lock_order.c. */
 void kap_mutex_init(kap_mutex *m, const char *name);
 void kap_mutex_destroy(kap_mutex *m);
 /* These two functions take and release a mutex. A thread must not take a mutex that it already holds. */

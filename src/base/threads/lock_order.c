@@ -1,4 +1,4 @@
-/* The global order of all locks, and the check of that order in debug builds (base/lock_order.h). A thread may only
+/* The global order of all locks, and the check of that order in debug builds (base/threads/lock_order.h). A thread may only
  * take a lock that is listed after all locks that it holds, which rules out deadlocks between locks. */
 #include "base/threads/lock_order.h"
 

@@ -1,4 +1,4 @@
-/* Implements the event loop of base/loop.h. Other threads append calls to a queue that a mutex protects, and wake the
+/* Implements the event loop of base/threads/loop.h. Other threads append calls to a queue that a mutex protects, and wake the
  * libuv loop with an async handle, whose callback runs the queued calls. */
 #include "base/threads/loop.h"
 #include "base/threads/activity.h"

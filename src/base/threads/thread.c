@@ -1,4 +1,4 @@
-/* Implements base/thread.h on top of pthreads. Each new thread starts in run_thread(), which names it and gives it an
+/* Implements base/threads/thread.h on top of pthreads. Each new thread starts in run_thread(), which names it and gives it an
  * alternate signal stack for crash reports. */
 #include "base/threads/thread.h"
 

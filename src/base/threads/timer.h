@@ -1,5 +1,5 @@
 /* Timers for work that is repeated periodically or on request, and that may block. Each run happens on a thread of the
- * background pool (base/pool.h), so a slow run delays no other timer.
+ * background pool (base/threads/pool.h), so a slow run delays no other timer.
  *
  * The runs of one timer never overlap, and each sees what the previous one has written, so data that only the timer
  * uses need no lock. Delays are measured by the monotonic clock. All functions are thread-safe. */

@@ -1,4 +1,4 @@
-/* Implements base/wakeups.h with a short list for each thread. */
+/* Implements base/threads/wakeups.h with a short list for each thread. */
 #include "base/threads/wakeups.h"
 
 #include <assert.h>

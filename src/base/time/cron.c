@@ -1,4 +1,4 @@
-/* Implements the cron expressions of base/cron.h. Parsing turns each field into a set of allowed values. The next due
+/* Implements the cron expressions of base/time/cron.h. Parsing turns each field into a set of allowed values. The next due
  * time is found by stepping through the calendar in local time, and is then corrected for changes of the zone's UTC
  * offset. */
 #include "base/time/cron.h"

@@ -1,4 +1,4 @@
-/* Implements base/prom_duration.h, the parser of Prometheus durations such as "1h30m". It walks through the table of
+/* Implements base/time/prom_duration.h, the parser of Prometheus durations such as "1h30m". It walks through the table of
  * units only once, which rejects units that are repeated or out of order. */
 #include "base/time/prom_duration.h"
 

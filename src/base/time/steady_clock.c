@@ -1,4 +1,4 @@
-/* Implements base/steady_clock.h: a clock that counts from 1970 but never jumps, and an age limit for records that
+/* Implements base/time/steady_clock.h: a clock that counts from 1970 but never jumps, and an age limit for records that
  * resists jumps of the wall clock. Both keep their time as an offset from the monotonic clock. */
 #include "base/time/steady_clock.h"
 

@@ -43,14 +43,14 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
 enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
 /* Appends the state of an event ID whose latest event is `last`, in the format of the outbox. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
-/* These two convert between an encoded row of the alert table (alerts/state/table.h) and its stored state, which begins
+/* These two convert between an encoded row of the alert table (alerts/state/table/table.h) and its stored state, which begins
  * with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
 void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
 /* Begins to deliver. Call it on the control loop's thread, before the driver of the replicated log starts. */
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
 /* Reports that work has entered or left the quarantine, which blocks work that has crashed the server
- * (base/quarantine.h). Replays the dead letters that it no longer blocks. Call it on the control loop. */
+ * (base/daemon/quarantine.h). Replays the dead letters that it no longer blocks. Call it on the control loop. */
 void kap_alerts_quarantine_changed(struct kap_alerts *a);
 /* Begins a drain: passes the pending deliveries to other members, because this one stops or is removed. Calls done(ctx)
  * afterwards, or after `for_ns` at the latest. Call it on the control loop. */
@@ -105,7 +105,7 @@ void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users);
 /* Queues an event of an alert node, and takes its own reference. Blocks while too many events are pending. Any worker
  * thread. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
-/* Passes a command of an alert node, which is an encoded request to change the alert table (alerts/state/table.h), to
+/* Passes a command of an alert node, which is an encoded request to change the alert table (alerts/state/table/table.h), to
  * the leader, after the events that this thread has collected. Does not block. */
 void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
 /* Turns the batching of the calling thread's events on or off. While `open` is true, kap_alerts_collect() may keep them

@@ -1,6 +1,6 @@
 /* The work that follows changes of alerts and may block, so that the control loop cannot do it: writing the history,
  * changing stored silences, and storing the keys of action links (signed links that acknowledge or silence an alert).
- * It runs on the history thread (alerts/state/changes.h).
+ * It runs on the history thread (alerts/state/events/changes.h).
  *
  * The exported functions (alerts_impl.h, alerts.h) create the queue to that thread, set the store of silences, and
  * queue the acknowledgement of an alert that joins an acknowledged incident, which is a group of related alerts. Those

@@ -2,7 +2,7 @@
  * handlers.
  *
  * Other threads put events into an inbox. The control loop submits them to the replicated log, whose leader accepts
- * each event once. Every member applies accepted events to its alert table (alerts/state/table.h), which has one row
+ * each event once. Every member applies accepted events to its alert table (alerts/state/table/table.h), which has one row
  * for each topic and event ID. The leader passes the deliveries to the dispatcher, whose outcomes return through the
  * inbox. The outbox keeps undelivered events on disk, and a dead letter is a delivery that was given up. A command is a
  * request that the leader executes on the table, such as to end an alert. To reconcile a row is to send its handlers

@@ -1,4 +1,4 @@
-/* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table.h), which has one row for each
+/* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table/table.h), which has one row for each
  * topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about tasks
  * and incidents (groups of related alerts).
  *

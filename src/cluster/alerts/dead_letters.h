@@ -35,7 +35,7 @@ enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, s
 enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
                                         struct kap_error *err);
 /* Replays the letters that were given up because their delivery was quarantined after it had crashed the server
- * (base/quarantine.h), if that quarantine has ended. */
+ * (base/daemon/quarantine.h), if that quarantine has ended. */
 void kap_dead_letters_release(struct kap_dead_letters *d);
 /* Deletes a letter. Returns KAP_ENOTFOUND if there is none, and KAP_ESTATE while it is being replayed. */
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);

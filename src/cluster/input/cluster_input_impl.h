@@ -16,7 +16,7 @@
  *   has. Afterwards it is in sync, which means that it has all input of its view.
  * - Epoch: a local counter of this member's view changes. It shows whether a merge is still for the current view.
  * - Responses of tasks: the results of the requests that tasks make, such as those of httpPost nodes.
- * - Quarantine: the list of work that has crashed the server, and is refused (base/quarantine.h).
+ * - Quarantine: the list of work that has crashed the server, and is refused (base/daemon/quarantine.h).
  *
  * Files:
  *   cluster_input.c   start and stop, the list of members, and the callbacks of the replicated log
@@ -387,7 +387,7 @@ void cluster_input_put_source(struct kap_buf *out, unsigned flags, const struct 
 bool cluster_input_read_write(struct kap_str bytes, struct kap_write *ret);
 /* Returns true if the entry has the flag CLUSTER_INPUT_RESUBMITTED. */
 bool cluster_input_is_resubmitted(struct kap_str bytes);
-/* Returns the description by which crash reports and the quarantine (base/quarantine.h) identify an entry. `digest`,
+/* Returns the description by which crash reports and the quarantine (base/daemon/quarantine.h) identify an entry. `digest`,
  * the replicated log's hash of the write, is used only if the entry has no trailer. */
 struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t digest);
 

@@ -161,7 +161,7 @@ static void post_gathered_writes(void *cluster_input)
 
 /* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`.
  *
- * The clients' writes of one burst (base/wakeups.h) are proposed together, so that they share their messages, their
+ * The clients' writes of one burst (base/threads/wakeups.h) are proposed together, so that they share their messages, their
  * acknowledgements and their commit. */
 static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {

@@ -248,7 +248,7 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
         kap_cluster_learn_own_address(c, member);
     count_short_lives(link, up, hard, kap_clock_mono(c->opts.clock));
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
-    /* Further failed attempts do not change the member's liveness (base/liveness.c), so they cause no update. */
+    /* Further failed attempts do not change the member's liveness (base/daemon/liveness.c), so they cause no update. */
     c->liveness_dirty |= up || link->is_up || link->is_leaving || !link->is_reported ||
                          (hard && link->hard_failures < 2);
     link->is_leaving = link->is_leaving && up; /* A member that disconnects and returns is no longer leaving. */

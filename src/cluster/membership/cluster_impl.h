@@ -189,7 +189,7 @@ const char *kap_cluster_get_member_status(const struct kap_cluster *c, const str
 /* If gossip sees a member to which there is no link yet, as after a server's start or a partition, returns the time by
  * which the link should be up. Returns 0 if it is up, or is not expected. */
 int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id);
-/* Evaluates the liveness of another member from gossip and its link (base/liveness.h). */
+/* Evaluates the liveness of another member from gossip and its link (base/daemon/liveness.h). */
 struct kap_member_life kap_cluster_get_liveness(struct kap_cluster *c, const char *member);
 /* --- cluster_readiness.c --- */
 /* Sets the initial readiness. */

@@ -11,7 +11,7 @@
  *
  * A single server has no other member to get definitions from. It would end the alerts of lost tasks, and be open to
  * all without its admin. So it does not start until a backup is restored or the operator accepts the loss. A server in
- * shadow mode (base/shadow.h), which runs beside a production server without any external effect, skips this
+ * shadow mode (base/daemon/shadow.h), which runs beside a production server without any external effect, skips this
  * recovery. */
 #include "cluster/membership/cluster_impl.h"
 

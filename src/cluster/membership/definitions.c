@@ -1,6 +1,6 @@
 /* Implements the store behind the registry of definitions on the cluster's catalog (definitions.h). The catalog belongs
  * to the control loop, so each operation runs there while its caller waits. A definition that has caused crashes is
- * quarantined (base/quarantine.h), and this file hides it from the registry. */
+ * quarantined (base/daemon/quarantine.h), and this file hides it from the registry. */
 #include "cluster/membership/definitions.h"
 #include "base/containers/map.h"
 #include "base/daemon/actor.h"

@@ -21,7 +21,7 @@ void kap_catalog_definitions_connect(struct kap_catalog_definitions *d, struct k
 /* Returns the registry, which `d` owns. */
 struct kap_definitions *kap_catalog_definitions_registry(struct kap_catalog_definitions *d);
 /* Applies the definitions whose quarantine has ended. A definition is quarantined after it has caused crashes
- * (base/quarantine.h). It is then neither applied nor listed by kap_definitions_each(). Call this on the control
+ * (base/daemon/quarantine.h). It is then neither applied nor listed by kap_definitions_each(). Call this on the control
  * loop. */
 void kap_catalog_definitions_release(struct kap_catalog_definitions *d);
 /* Applies a change that another member has made, and ignores local ones. Call it from

@@ -1,5 +1,5 @@
 /* The stored state behind action links. An action link is a signed URL in a notification, which acknowledges or
- * silences its alerts without a login; alerts/notify/action_link.h has the format of its token. This module keeps the
+ * silences its alerts without a login; alerts/notify/content/action_link.h has the format of its token. This module keeps the
  * signing keys, and counts how often the links of each alert were used, so that a repeated request can be recognised
  * and ignored. Both are stored as entries of struct kap_users, so every member has them and they survive a restart.
  *

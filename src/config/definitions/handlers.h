@@ -1,7 +1,7 @@
 /* Stores the definitions of topic handlers, which send the alert events of a topic to an endpoint such as Slack. The
  * API and the load directory create and delete handlers through this module. They are kept in the registry of
  * definitions under the ID "TOPIC/HANDLER", and every member of the cluster registers them with its own topics
- * (alerts/state/topics.h).
+ * (alerts/state/topics/topics.h).
  *
  * All functions are thread-safe. Changes block until they are stored, so the control loop must not make them. */
 #ifndef KAP_CONFIG_DEFINITIONS_HANDLERS_H

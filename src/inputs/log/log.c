@@ -249,7 +249,7 @@ static void wake_writer(const struct kap_input_log *log, int64_t delay_ns)
 static void schedule_writing(void *input_log);
 
 /* Releases `lock`, and schedules the writing of the queued entries. A lone entry is written at once, and entries that
- * keep arriving are gathered for GATHER_NS. The entries of a burst (base/wakeups.h) count as one that arrives at its
+ * keep arriving are gathered for GATHER_NS. The entries of a burst (base/threads/wakeups.h) count as one that arrives at its
  * end, so its thread must not acknowledge them before that. */
 static void unlock_and_wake(struct kap_input_log *log)
 {

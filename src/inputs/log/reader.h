@@ -72,7 +72,7 @@ bool kap_log_cursor_read(struct kap_log_cursor *c, int64_t until_ns, struct kap_
 void kap_log_cursor_close(struct kap_log_cursor *c);
 
 /* The logged results of requests that tasks have made, such as those of httpPost nodes. Each has the key of its request
- * and a result code (base/shared_call.h). */
+ * and a result code (base/daemon/shared_call.h). */
 struct kap_logged_responses {
     struct kap_logged_response {
         uint64_t key;

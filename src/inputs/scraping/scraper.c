@@ -5,7 +5,7 @@
  * heap by their due time, and runs the requests with libcurl's multi interface. When the configuration or the
  * discovered targets change, a refresh marks the jobs and targets that still exist, and frees the others. In a cluster,
  * every member knows all targets, but only one writes the points of each. A problem is a fault that the server reports
- * about itself (base/problems.h). */
+ * about itself (base/daemon/problems.h). */
 #include "inputs/scraping/scraper.h"
 
 #include "base/network/address.h"

@@ -28,7 +28,7 @@
 #include "lang/pipeline/descriptor.h"
 
 struct json_t;    /* jansson */
-struct kap_event; /* alerts/state/event.h */
+struct kap_event; /* alerts/state/events/event.h */
 
 /* The result of one attempt to deliver an event. */
 enum kap_verdict {
@@ -71,7 +71,7 @@ struct kap_http_out {
     int64_t call_ns;
 };
 
-/* What alerts/notify/link.h needs to put links to the web console into a notification. */
+/* What alerts/notify/content/link.h needs to put links to the web console into a notification. */
 struct kap_link_env {
     /* URLs of the web console on several members of the cluster. If it is empty, notifications have no links. */
     struct kap_strings consoles;
@@ -94,8 +94,8 @@ struct kap_link_env {
     size_t nevents;
 };
 
-struct kap_topics;     /* alerts/state/topics.h */
-struct kap_rule_facts; /* alerts/notify/report.h */
+struct kap_topics;     /* alerts/state/topics/topics.h */
+struct kap_rule_facts; /* alerts/notify/content/report.h */
 
 /* What the server provides to a handler in addition to its options. */
 struct kap_handler_env {
@@ -223,7 +223,7 @@ struct kap_handler_type {
      * or by the handler itself if the property has `is_template`. */
     bool has_literal_options;
     /* The names of the options that are texts in the service's markup, followed by NULL, and how data are escaped in
-     * them (base/escape_data.h). Both are NULL if there are no such options. */
+     * them (base/text/escape_data.h). Both are NULL if there are no such options. */
     const char *const *markup_options;
     const struct kap_markup_escape *escapes;
     /* Sets a file option that `props` cannot describe, such as a map or a list of objects. Returns KAP_ENOTFOUND for an
@@ -292,7 +292,7 @@ struct kap_handler_type {
      * once. May be NULL. */
     bool (*amend)(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena);
     /* Returns the service's ID of the thread that an accepted message has begun or joined, or 0 if the response has
-     * none (alerts/state/threads.h). NULL if the service has no such IDs. */
+     * none (alerts/state/table/threads.h). NULL if the service has no such IDs. */
     uint64_t (*read_thread)(struct kap_str response);
     /* Returns whether the handler makes phone calls with these options. Such a handler gets all waiting alerts in one
      * call, and neither recoveries nor lower levels. NULL if the kind makes no calls. */

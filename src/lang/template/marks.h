@@ -1,4 +1,4 @@
-/* Renders a template into a marked text (base/marked_text.h), so that the data in the output of each action can be
+/* Renders a template into a marked text (base/text/marked_text.h), so that the data in the output of each action can be
  * escaped for the destination. The template's literal text, its string constants, numbers and times count as written by
  * the author. Strings of the dot are data, whatever functions are applied to them, except for safeHtml and safeUrl.
  *

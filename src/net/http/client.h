@@ -1,5 +1,5 @@
 /* The blocking HTTP client that the requests to Prometheus and InfluxDB, of service discovery, OAuth and task nodes
- * share. A caller takes a libcurl handle, sets its URL, TLS and headers (base/http.h), runs a call, and releases the
+ * share. A caller takes a libcurl handle, sets its URL, TLS and headers (base/network/http.h), runs a call, and releases the
  * handle.
  *
  * A call runs on the caller's thread and holds no lock. A pool never makes a caller wait, but creates another handle. So

@@ -74,7 +74,7 @@ void kap_influxdb_cancel(struct kap_influxdb *db);
 /* Stores the write queues in the folder `dir` from now on, and starts to send what an earlier process left there.
  * `min_free_bytes` of the file system are left free. Call it once, before the first write. Returns KAP_ESTATE if
  * another process uses the folder, and KAP_EIO if it cannot be created or opened. Does nothing in shadow mode, in which
- * the server must change nothing outside itself (base/shadow.h). */
+ * the server must change nothing outside itself (base/daemon/shadow.h). */
 enum kap_status kap_influxdb_open_queue_dir(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
                                             struct kap_error *err);
 /* Tries once more to send the queued writes, for at most two seconds, and frees the client. The rest is stored on disk,
@@ -99,7 +99,7 @@ struct kap_influxdb_write {
     /* Other members of the Kapacitor cluster run the same task and have the same points. The callback of
      * kap_influxdb_on_write_end() has to report the points, so that those members do not write them too. */
     bool is_shared;
-    /* The callback that receives the result of the write (base/completion.h). The queue takes its own reference. May be
+    /* The callback that receives the result of the write (base/threads/completion.h). The queue takes its own reference. May be
      * NULL. */
     struct kap_completion *completion;
 };

@@ -67,7 +67,7 @@ struct kap_seglog_position kap_spool_second_segment(const struct kap_spool *s);
 
 struct kap_spool_stats {
     /* Number of points from the head on, and the time at which the oldest record of the first segment was queued (0
-     * without points). The time is by the steady clock, which continues across restarts (base/steady_clock.h). */
+     * without points). The time is by the steady clock, which continues across restarts (base/time/steady_clock.h). */
     int64_t points, oldest_ns;
     /* Size of all segments. */
     uint64_t bytes;

@@ -26,7 +26,7 @@
 enum { KAP_SPOOL_RECORD_HEAD = 12, KAP_SPOOL_RECORD_FIXED = 48, KAP_SPOOL_RECORD_MAX = 256 << 20 };
 
 /* A decoded record, with the fields of the format above. The steady clock of `queued_ns` counts from 1970, continues
- * across restarts and never jumps (base/steady_clock.h). */
+ * across restarts and never jumps (base/time/steady_clock.h). */
 struct kap_spool_record {
     uint32_t points, raw_bytes;
     int64_t first_ns, last_ns, queued_ns;

@@ -78,7 +78,7 @@ struct kap_write_queue_stats {
     /* Size of the files, and bytes in them that could not be read. */
     uint64_t disk_bytes, damaged_bytes;
     /* Time at which the oldest queued point was queued, or 0 if there is none. It is by the steady clock, which
-     * continues across restarts and never jumps (base/steady_clock.h). */
+     * continues across restarts and never jumps (base/time/steady_clock.h). */
     int64_t oldest_ns;
     /* Number of rejected points that are kept on disk. */
     int64_t rejected_on_disk;

@@ -1,5 +1,5 @@
 /* A helper for the files that encode the protobuf messages of rpc.proto, which cluster members send to each other. It
- * also includes base/pb.h, which converts between strings and protobuf's bytes fields. */
+ * also includes base/encoding/pb.h, which converts between strings and protobuf's bytes fields. */
 #ifndef KAP_NET_RPC_WIRE_H
 #define KAP_NET_RPC_WIRE_H
 

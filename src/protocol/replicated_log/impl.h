@@ -494,7 +494,7 @@ struct alert_queue {
     uint32_t delivered_key;
     /* Output ID of the event that has set the state. */
     struct output_id output_id;
-    /* Number of the topic's symbol (base/sym.h). */
+    /* Number of the topic's symbol (base/containers/sym.h). */
     uint32_t topic;
     /* Length of the event ID, which follows without a terminating zero. */
     uint32_t id_n;
@@ -1660,7 +1660,7 @@ void join_forget(struct peer *p); /* Frees what was collected about a peer's joi
 /* Handles the parts that carry the changes of a join, on the leader and on the joining member. */
 void join_on_item(struct kap_replog *d, struct peer *from, enum part part, struct reader *r);
 
-/* Returns how certain it is that the peer is alive or down (base/liveness.h). */
+/* Returns how certain it is that the peer is alive or down (base/daemon/liveness.h). */
 static inline enum kap_liveness peer_liveness(const struct kap_replog *d, const struct peer *p)
 {
     return kap_liveness_of(&p->failure, p->contact.received_at, d->now);

@@ -3,7 +3,7 @@
  *
  * A change of a definition (a task, handler, user and so on) is recorded with the difference between its versions. Any
  * other HTTP request that may have changed something is recorded with its path, unless its route has
- * KAP_ROUTE_NO_AUDIT. The author of a change is the actor of the calling thread (base/actor.h). Logins and the tokens
+ * KAP_ROUTE_NO_AUDIT. The author of a change is the actor of the calling thread (base/daemon/actor.h). Logins and the tokens
  * of subscriptions are not recorded.
  *
  * A record is written to disk on the thread that makes the change, before the change returns. That may be any thread

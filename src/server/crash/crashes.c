@@ -139,7 +139,7 @@ static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notic
 }
 
 /* Publishes the quarantined and postponed work, and this server's recent crashes, to the other modules
- * (base/quarantine.h). */
+ * (base/daemon/quarantine.h). */
 static void publish_notices(const struct kap_crashes *c)
 {
     struct kap_crash_notice *v = KAP_ARRAY(struct kap_crash_notice,

@@ -7,7 +7,7 @@
  *    {"member": ID, "time": 1800000000000000000, "host": "kap1", "version": "0.2.0", "cause": "SIGSEGV",
  *     "work": ["delivery/ops/mail/web1@17f0a3", "handler/ops/mail"], "restarted": 1800000001000000000, "retried": true}
  *
- * "work" names what the crashed thread was processing (base/activity.h), from the innermost to the outermost.
+ * "work" names what the crashed thread was processing (base/threads/activity.h), from the innermost to the outermost.
  * "restarted" is the time of the member's next start, and "retried" says that an operator has asked to try the work
  * again. Both are added later and never removed, so lists that are merged in any order become equal. */
 #ifndef KAP_SERVER_CRASH_LIST_H

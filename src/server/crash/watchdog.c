@@ -1,4 +1,4 @@
-/* The watchdog thread, which ends the process when a watched thread hangs (watchdog.h). base/activity.h counts the
+/* The watchdog thread, which ends the process when a watched thread hangs (watchdog.h). base/threads/activity.h counts the
  * progress of each thread. A timer on the control loop counts as progress too, so that an idle loop is not taken for a
  * hanging one. */
 #include "server/crash/watchdog.h"

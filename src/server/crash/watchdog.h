@@ -1,5 +1,5 @@
 /* The watchdog detects threads that hang. Once a second, on its own thread, it checks whether the watched threads
- * (base/activity.h) make progress. It logs when one does not, and ends the process if that lasts, so that the service
+ * (base/threads/activity.h) make progress. It logs when one does not, and ends the process if that lasts, so that the service
  * manager starts a new one and other members take over. It also sends the keep-alive messages for systemd's watchdog.
  *
  * The functions are called on the main thread. */

@@ -1,4 +1,4 @@
-/* Prepares the data directory for shadow mode (base/shadow.h), in which a server runs its tasks but sends no
+/* Prepares the data directory for shadow mode (base/daemon/shadow.h), in which a server runs its tasks but sends no
  * notifications. The directory usually begins as a copy of another server's data. So the shadow server gets its own
  * identity, and drops the other server's list of members. The file shadow.id marks the directory, and holds the ID of
  * its shadow server.

@@ -85,7 +85,7 @@ static void note_own_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 }
 
 /* Checks the stuck handlers in another member's status, which has the form {"handlers": [{"topic", "handler",
- * "since"}]} (api/v1/problems.h). */
+ * "since"}]} (api/v1/health/problems.h). */
 static void note_peer_stuck_handlers(void *ctx, const json_t *response)
 {
     struct handler_check *check = ctx;

@@ -1,4 +1,4 @@
-/* The monitor turns the server's own problems (base/problems.h), such as a member that is down, into alerts on the
+/* The monitor turns the server's own problems (base/daemon/problems.h), such as a member that is down, into alerts on the
  * topic `kapacitor`. Every few seconds, on a background timer, it runs the checks for problems and updates the alerts
  * to match. It also logs when a problem begins and ends.
  *

@@ -7,7 +7,7 @@
  *
  * Related code: lookback.h computes how much of the past is needed. After an edit of the script, a second run supplies
  * the nodes that lost their state (kept_nodes.h). A window that could not be backfilled freezes the levels of the
- * alerts below it (stream/nodes/alert_warmup.c). */
+ * alerts below it (stream/nodes/alert/alert_warmup.c). */
 #include "stream/runtime/backfill_run.h"
 
 #include "base/containers/map.h"

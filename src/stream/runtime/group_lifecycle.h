@@ -1,9 +1,9 @@
 /* The life cycle of a task's groups. A group begins with its first point, and lasts until it is *gone*. Its state is
  * then deleted, and its alerts end with the reason as their message. A group is gone if it is:
- * - *retired*: a user has retired its host (alerts/state/retirements.h), and it has had no data since;
+ * - *retired*: a user has retired its host (alerts/state/lifecycle/retirements.h), and it has had no data since;
  * - *forgotten*: it has had no data for [task] forget-groups-after, or the task needs its memory;
  * - *replaced* by another group of its host, or has *vanished* while its host reports (host_tracker.h);
- * - left over from an earlier version of the script (stream/nodes/stats_edits.h).
+ * - left over from an earlier version of the script (stream/nodes/deadman/stats_edits.h).
  *
  * Each node records for each group when data last arrived, by the task's clock, and snapshots keep these times. The
  * checks run on a timer of the task. So replicas delete a group between the same two points, and backtests do too.

@@ -32,7 +32,7 @@ struct kap_group_by;  /* stream/runtime/util.h */
 struct kap_ring;      /* stream/runtime/window_ring.h */
 struct kap_rows;      /* base/data/rows.h */
 struct kap_services;  /* stream/runtime/services.h */
-struct kap_json;      /* base/json.h */
+struct kap_json;      /* base/encoding/json.h */
 
 struct kap_explanation {  /* A user's question to an alert node (GET /explain): why was an alert raised, or why not? */
     struct kap_str event; /* The event ID. If it is empty, the node picks the ID that is nearest to its next level. */

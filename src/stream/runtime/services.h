@@ -3,7 +3,7 @@
  *
  * The server implements it for live tasks (server/services.c). Tests, replays and backfills supply their own versions,
  * so the same nodes can run without side effects. In a cluster several members run a *replica* of each task. A *shared
- * call* is a request that only one replica makes, and whose response all of them use (base/shared_call.h).
+ * call* is a request that only one replica makes, and whose response all of them use (base/daemon/shared_call.h).
  *
  * Threads: the functions may be called on any thread. Nodes call those that wait for a response from a background job
  * (jobs.h), and never on the task's worker. */
@@ -15,9 +15,9 @@
 #include "base/data/result.h"
 #include "lang/pipeline/graph.h"
 
-struct kap_sideload_source; /* stream/nodes/sideload_source.h */
+struct kap_sideload_source; /* stream/nodes/sideload/sideload_source.h */
 struct kap_node;
-struct kap_retirements; /* alerts/state/retirements.h */
+struct kap_retirements; /* alerts/state/lifecycle/retirements.h */
 
 /* An HTTP request of a node. All pointers are borrowed until the call returns. */
 struct kap_http_request {
@@ -44,7 +44,7 @@ struct kap_http_reply {
 };
 
 struct kap_httppost_endpoint; /* alerts/notify/httppost.h */
-struct kap_completion;        /* base/completion.h */
+struct kap_completion;        /* base/threads/completion.h */
 
 /* Identifies a request, so that the replicas of a task recognize it as the same shared call. */
 struct kap_request_origin {
@@ -125,9 +125,9 @@ struct kap_services {
     /* Ends the alerts of a group that an alert node has deleted. `last_ns` is the time of the group's last event. It is
      * INT64_MIN if the node knows no open alert of the group, although an earlier run may have left one. `reason` is the message of the recovery, or NULL for the default. The callback may be NULL. */
     void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason);
-    /* Passes a command to the alert table (alerts/state/table.h), after the events so far. May be NULL. */
+    /* Passes a command to the alert table (alerts/state/table/table.h), after the events so far. May be NULL. */
     void (*alert_command)(void *ctx, struct kap_str command);
-    /* Calls kap_topics_each_inheritable() (alerts/state/succession.h). May be NULL. */
+    /* Calls kap_topics_each_inheritable() (alerts/state/lifecycle/succession.h). May be NULL. */
     void (*alert_each_inheritable)(void *ctx, const struct kap_alert_lookup *who,
                                    void (*fn)(void *arg, const struct kap_event *ev), void *arg);
     /* The hosts that users have retired. May be NULL. */

@@ -243,7 +243,7 @@ static struct kap_smtp_server make_server_settings(const struct config *c, const
 
 /* Returns a shallow copy of the event whose message is the mail's subject, and whose details are its HTML. Sets the
  * text part and the links in `mail`. Where the user has written no message or details, the generated report
- * (alerts/notify/report.h) takes their place. */
+ * (alerts/notify/content/report.h) takes their place. */
 static struct kap_event make_content(const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_mail *mail, struct kap_arena *arena)
 {

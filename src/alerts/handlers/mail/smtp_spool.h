@@ -16,7 +16,7 @@
 struct kap_spooled_mail {
     /* The mail's file, or NULL if it has none yet. */
     const char *path;
-    /* The time of the next attempt, on the steady clock (base/steady_clock.h). */
+    /* The time of the next attempt, on the steady clock (base/time/steady_clock.h). */
     int64_t due_ns;
     /* Number of attempts so far. */
     size_t tried;

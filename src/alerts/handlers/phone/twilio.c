@@ -2,10 +2,10 @@
  *
  * The request of a call contains all that is said, so a phone rings even if Twilio cannot reach this server. If it can,
  * Twilio posts the key that the person presses, and what became of a call or an SMS, to URLs with the token of an
- * action link. Any member can handle these callbacks (api/console/twilio_callbacks.c).
+ * action link. Any member can handle these callbacks (api/console/links/twilio_callbacks.c).
  *
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. The
- * dispatcher combines the alerts of a call, and keeps calls apart (alerts/notify/dispatch_calls.c). */
+ * dispatcher combines the alerts of a call, and keeps calls apart (alerts/notify/dispatcher/dispatch_calls.c). */
 #include "alerts/handlers/phone/twilio.h"
 
 #include "alerts/handlers/formatting/report_text.h"

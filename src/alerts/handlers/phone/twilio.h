@@ -1,4 +1,4 @@
-/* What the routes for Twilio's callbacks (api/console/twilio_callbacks.c) need from the `twilio` handler.
+/* What the routes for Twilio's callbacks (api/console/links/twilio_callbacks.c) need from the `twilio` handler.
  *
  * Threads: thread-safe. */
 #ifndef KAP_ALERTS_HANDLERS_TWILIO_H

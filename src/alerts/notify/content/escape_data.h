@@ -1,4 +1,4 @@
-/* Escapes the data in the texts of a notification for a chat (base/escape_data.h), and has the escapes that several
+/* Escapes the data in the texts of a notification for a chat (base/text/escape_data.h), and has the escapes that several
  * services share.
  *
  * Ownership: results are in the given arena or in the event. Threads: the threads that send notifications. */

@@ -1,5 +1,5 @@
 /* Finds out which parts of an event's ID, message and annotations are data, and which their author wrote
- * (base/marked_text.h). A task renders these texts before their destinations are known, and programs get them
+ * (base/text/marked_text.h). A task renders these texts before their destinations are known, and programs get them
  * unchanged, so events carry no marks. Where it matters, the task's templates are rendered again with the event's data.
  *
  * The template may be unknown, because the task has changed or another program has posted the alert. Then each

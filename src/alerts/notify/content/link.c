@@ -66,7 +66,7 @@ struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena
 
 /* --- The list of a report's alerts --- */
 
-/* Returns whether the text stands for itself in a filter (alerts/state/filter.h), without quotes or escapes. */
+/* Returns whether the text stands for itself in a filter (alerts/state/listing/filter.h), without quotes or escapes. */
 static bool is_plain_word(struct kap_str text)
 {
     for (size_t i = 0; i < text.n; i++)

@@ -49,7 +49,7 @@ struct kap_dispatch_outcome {
     unsigned attempts;
     /* When the event arrived, by the wall clock. */
     int64_t arrived_ns;
-    /* With KAP_SENT, the chat's thread that has the message (alerts/state/threads.h). Otherwise 0. */
+    /* With KAP_SENT, the chat's thread that has the message (alerts/state/table/threads.h). Otherwise 0. */
     uint64_t thread;
     /* The event was sent so late that it may have arrived after newer events from other members. */
     bool is_late;
@@ -112,7 +112,7 @@ struct kap_dispatch_options {
     int64_t backoff_max_ns;
     /* An event of this age is given up when an attempt fails. By default there is no age limit. */
     int64_t give_up_after_ns;
-    /* Number of single messages before alerts to people are combined (alerts/notify/burst.h). By default they never
+    /* Number of single messages before alerts to people are combined (alerts/notify/dispatcher/burst.h). By default they never
      * are. */
     unsigned single_messages;
     /* How long deliveries to an undefined handler are retried before they are given up (60 s). */

@@ -67,7 +67,7 @@ struct delivery {
     /* Number of attempts that failed before the delivery was queued here. */
     unsigned earlier_failures;
     /* The alert is sent at once in a message of its own, although the handler is combining alerts
-     * (alerts/notify/burst.h). */
+     * (alerts/notify/dispatcher/burst.h). */
     bool is_sent_alone;
     /* Another member tries the event if it is refused here. */
     bool passes_on_refusal;

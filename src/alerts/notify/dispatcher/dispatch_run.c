@@ -105,7 +105,7 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
 /* --- Attribution of crashes --- */
 
 /* Records what a thread is working on, so that a crash can be attributed to the handler or the delivery. Work that has
- * crashed twice is quarantined, which means that it is not tried again (base/quarantine.h). */
+ * crashed twice is quarantined, which means that it is not tried again (base/daemon/quarantine.h). */
 struct crash_context {
     struct kap_work handler, delivery;
     bool has_delivery; /* False for a job with several events, whose crash is attributed to the handler alone. */

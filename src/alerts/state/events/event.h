@@ -48,7 +48,7 @@ struct kap_alert_lookup {
      * has none. */
     struct kap_str anonymous, named;
     struct kap_str task, run, group, id;
-    /* Identifies the alert node (alerts/state/rule.h). */
+    /* Identifies the alert node (alerts/state/events/rule.h). */
     const struct kap_sym *rule;
 };
 
@@ -75,7 +75,7 @@ struct kap_event {
     /* Orders the events of the replica that raised them. In a cluster it is the cluster's clock at the input entry, or
      * the time of the query, that caused the event. It is 0 if no node raised the event. */
     uint64_t sequence;
-    /* Identifies the alert node (alerts/state/rule.h), or is NULL if that is unknown. It is not encoded. */
+    /* Identifies the alert node (alerts/state/events/rule.h), or is NULL if that is unknown. It is not encoded. */
     const struct kap_sym *rule;
     /* --- Used by the replicated log to recognise duplicates (struct kap_replog_event); not encoded --- */
     /* Time of the event's batch, and of the previous event of its source. Each is 0 if there is none or it is
@@ -129,7 +129,7 @@ struct kap_event {
     /* The series that caused the event, which are "data" in its JSON. */
     struct kap_row **rows;
     size_t nrows;
-    /* Data for the templates of a handler with `group`, `title` or `text` (alerts/notify/group_data.h). It is set only
+    /* Data for the templates of a handler with `group`, `title` or `text` (alerts/notify/content/group_data.h). It is set only
      * while the event is sent to that handler. */
     const struct kap_group_data *group_data;
     /* Owns all memory of the event, including this struct. */
@@ -147,7 +147,7 @@ static inline bool kap_event_is_posted(const struct kap_event *ev)
     return kap_str_is(ev->node, KAP_POSTED_RUN);
 }
 
-/* Returns whether the event has labels and annotations, as the alerts of Prometheus do (alerts/state/labels.h). */
+/* Returns whether the event has labels and annotations, as the alerts of Prometheus do (alerts/state/events/labels.h). */
 static inline bool kap_event_has_labels(const struct kap_event *ev)
 {
     return ev->from_labels || kap_event_is_posted(ev);

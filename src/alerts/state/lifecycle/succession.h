@@ -1,7 +1,7 @@
 /* Passes open alerts from one group to another in the alert table (table.h), as when a host moves to another team or a
  * task is renamed. The row stays open, and keeps its acknowledgement, its escalations and its notification log. Only
  * its source changes, so that the new group's recovery ends it. Alert nodes decide on a succession
- * (stream/nodes/alert_succession.c), and the leader carries it out. */
+ * (stream/nodes/alert/alert_succession.c), and the leader carries it out. */
 #ifndef KAP_ALERTS_STATE_SUCCESSION_H
 #define KAP_ALERTS_STATE_SUCCESSION_H
 

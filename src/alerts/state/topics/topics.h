@@ -101,7 +101,7 @@ size_t kap_topics_count_bytes(struct kap_topics *ts); /* Returns the total size 
  * an arena for the copies is given. */
 bool kap_topics_get_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                           struct kap_event_state *ret, struct kap_arena *arena);
-/* Appends the latest event of the ID in encoded form (alerts/state/event.h). Returns false if there is none. */
+/* Appends the latest event of the ID in encoded form (alerts/state/events/event.h). Returns false if there is none. */
 bool kap_topics_get_encoded_event(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                                   struct kap_buf *ret);
 
@@ -179,7 +179,7 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
 /* Writes the state of one event ID, with its details. */
 enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                                       struct kap_json *j, struct kap_error *err);
-/* Calls `fn` with the encoded latest event (alerts/state/event.h) of each ID that has at least the level `min`, sorted
+/* Calls `fn` with the encoded latest event (alerts/state/events/event.h) of each ID that has at least the level `min`, sorted
  * by topic and ID in byte order. `fn` must not call the registry. */
 void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)(void *ctx, struct kap_str packed),
                            void *ctx);

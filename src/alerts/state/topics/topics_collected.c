@@ -6,7 +6,7 @@
  * - the topic and the handler's ID, as strings of base/data/binary.h;
  * - a byte that is 1 for the handler's first event, and 0 for the others;
  * - the nanoseconds since the event's interval began;
- * - the encoded event (alerts/state/event.h). */
+ * - the encoded event (alerts/state/events/event.h). */
 #include "alerts/state/topics/topics_collected.h"
 #include "alerts/state/topics/topics_internal.h"
 

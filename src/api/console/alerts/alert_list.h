@@ -12,7 +12,7 @@
 /* The parameters of a list. A zeroed query means the first 50 unacknowledged and acknowledged alerts of all levels, one
  * in each row. */
 struct kap_alert_query {
-    /* A filter expression in the syntax of alerts/state/filter.h. */
+    /* A filter expression in the syntax of alerts/state/listing/filter.h. */
     struct kap_str filter;
     /* Comma-separated names of the states and of the levels to list. */
     struct kap_str state, level;

@@ -1,4 +1,4 @@
-/* Retires hosts for the API (alerts/state/retirements.h). The functions block, and run in the thread pool. */
+/* Retires hosts for the API (alerts/state/lifecycle/retirements.h). The functions block, and run in the thread pool. */
 #ifndef KAP_API_CONSOLE_ALERT_RETIRE_H
 #define KAP_API_CONSOLE_ALERT_RETIRE_H
 

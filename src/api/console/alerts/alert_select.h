@@ -1,6 +1,6 @@
 /* Selects the alerts that match a query, and determines the state of each: unacknowledged, acknowledged, silenced or
  * ended. Most routes of the console get their alerts in this way. A selection is based on a *listing*
- * (alerts/state/list.h), which is a copy of all alerts that are open or ended within the last hour.
+ * (alerts/state/listing/list.h), which is a copy of all alerts that are open or ended within the last hour.
  *
  * Ownership: the alerts are valid from alert_select() to alert_select_done(). The arena is the caller's. Threads: use
  * it only on HTTP threads that may block; a selection is used by one thread. */

@@ -1,4 +1,4 @@
-/* Finds the alerts that the token of an action link (alerts/notify/action_link.h) stands for, with their present state.
+/* Finds the alerts that the token of an action link (alerts/notify/content/action_link.h) stands for, with their present state.
  * The link's page lists these alerts, and its actions apply to them. They were all sent to the link's *receiver*, which
  * is a handler or a person's contact.
  *

@@ -1,4 +1,4 @@
-/* POST /a/twilio/TOKEN, the callbacks of the `twilio` handler's calls and SMS (alerts/handlers/twilio.c). With
+/* POST /a/twilio/TOKEN, the callbacks of the `twilio` handler's calls and SMS (alerts/handlers/phone/twilio.c). With
  * "on=key", Twilio reports the key that a person has pressed, and the response says how the call goes on. With
  * "on=status", it reports what became of a call or an SMS.
  *

@@ -14,7 +14,7 @@
 struct kap_host_access kap_api_get_access(const struct kap_api *api, const struct kap_request *rq);
 
 /* Sets the author, which is the member `key` of `definition`. The default is the request's user. Only an admin can
- * replace that name; another user's choice is added to it (base/author.h). An acknowledgement belongs to its author, so
+ * replace that name; another user's choice is added to it (base/daemon/author.h). An acknowledgement belongs to its author, so
  * it gets the user's name alone. Nothing changes if the request has no user. */
 void kap_api_set_author(const struct kap_request *rq, json_t *definition, const char *key, bool is_acknowledgement);
 

@@ -33,8 +33,8 @@ struct kap_api_response {
     struct kap_stream stream;
 };
 
-struct kap_peer_call;        /* api/v1/peer_call.h */
-struct kap_member_responses; /* api/v1/fan_out.h */
+struct kap_peer_call;        /* api/v1/forwarding/peer_call.h */
+struct kap_member_responses; /* api/v1/forwarding/fan_out.h */
 
 /* --- Functions that block, and must not be called on the control loop --- */
 

@@ -1,5 +1,5 @@
 /* The server's health checks. They poll its parts (members, disk, tasks, handlers, ..), raise each fault that they find
- * in the list of problems (base/problems.h), and end those that they no longer find. A *problem* is a fault that the
+ * in the list of problems (base/daemon/problems.h), and end those that they no longer find. A *problem* is a fault that the
  * server reports about itself.
  *
  * The monitor runs the checks periodically, and GET /cluster/status runs them on demand. They may block, so they must

@@ -1,6 +1,6 @@
 /* Collects the server's statistics for all formats in which they are shown: /debug/vars, /metrics, and the points that
  * the [stats] service writes for tasks to read. A statistic has a name, tags and several named values, and a format is
- * a set of callbacks that receive them (base/stats.h).
+ * a set of callbacks that receive them (base/daemon/stats.h).
  *
  * The functions may be called on any thread but the control loop. */
 #ifndef KAP_API_V1_STATS_H

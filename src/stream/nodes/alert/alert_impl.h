@@ -125,7 +125,7 @@ struct compiled {
     bool reads_response;
     /* A number for events that differs each time the node is compiled, and so shows a restart of the task. */
     uint16_t replica;
-    /* The topic, category and rule (alerts/state/rule.h) of all events. */
+    /* The topic, category and rule (alerts/state/events/rule.h) of all events. */
     const struct kap_sym *topic, *category, *rule;
 };
 

@@ -1,6 +1,6 @@
 /* Lets a group of the alert node continue an alert that it has not raised, for the option [task] follow-hosts. That
  * happens when a host changes a tag, when a script gets another grouping, and when a deadman is renamed. The group takes
- * over the level without an event, and the alert table assigns the alert to it (alerts/state/succession.h). So nobody is
+ * over the level without an event, and the alert table assigns the alert to it (alerts/state/lifecycle/succession.h). So nobody is
  * notified, and an acknowledgement stays. alert_impl.h explains the node and its terms. */
 #include "stream/nodes/alert/alert_impl.h"
 

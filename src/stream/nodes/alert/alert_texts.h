@@ -16,7 +16,7 @@ struct kap_alert_texts {
     /* `default_id` is used if `id` renders an empty text. `details` is NULL with `has_default_details`. */
     struct kap_template *id, *default_id, *message, *details;
     /* The details are the default, the whole event as JSON. They are generated only when they are read
-     * (alerts/state/details.h). */
+     * (alerts/state/events/details.h). */
     bool has_default_details;
     /* The message or the details use .Link, the URL of the alert on the console. */
     bool has_link;

@@ -17,7 +17,7 @@
 
 struct kap_influxdb;    /* net/influxdb/influxdb.h */
 struct kap_handler_env; /* lang/pipeline/handler.h */
-struct kap_tz;          /* base/tz.h */
+struct kap_tz;          /* base/time/tz.h */
 
 #define KAP_BACKTEST_POINTS 50000000 /* Default limit of points to read. A range with more is shortened. */
 /* Maximum number of notifications that the result lists one by one. */

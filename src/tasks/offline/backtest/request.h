@@ -1,4 +1,4 @@
-/* Parses the JSON request that the server sends to the separate process in which it runs a backtest. api/v1/backtests.c
+/* Parses the JSON request that the server sends to the separate process in which it runs a backtest. api/v1/offline/backtests.c
  * writes the request, and server/backtest.c reads it with this module. The keys correspond to the fields of struct
  * kap_backtest (backtest.h):
  *

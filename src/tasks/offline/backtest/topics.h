@@ -1,5 +1,5 @@
 /* Determines which handlers would be notified of the events of one rule (a script under test) in a backtest. It keeps a
- * private set of topics in memory, and selects the handlers with the same code as a server (alerts/state/topics.h).
+ * private set of topics in memory, and selects the handlers with the same code as a server (alerts/state/topics/topics.h).
  * Instead of sending a notification, it calls a function of its owner, rule.c, and treats the delivery as successful.
  * All times are those of the data.
  *

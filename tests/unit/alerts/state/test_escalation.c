@@ -1,4 +1,4 @@
-/* What people are owed: examples for each rule of alerts/state/escalation.c. The schedule is that of driver.h. */
+/* What people are owed: examples for each rule of alerts/state/escalation/escalation.c. The schedule is that of driver.h. */
 #include "driver.h"
 
 #define ROUND \

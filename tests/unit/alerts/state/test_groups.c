@@ -1,4 +1,4 @@
-/* Handlers with `group`: examples for the rules of alerts/state/groups.c and group_flush.c. */
+/* Handlers with `group`: examples for the rules of alerts/state/grouping/groups.c and group_flush.c. */
 #include "driver.h"
 
 #define GROUP ", group: {by: [alertname], wait: 30s, interval: 5m}"
