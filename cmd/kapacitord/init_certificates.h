@@ -5,7 +5,8 @@
 #include "base/error.h"
 #include "base/memory/arena.h"
 
-/* How long a member's certificate is valid. Apple's systems refuse server certificates that last longer than 825 days. */
+/* How long a member's certificate is valid. Apple's systems refuse server certificates that last longer than 825
+ * days. */
 enum { CERTIFICATE_DAYS = 820 };
 
 /* A certificate, which its chain may follow, and its private key. Both are PEM texts. */

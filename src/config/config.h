@@ -277,8 +277,8 @@ struct kap_config_alert {
     int64_t single_messages;
     /* Notifications contain action links, which acknowledge or silence an alert without a login. */
     bool answer_links;
-    /* What people are sent where no user has written a text: "report", "single-report" or "classic". If it is empty, the site's origin
-     * decides (server/site_origin.h). */
+    /* What people are sent where no user has written a text: "report", "single-report" or "classic". If it is empty,
+     * the site's origin decides (server/site_origin.h). */
     struct kap_str default_texts;
     /* Limits of the alert history. A size of 0 bytes disables the history, and an age of 0 means no limit. */
     int64_t history_size, history_age_ns;

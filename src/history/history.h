@@ -40,9 +40,9 @@ struct kap_history *kap_history_new(const struct kap_config *config, const struc
 /* Accepts NULL. Stop the locator with kap_history_set_locator_engine() first. */
 void kap_history_free(struct kap_history *h);
 
-/* Records a change of an alert's level. Call it for one change at a time, in their order (alerts/state/events/changes.h).
- * `silenced` says that no handler was notified. `stored` says that the state was loaded from storage or came from
- * another member; it then updates incidents and statistics, but is not recorded. */
+/* Records a change of an alert's level. Call it for one change at a time, in their order
+ * (alerts/state/events/changes.h). `silenced` says that no handler was notified. `stored` says that the state was
+ * loaded from storage or came from another member; it then updates incidents and statistics, but is not recorded. */
 void kap_history_add_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, bool stored);
 /* Sends a live update about the result of a notification for the alert `id`. It records nothing. */
 void kap_history_report_result(struct kap_history *h, struct kap_str id, const struct kap_listed_result *t);

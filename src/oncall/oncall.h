@@ -61,8 +61,8 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);
 /* Writes the key "problems" for one schedule into the open JSON object. Writes nothing if the schedule does not exist,
  * or before the first attempt to read its calendar. */
 void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j);
-/* Writes into the open JSON object who is on call now and next "before" and "after" the `proposed` schedule replaces the
- * stored one. "before" is absent for a new schedule, and "after" if it has a calendar at a new address. */
+/* Writes into the open JSON object who is on call now and next "before" and "after" the `proposed` schedule replaces
+ * the stored one. "before" is absent for a new schedule, and "after" if it has a calendar at a new address. */
 void kap_oncall_write_preview(struct kap_oncall *o, struct kap_schedule *proposed, struct kap_json *j);
 /* Writes "shifts": [{"from", "to", "people"}, ..] for a range of time into the open JSON object. Returns KAP_ENOTFOUND
  * if the schedule does not exist. After any failure the array is empty. */

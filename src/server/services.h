@@ -42,8 +42,8 @@ struct kap_daemon_services {
 void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_clock *clock, struct kap_str hostname,
                               const struct kap_identity *identity);
 
-/* Notes the configuration of the services that handlers notify, at the start and after each change. The open alerts that
- * a service has refused with other settings are then sent again. */
+/* Notes the configuration of the services that handlers notify, at the start and after each change. The open alerts
+ * that a service has refused with other settings are then sent again. */
 void kap_daemon_note_service_settings(struct kap_alerts *alerts, const struct kap_config *config);
 
 /* Writes the statistics of each queue of points for InfluxDB. */

@@ -117,8 +117,8 @@ void kap_seglog_end_segment(struct kap_seglog *log);
 
 /* --- Deleting --- */
 
-/* Returns a tracker for the age limit (base/time/steady_clock.h) that knows the times of the stored records. Call it after
- * the segments have been scanned. */
+/* Returns a tracker for the age limit (base/time/steady_clock.h) that knows the times of the stored records. Call it
+ * after the segments have been scanned. */
 struct kap_retention kap_seglog_begin_retention(const struct kap_seglog *log, const struct kap_clock *clock,
                                                 int64_t age_ns);
 /* Deletes the oldest segment as long as the log is larger than `most_bytes`, or all records of that segment are older

@@ -238,7 +238,8 @@ struct kap_task_request {
     struct kap_host_access access;
     /* Reload the task. With the status disabled, the client is about to enable it again, so the state is kept. */
     bool reload;
-    /* The request has the whole definition, so an update removes the template, variables and databases that it omits. */
+    /* The request has the whole definition, so an update removes the template, variables and databases that it
+     * omits. */
     bool replaces;
     /* The request has the key "file", possibly empty, which sets the definition's `file`. */
     bool has_file;

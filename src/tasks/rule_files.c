@@ -375,8 +375,8 @@ static enum kap_status read_any_groups(struct reader *r, const json_t *map)
     return read_groups(r, groups);
 }
 
-/* Reads the rules in the Helm values of the charts kube-prometheus-stack and prometheus. Each of their keys has a map or
- * a list of rule files. Sets `*ret_found` if there is such a key. */
+/* Reads the rules in the Helm values of the charts kube-prometheus-stack and prometheus. Each of their keys has a map
+ * or a list of rule files. Sets `*ret_found` if there is such a key. */
 static enum kap_status read_helm_values(struct reader *r, const json_t *values, bool *ret_found)
 {
     static const char *const keys[] = { "additionalPrometheusRulesMap", "additionalPrometheusRules", "serverFiles" };

@@ -63,8 +63,8 @@ void kap_rule_script_write(const char *file, const char *store, const json_t *gr
 /* Returns whether the script begins like one from kap_rule_script_write(). */
 bool kap_rule_script_is_generated(struct kap_str script);
 /* Converts a generated script back to {"file": NAME, "group": the group without its rules, "rule": ..}, which the
- * caller owns. It also has "store" if the script names one. Returns NULL if the script is not a generated one. The result is incomplete if somebody has edited the
- * script. */
+ * caller owns. It also has "store" if the script names one. Returns NULL if the script is not a generated one. The
+ * result is incomplete if somebody has edited the script. */
 json_t *kap_rule_script_read(struct kap_str script, const struct kap_registry *registry);
 
 #endif

@@ -66,8 +66,8 @@ struct start {
     /* The result of the start. */
     enum kap_status status;
     struct kap_error err;
-    /* These flags are under the lock of the starts. Once `is_past_slow_part` is set, the rest is quick and the start no longer
-     * moves to the background. */
+    /* These flags are under the lock of the starts. Once `is_past_slow_part` is set, the rest is quick and the start no
+     * longer moves to the background. */
     bool is_past_slow_part, is_in_background, is_done;
     /* The starter thread has taken the change lock, which only a background start does. */
     bool holds_change_lock;
@@ -322,7 +322,8 @@ static void run_start_job(void *start)
 
 /* --- On the caller's thread --- */
 
-/* Waits until the start is done. Returns false if its slow part takes too long. The caller holds the lock of the starts. */
+/* Waits until the start is done. Returns false if its slow part takes too long. The caller holds the lock of the
+ * starts. */
 static bool wait_for_start(struct kap_starts *starts, struct start *s)
 {
     const int64_t limit_ns = KAP_MAX(CALLER_WAIT_NS >> KAP_MIN(starts->nbackground, (size_t)16), MIN_CALLER_WAIT_NS);

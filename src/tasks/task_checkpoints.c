@@ -27,7 +27,8 @@
 #include <assert.h>
 #include <stdatomic.h>
 
-#define GATHER_NS (100 * KAP_MS) /* Delay of a requested checkpoint, so that tasks that start together share a batch. */
+/* Delay of a requested checkpoint, so that tasks that start together share a batch. */
+#define GATHER_NS (100 * KAP_MS)
 /* Pause after serving the requests of several tasks, so that more of them share the next sync. */
 #define BUSY_PAUSE_NS (400 * KAP_MS)
 #define CROWDED_PAUSE_NS KAP_S /* The pause after serving more than CROWDED_TASKS requests. */

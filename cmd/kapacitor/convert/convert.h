@@ -78,7 +78,8 @@ struct conversion {
     struct kap_arena *arena;
     /* The top of the configuration, and its "global" map, which may be NULL. */
     struct node *root, *global;
-    /* The map of files of the Kubernetes Secret or ConfigMap that contains the configuration, or the template files of Helm values. It is NULL for a plain file. */
+    /* The map of files of the Kubernetes Secret or ConfigMap that contains the configuration, or the template files of
+     * Helm values. It is NULL for a plain file. */
     struct node *embedded_files;
     /* The configuration is in Helm values, to which the chart adds its defaults. */
     bool is_from_helm;
@@ -98,7 +99,8 @@ struct conversion {
     size_t nnodes, nroutes;
     /* Maps each secret that was read from a file to the absolute path of that file. */
     json_t *secret_files;
-    /* Maps the path that an ID would have without a number to the highest number that convert_make_id() has given it. */
+    /* Maps the path that an ID would have without a number to the highest number that convert_make_id() has given
+     * it. */
     json_t *id_numbers;
     struct remark *remarks;
     size_t nremarks;
@@ -203,7 +205,8 @@ const char *convert_make_route_key(struct conversion *cv, struct kap_str require
 void convert_name_handlers(struct conversion *cv);
 /* Returns whether the handler's account is a workspace, which is one of several named sections (convert_accounts.c). */
 bool convert_has_workspace(const struct planned_handler *h);
-/* Returns the workspace that a handler of the earlier conversion has used, or NULL (convert_accounts.c). It is borrowed. */
+/* Returns the workspace that a handler of the earlier conversion has used, or NULL (convert_accounts.c). It is
+ * borrowed. */
 const json_t *convert_find_former_workspace(struct conversion *cv, const json_t *former);
 /* Adds the configuration sections of the named handlers, and points each at its account (convert_accounts.c). */
 void convert_accounts(struct conversion *cv);

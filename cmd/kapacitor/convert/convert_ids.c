@@ -65,7 +65,8 @@ static int compare_ids(const void *a, const void *b)
     return strverscmp(((const struct candidate *)a)->id, ((const struct candidate *)b)->id);
 }
 
-/* Returns the earlier handlers in the order of their numbers. A file that was renamed or given another ID is ignored. */
+/* Returns the earlier handlers in the order of their numbers. A file that was renamed or given another ID is
+ * ignored. */
 static struct candidate *list_candidates(struct conversion *cv, size_t *ret_n)
 {
     struct candidate *all = KAP_ARENA_ARRAY(cv->arena, struct candidate, kap_map_len(cv->earlier) + 1);

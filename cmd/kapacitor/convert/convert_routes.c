@@ -237,8 +237,8 @@ static bool write_required(struct kap_buf *out, const struct condition *c, const
     return is_possible;
 }
 
-/* Sets the match expression, the description and the key in `*ret` for the alerts that `filter` selects. Returns false if no
- * alert can match. */
+/* Sets the match expression, the description and the key in `*ret` for the alerts that `filter` selects. Returns false
+ * if no alert can match. */
 static bool build_match(struct conversion *cv, struct route_filter filter, struct route_info *ret)
 {
     KAP_AUTO_BUF struct kap_buf match = { 0 };

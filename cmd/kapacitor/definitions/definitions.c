@@ -263,7 +263,8 @@ static bool is_test_file(const char *path)
            kap_task_file_is_test(path, kap_buf_str(&text));
 }
 
-#define RULE_FILES DEFINITION_KINDS /* A pseudo kind that stands for rule files in the functions that search folders. */
+/* A pseudo kind that stands for rule files in the functions that search folders. */
+#define RULE_FILES DEFINITION_KINDS
 
 /* Returns true if the folder of this kind reads a file like `path`. */
 static bool is_definition_file(enum definition_kind kind, const char *path)

@@ -328,7 +328,8 @@ static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap
     p->info.by_ns = by_ns;
 }
 
-/* Returns whether the event ID lists all labels of the alert, as in DiskFull{env="prod"} (alerts/state/events/labels.h). */
+/* Returns whether the event ID lists all labels of the alert, as in DiskFull{env="prod"}
+ * (alerts/state/events/labels.h). */
 static bool has_labels_in_id(const struct kap_listed_alert *a)
 {
     return kap_str_has_suffix(a->id, KAP_STR("\"}")) && memmem(a->id.p, a->id.n, "=\"", 2);

@@ -1,7 +1,7 @@
 /* The interface between the alert table and on-call schedules. It gives the steps of a schedule, with the people whom
  * each step names at a given time. A handler whose type `escalates` notifies the steps one after the other, until
- * somebody acknowledges the alert (alerts/state/escalation/escalation.c). One pass through all steps is a round. The module
- * `oncall` implements struct kap_schedules.
+ * somebody acknowledges the alert (alerts/state/escalation/escalation.c). One pass through all steps is a round. The
+ * module `oncall` implements struct kap_schedules.
  *
  * Ownership: the caller owns the steps that it gets. Threads: any thread may call the functions. */
 #ifndef KAP_ALERTS_NOTIFY_ESCALATION_STEPS_H

@@ -16,7 +16,8 @@
 /* The size of a time zone's name, and the maximum number of labels in "by". */
 enum { KAP_HANDLER_ZONE = 64, KAP_GROUP_LABELS = 32 };
 
-/* The setting "group": alerts with equal values of the labels `by` are sent as one message (alerts/state/grouping/groups.c). */
+/* The setting "group": alerts with equal values of the labels `by` are sent as one message
+ * (alerts/state/grouping/groups.c). */
 struct kap_grouping {
     /* Delay from a group's first alert to its first message. */
     int64_t wait_ns;
@@ -44,7 +45,8 @@ struct kap_handler_rules {
     /* The name that templates and webhooks get as Alertmanager's receiver. If it is NULL, they get the handler's ID. */
     const struct kap_sym *receiver;
     bool ignores_silences;
-    /* The setting "acknowledgements": the handler is told who has acknowledged an alert (state/escalation/announcements.h). */
+    /* The setting "acknowledgements": the handler is told who has acknowledged an alert
+     * (state/escalation/announcements.h). */
     bool announces_acknowledgements;
     /* The setting "threads": later messages about an alert are replies to the first (state/table/threads.h). */
     bool uses_threads;

@@ -17,8 +17,9 @@
 
 struct kap_handler_spec {
     char *topic, *id, *kind, *match; /* Never NULL once the spec was read. */
-    char *title, *text; /* Templates for the notification (alerts/notify/content/group_data.h). NULL or empty if not defined. */
-    json_t *options;    /* A JSON object, or JSON's null. */
+    char *title,
+        *text; /* Templates for the notification (alerts/notify/content/group_data.h). NULL or empty if not defined. */
+    json_t *options;      /* A JSON object, or JSON's null. */
     unsigned concurrency; /* Most attempts at a time. 0 selects the dispatcher's default. */
     double rate_limit;    /* Most attempts per second. 0 means no limit. */
     struct kap_handler_rules rules;

@@ -36,8 +36,8 @@ struct kap_silence_alert {
     bool covers_incident;
     /* "notify": another user has assigned the alert to the author, who is therefore notified of it. */
     bool notifies;
-    /* "sent-to": `covers_incident` applies only to the alerts of this receiver (alerts/state/table/receivers.h), because they
-     * were acknowledged by its link. Empty if it applies to all. */
+    /* "sent-to": `covers_incident` applies only to the alerts of this receiver (alerts/state/table/receivers.h),
+     * because they were acknowledged by its link. Empty if it applies to all. */
     struct kap_str sent_to;
 };
 

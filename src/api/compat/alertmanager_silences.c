@@ -30,8 +30,8 @@ static void add_literal(struct kap_buf *b, char c)
     kap_buf_addc(b, c);
 }
 
-/* Appends a valid glob pattern (base/text/str.h) as a regular expression. Sets such as [a-z] and [^a-z] have the same syntax
- * in both. */
+/* Appends a valid glob pattern (base/text/str.h) as a regular expression. Sets such as [a-z] and [^a-z] have the same
+ * syntax in both. */
 static void add_glob(struct kap_buf *b, struct kap_str glob)
 {
     bool in_set = false;

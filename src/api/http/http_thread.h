@@ -36,15 +36,15 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
 /* Reports that the client's connection is closed. Does nothing outside a connection thread. */
 void kap_http_thread_note_close(const struct kap_client_pace *client);
 
-/* Gathered writes form a burst (base/threads/wakeups.h), whose points go to the input log together at its end. A write must not
- * be acknowledged before that. This function makes the current burst end with this pass, and returns its number, or 0
- * if there is none. Call it and the next one on the connection thread. */
+/* Gathered writes form a burst (base/threads/wakeups.h), whose points go to the input log together at its end. A write
+ * must not be acknowledged before that. This function makes the current burst end with this pass, and returns its
+ * number, or 0 if there is none. Call it and the next one on the connection thread. */
 uint64_t kap_http_thread_await_burst(struct kap_http_thread *t);
 /* Returns true until the burst with this number has ended. */
 bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst);
 
-/* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a problem,
- * and accepts connections again when the shortage is over. Call it on the connection thread. */
+/* Reports that the library could not accept a connection for lack of file descriptors or memory. The thread raises a
+ * problem, and accepts connections again when the shortage is over. Call it on the connection thread. */
 void kap_http_thread_note_shortage(void);
 
 /* Resumes a suspended connection of `t`, and wakes the thread. Any thread may call it. */

@@ -15,8 +15,8 @@
  * Kapacitor 1.5.7. */
 enum kap_status kap_jwt_verify(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                struct kap_str *ret, struct kap_error *err);
-/* Returns a new object with the claims of a token, or NULL if the text is not a token. "Bearer " may precede it. Nothing is verified, so the text
- * must come from a sender that has proved its identity in another way. */
+/* Returns a new object with the claims of a token, or NULL if the text is not a token. "Bearer " may precede it.
+ * Nothing is verified, so the text must come from a sender that has proved its identity in another way. */
 json_t *kap_jwt_read_unverified(struct kap_str token);
 
 #endif

@@ -2,7 +2,8 @@
  * httpd.h.
  *
  * One thread works on a request at a time: its connection thread or, while the request is suspended, a pool or password
- * thread. A request that another member of the cluster sends by RPC has no connection (api/v1/forwarding/peer_call.h). */
+ * thread. A request that another member of the cluster sends by RPC has no connection
+ * (api/v1/forwarding/peer_call.h). */
 #ifndef KAP_API_HTTP_REQUEST_H
 #define KAP_API_HTTP_REQUEST_H
 

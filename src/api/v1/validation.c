@@ -78,7 +78,8 @@ static void add_store_finding(json_t *findings, const char *id, bool is_error, c
 }
 
 /* Tries each of the `expressions`, which are keyed by task ID, and adds findings. A refusal counts as an error of the
- * expression only if the store accepts the trivial query "up". Any other failure, or the monotonic time `end_ns`, ends the check with a warning. */
+ * expression only if the store accepts the trivial query "up". Any other failure, or the monotonic time `end_ns`, ends
+ * the check with a warning. */
 static void check_expressions(const struct kap_api *api, struct kap_prometheus_store store, json_t *expressions,
                               int64_t end_ns, json_t *findings)
 {

@@ -1,5 +1,5 @@
-/* Implements the functions of the growable byte buffer (base/containers/buf.h) that are not inline. The capacity starts at 64
- * bytes and doubles. */
+/* Implements the functions of the growable byte buffer (base/containers/buf.h) that are not inline. The capacity starts
+ * at 64 bytes and doubles. */
 #include "base/containers/buf.h"
 #include "base/memory/mem.h"
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* Implements the binary min-heap of base/containers/heap.h in a growable array, in which the children of index i are at 2i + 1 and
- * 2i + 2. */
+/* Implements the binary min-heap of base/containers/heap.h in a growable array, in which the children of index i are at
+ * 2i + 1 and 2i + 2. */
 #include "base/containers/heap.h"
 #include "base/memory/mem.h"
 

@@ -1,5 +1,5 @@
-/* Implements the hash map of base/containers/map.h with two arrays. `entries` has the keys and values in order of insertion, which
- * is the order of iteration. `slots` is an open-addressing index into it, with linear probing. */
+/* Implements the hash map of base/containers/map.h with two arrays. `entries` has the keys and values in order of
+ * insertion, which is the order of iteration. `slots` is an open-addressing index into it, with linear probing. */
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 

@@ -1,5 +1,5 @@
-/* Implements the sets of names and of HTTP headers of base/containers/name_set.h. A small set is searched linearly. A larger one
- * gets a hash table with linear probing. */
+/* Implements the sets of names and of HTTP headers of base/containers/name_set.h. A small set is searched linearly. A
+ * larger one gets a hash table with linear probing. */
 #include "base/containers/name_set.h"
 
 #include <ctype.h>

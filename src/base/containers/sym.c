@@ -1,5 +1,5 @@
-/* Implements the interned strings (symbols) of base/containers/sym.h. Readers search a hash table without a lock, and a mutex
- * serializes the threads that add symbols. A second structure maps IDs to symbols. */
+/* Implements the interned strings (symbols) of base/containers/sym.h. Readers search a hash table without a lock, and a
+ * mutex serializes the threads that add symbols. A second structure maps IDs to symbols. */
 #include "base/containers/sym.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"

@@ -1,6 +1,6 @@
-/* Implements the compact hash table of base/containers/table.h, with open addressing and linear probing. A slot refers to its item
- * by a 32-bit number. That is the item's kap_small_number() if it has one, and otherwise IS_OTHER plus an index into
- * the pointer array `others`.
+/* Implements the compact hash table of base/containers/table.h, with open addressing and linear probing. A slot refers
+ * to its item by a 32-bit number. That is the item's kap_small_number() if it has one, and otherwise IS_OTHER plus an
+ * index into the pointer array `others`.
  *
  * A removed item leaves a tombstone. Tables are normally dense, to save memory. A small table with many removals is
  * kept sparse instead, so that tombstones do not lengthen its searches. */

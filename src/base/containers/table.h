@@ -1,6 +1,6 @@
-/* A compact hash table for items that contain their own keys. For keys that are not part of an item, use base/containers/map.h.
- * The table stores only 32 bits of each hash and a 32-bit reference to the item, so the caller hashes the key and
- * compares the candidates:
+/* A compact hash table for items that contain their own keys. For keys that are not part of an item, use
+ * base/containers/map.h. The table stores only 32 bits of each hash and a 32-bit reference to the item, so the caller
+ * hashes the key and compares the candidates:
  *
  *     for (size_t at = 0; (x = kap_table_match(t, hash, &at));)
  *         if (is_wanted(x))

@@ -1,5 +1,5 @@
-/* Implements base/daemon/actor.h, which tracks on whose behalf a thread works, for the audit log. The actor is a thread-local
- * pointer. */
+/* Implements base/daemon/actor.h, which tracks on whose behalf a thread works, for the audit log. The actor is a
+ * thread-local pointer. */
 #include "base/daemon/actor.h"
 
 #include "base/text/printable.h"

@@ -1,6 +1,6 @@
-/* The author of a silence or an on-call override, if a user names somebody else. Only admins may act under another name.
- * But amtool always sends the name of the local account, and Grafana sends the name of its own user with one shared
- * login. So the request is accepted, and the author has both names: "grafana (for ann)". Thread-safe. */
+/* The author of a silence or an on-call override, if a user names somebody else. Only admins may act under another
+ * name. But amtool always sends the name of the local account, and Grafana sends the name of its own user with one
+ * shared login. So the request is accepted, and the author has both names: "grafana (for ann)". Thread-safe. */
 #ifndef KAP_BASE_AUTHOR_H
 #define KAP_BASE_AUTHOR_H
 

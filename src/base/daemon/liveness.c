@@ -1,5 +1,6 @@
-/* Implements the failure detector of base/daemon/liveness.h, which decides whether another member of the cluster is alive. The
- * evidence is the member's gossip status, failures of the RPC connection to it, and the time of its latest message. */
+/* Implements the failure detector of base/daemon/liveness.h, which decides whether another member of the cluster is
+ * alive. The evidence is the member's gossip status, failures of the RPC connection to it, and the time of its latest
+ * message. */
 #include "base/daemon/liveness.h"
 
 #include "base/daemon/timeouts.h"

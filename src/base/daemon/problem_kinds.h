@@ -1,10 +1,10 @@
 /* The table of all kinds of problems. A problem is a fault that the server reports about itself, such as an unreachable
- * member of the cluster. Code raises and ends problems through base/daemon/problems.h. A problem has a kind and a subject,
- * which names the affected thing.
+ * member of the cluster. Code raises and ends problems through base/daemon/problems.h. A problem has a kind and a
+ * subject, which names the affected thing.
  *
- * This file is an X macro: base/daemon/problems.h and base/daemon/problems.c include it with different definitions of KIND(). Each
- * kind also needs a case in tests/e2e/problem_cases.py. `make docs` writes docs/operation/problems.md from this table.
- * The columns are:
+ * This file is an X macro: base/daemon/problems.h and base/daemon/problems.c include it with different definitions of
+ * KIND(). Each kind also needs a case in tests/e2e/problem_cases.py. `make docs` writes docs/operation/problems.md from
+ * this table. The columns are:
  *
  * constant  The kind is KAP_PROBLEM_<constant> in the code.
  * name      The `alertname` of the problem's alert, and its name in the API and the metrics. It must never change.

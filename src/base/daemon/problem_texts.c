@@ -1,4 +1,5 @@
-/* Implements base/daemon/problem_texts.h. The patterns come only from base/daemon/problem_kinds.h, which explains their syntax. */
+/* Implements base/daemon/problem_texts.h. The patterns come only from base/daemon/problem_kinds.h, which explains their
+ * syntax. */
 #include "base/daemon/problem_texts.h"
 
 #include "base/containers/buf.h"

@@ -1,5 +1,6 @@
-/* Makes plain texts for people from the table of problems (base/daemon/problem_kinds.h): a headline that names the affected
- * thing, and the advice. Any thread may call these functions. The texts are NUL-terminated, and belong to the arena. */
+/* Makes plain texts for people from the table of problems (base/daemon/problem_kinds.h): a headline that names the
+ * affected thing, and the advice. Any thread may call these functions. The texts are NUL-terminated, and belong to the
+ * arena. */
 #ifndef KAP_BASE_PROBLEM_TEXTS_H
 #define KAP_BASE_PROBLEM_TEXTS_H
 

@@ -1,6 +1,6 @@
-/* Implements base/daemon/problems.h, the list of faults that the server reports about itself. Each kind of problem has a map
- * from subject to entry, and one mutex protects them all. Expired entries are only removed when they are next looked up
- * or listed. */
+/* Implements base/daemon/problems.h, the list of faults that the server reports about itself. Each kind of problem has
+ * a map from subject to entry, and one mutex protects them all. Expired entries are only removed when they are next
+ * looked up or listed. */
 #include "base/daemon/problems.h"
 
 #include "base/containers/buf.h"

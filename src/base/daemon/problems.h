@@ -2,9 +2,9 @@
  * itself. Any module raises a problem when it finds the fault, and ends it when things work again. `kapacitor-ctl
  * status`, the web console, /metrics, the server's log and the alerts of the topic `kapacitor` all present this list.
  *
- * A problem is identified by its kind (base/daemon/problem_kinds.h) and its subject. The subject names the cause, such as the
- * database that fails, and not each task that suffers from it. Subjects and texts are shown to all readers, so they
- * must not contain credentials.
+ * A problem is identified by its kind (base/daemon/problem_kinds.h) and its subject. The subject names the cause, such
+ * as the database that fails, and not each task that suffers from it. Subjects and texts are shown to all readers, so
+ * they must not contain credentials.
  *
  * Any thread may call these functions, including the main thread's event loop, and with any lock held. They only take
  * one mutex briefly, and never log. */
@@ -67,7 +67,8 @@ struct kap_problem_type {
     /* Seconds until a problem is shown, until it causes an alert, and (if positive) until it expires after its last
      * raise. */
     int show_s, alert_s, lasts_s;
-    /* The pattern of the headline, and the advice in Markdown. base/daemon/problem_texts.h makes plain texts of them. */
+    /* The pattern of the headline, and the advice in Markdown. base/daemon/problem_texts.h makes plain texts of
+     * them. */
     const char *title, *advice;
 };
 enum { KAP_PROBLEM_POLLED = -1 }; /* The `lasts_s` of a kind that periodic checks raise and end. */

@@ -1,6 +1,6 @@
-/* Implements base/daemon/quarantine.h, the list of work that must not run because it has crashed the server. The list is an
- * array under a mutex, searched by the name of the work. A bit mask lets the usual case, with nothing quarantined, skip
- * the lock. */
+/* Implements base/daemon/quarantine.h, the list of work that must not run because it has crashed the server. The list
+ * is an array under a mutex, searched by the name of the work. A bit mask lets the usual case, with nothing
+ * quarantined, skip the lock. */
 #include "base/daemon/quarantine.h"
 
 #include "base/memory/mem.h"

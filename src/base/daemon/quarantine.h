@@ -1,7 +1,7 @@
-/* The list of quarantined work. Work, such as a task or the delivery of an event (base/threads/activity.h), is quarantined when
- * two server processes have crashed or hung on it. It is not tried again until an operator asks for that. All members
- * of a cluster run the same program on the same input, so without quarantine one bug would crash all of them, and again
- * after each restart.
+/* The list of quarantined work. Work, such as a task or the delivery of an event (base/threads/activity.h), is
+ * quarantined when two server processes have crashed or hung on it. It is not tried again until an operator asks for
+ * that. All members of a cluster run the same program on the same input, so without quarantine one bug would crash all
+ * of them, and again after each restart.
  *
  * server/crash/crashes.h decides what is quarantined, and publishes the list here so that the lower layers can check it
  * before they start work. All functions are thread-safe. */

@@ -1,5 +1,5 @@
-/* Implements base/daemon/stats.h by forwarding each statistic to the callbacks of the writer's output format, with the tags
- * that identify this server. */
+/* Implements base/daemon/stats.h by forwarding each statistic to the callbacks of the writer's output format, with the
+ * tags that identify this server. */
 #include "base/daemon/stats.h"
 
 #include "base/memory/mem.h"

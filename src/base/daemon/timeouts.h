@@ -1,7 +1,7 @@
 /* All timeouts by which a member (one server of the cluster) decides whether another member is slow, cut off or down.
  * They are in one file because they depend on each other, as the assertions at the end show. Only gossip has its own
- * timeouts, those of the SWIM protocol (net/gossip/swim.c). The failure detector (base/daemon/liveness.h) applies them, and
- * docs/internals/protocol.md shows the main ones on a time line.
+ * timeouts, those of the SWIM protocol (net/gossip/swim.c). The failure detector (base/daemon/liveness.h) applies them,
+ * and docs/internals/protocol.md shows the main ones on a time line.
  *
  * Members that reach each other form a view. One of them is the leader, which orders the entries of the replicated log
  * and sends the notifications. It may only send while it has a lease, which the responses of the other members
@@ -16,12 +16,14 @@
 #define KAP_HEARTBEAT_NS (500 * KAP_MS) /* Longest interval between two messages of the replicated log to a member. */
 /* Shorter heartbeat interval, used while a member is missing from the view or contact with it is in doubt. */
 #define KAP_FAST_HEARTBEAT_NS (100 * KAP_MS)
-#define KAP_WRITE_WAIT_NS (800 * KAP_MS) /* A write is acknowledged without waiting any longer for the silent member. */
-#define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS) /* Either the silent member or this one is considered slow or cut off. */
-#define KAP_LEASE_NS (1500 * KAP_MS)          /* The leader's lease expires, and it stops sending notifications. */
-#define KAP_FRESH_NS (2 * KAP_S)              /* What the silent member reported last is out of date. */
-#define KAP_KEEP_ALIVE_NS (2 * KAP_S)         /* The RPC connection to the silent member is probed. */
-#define KAP_SLOW_LEASE_NS (3500 * KAP_MS)     /* Length of the lease while all members respond slowly. */
+/* A write is acknowledged without waiting any longer for the silent member. */
+#define KAP_WRITE_WAIT_NS (800 * KAP_MS)
+/* Either the silent member or this one is considered slow or cut off. */
+#define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS)
+#define KAP_LEASE_NS (1500 * KAP_MS)      /* The leader's lease expires, and it stops sending notifications. */
+#define KAP_FRESH_NS (2 * KAP_S)          /* What the silent member reported last is out of date. */
+#define KAP_KEEP_ALIVE_NS (2 * KAP_S)     /* The RPC connection to the silent member is probed. */
+#define KAP_SLOW_LEASE_NS (3500 * KAP_MS) /* Length of the lease while all members respond slowly. */
 /* The silent member is removed from the view. If it was the leader, the next member takes over. */
 #define KAP_TAKEOVER_NS (4 * KAP_S)
 #define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* The RPC connection to the silent member is closed. */

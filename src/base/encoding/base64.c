@@ -1,5 +1,5 @@
-/* Implements base/encoding/base64.h. The standard and the URL-safe variant share one encoder and one decoder, which take the
- * alphabet as an argument. */
+/* Implements base/encoding/base64.h. The standard and the URL-safe variant share one encoder and one decoder, which
+ * take the alphabet as an argument. */
 #include "base/encoding/base64.h"
 
 #define COMMON_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"

@@ -1,6 +1,6 @@
-/* Implements the gzip streams of base/encoding/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip headers that
- * have optional fields or arrive in parts. libdeflate has no streams, but it is faster for a small text that is
- * complete, because it builds smaller decoding tables. */
+/* Implements the gzip streams of base/encoding/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip
+ * headers that have optional fields or arrive in parts. libdeflate has no streams, but it is faster for a small text
+ * that is complete, because it builds smaller decoding tables. */
 #include "base/encoding/gzip.h"
 
 #include "base/memory/mem.h"

@@ -1,6 +1,6 @@
-/* Implements the JSON writer of base/encoding/json.h. Each function appends text to the writer's buffer, or passes the value to
- * json_tree.c if the writer builds a tree. Strings are escaped with the tables of base/text/escape.h. Parsing is in
- * json_read.c. */
+/* Implements the JSON writer of base/encoding/json.h. Each function appends text to the writer's buffer, or passes the
+ * value to json_tree.c if the writer builds a tree. Strings are escaped with the tables of base/text/escape.h. Parsing
+ * is in json_read.c. */
 #include "base/encoding/json.h"
 #include "base/text/escape.h"
 #include "base/time/gotime.h"

@@ -1,6 +1,6 @@
 /* Shortcuts for the members (key and value) of JSON objects. The kap_json_member_ functions write a member in one call
- * to the writer of base/encoding/json.h. The other functions read or set a member in a tree of the jansson library, and tolerate
- * missing values. All functions only touch their arguments. */
+ * to the writer of base/encoding/json.h. The other functions read or set a member in a tree of the jansson library, and
+ * tolerate missing values. All functions only touch their arguments. */
 #ifndef KAP_BASE_JSON_MEMBER_H
 #define KAP_BASE_JSON_MEMBER_H
 

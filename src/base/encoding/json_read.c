@@ -1,6 +1,7 @@
-/* Implements the reading functions that base/encoding/json.h declares. kap_json_read() parses text into a tree of the jansson
- * library, limits its nesting depth, and reads integers beyond 64 bits as floats. kap_json_name_members() renames the
- * keys of an object that differ from the expected ones only in case. Both exist to accept the same input as Go. */
+/* Implements the reading functions that base/encoding/json.h declares. kap_json_read() parses text into a tree of the
+ * jansson library, limits its nesting depth, and reads integers beyond 64 bits as floats. kap_json_name_members()
+ * renames the keys of an object that differ from the expected ones only in case. Both exist to accept the same input as
+ * Go. */
 #include "base/encoding/json.h"
 
 #include "base/error.h"

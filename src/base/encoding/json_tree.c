@@ -1,5 +1,5 @@
-/* The tree mode of the JSON writer, in which the writer builds jansson values in place of text. base/encoding/json.h declares
- * the kap_json_tree_ functions. A caller begins with kap_json_tree_init(), and gets the result from
+/* The tree mode of the JSON writer, in which the writer builds jansson values in place of text. base/encoding/json.h
+ * declares the kap_json_tree_ functions. A caller begins with kap_json_tree_init(), and gets the result from
  * kap_json_tree_done(). In between, json.c calls the other functions for each key, value and container. This file also
  * has kap_json_set_time() of base/encoding/json_member.h, which sets a member of an object to an RFC 3339 time.
  *

@@ -1,5 +1,5 @@
-/* Implements the percent-encoding of base/encoding/percent.h. All encoders are kap_percent_encode() with different sets of
- * characters to keep. */
+/* Implements the percent-encoding of base/encoding/percent.h. All encoders are kap_percent_encode() with different sets
+ * of characters to keep. */
 #include "base/encoding/percent.h"
 
 /* Returns whether `s` has a '%' and two hexadecimal digits at index `i`. */

@@ -1,6 +1,6 @@
-/* Implements base/encoding/yaml.h with the event API of libyaml. The reader builds a jansson tree by recursive descent, and
- * resolves anchors and merges itself. Much of the code explains typical editing mistakes, such as tabs or typographic
- * spaces, in the error messages.
+/* Implements base/encoding/yaml.h with the event API of libyaml. The reader builds a jansson tree by recursive descent,
+ * and resolves anchors and merges itself. Much of the code explains typical editing mistakes, such as tabs or
+ * typographic spaces, in the error messages.
  *
  * The reader has two modes. Normally it reads the first document, and gives types to plain (unquoted) scalars. When it
  * records line numbers, for kap_yaml_read_located(), it reads all documents and keeps scalars as strings. */

@@ -1,6 +1,6 @@
-/* Implements the server's log (base/logging/log.h), and kap_log_fatal() of base/logging/log_fatal.h, which logs a line from a signal
- * handler during a crash. This file formats lines as logfmt or JSON, and applies rate limits. log_output.c writes the
- * finished lines.
+/* Implements the server's log (base/logging/log.h), and kap_log_fatal() of base/logging/log_fatal.h, which logs a line
+ * from a signal handler during a crash. This file formats lines as logfmt or JSON, and applies rate limits.
+ * log_output.c writes the finished lines.
  *
  * Lines also go to two kinds of callbacks. Subscribers, which stream the log to clients, get the lines of all levels.
  * The one keeper, which stores lines in the server's history, gets those from KAP_LOG_INFO up. */
@@ -128,7 +128,8 @@ static void add_json_kv(struct kap_buf *b, const struct kap_kv *kv)
     }
 }
 
-/* Appends fields with `add_field` as long as they fit into the line. No field is cut, so that the line can be parsed. */
+/* Appends fields with `add_field` as long as they fit into the line. No field is cut, so that the line can be
+ * parsed. */
 static void add_fields(struct kap_buf *b, const struct kap_kv *kvs,
                        void (*add_field)(struct kap_buf *b, const struct kap_kv *kv))
 {

@@ -1,5 +1,6 @@
-/* Logging for a process that is crashing. The lines go to the same output as the server's ordinary log (base/logging/log.h),
- * but are written in a way that is safe in a signal handler. Implemented in base/logging/log.c. Thread-safe. */
+/* Logging for a process that is crashing. The lines go to the same output as the server's ordinary log
+ * (base/logging/log.h), but are written in a way that is safe in a signal handler. Implemented in base/logging/log.c.
+ * Thread-safe. */
 #ifndef KAP_BASE_LOG_FATAL_H
 #define KAP_BASE_LOG_FATAL_H
 

@@ -1,6 +1,6 @@
 /* Implements base/logging/log_output.h, which writes log lines without letting a slow reader stall the server, and
- * kap_log_open() of base/logging/log.h, which selects the output. A regular file is written directly. Any other output is
- * polled before each write, within a budget of waiting time that all threads share. */
+ * kap_log_open() of base/logging/log.h, which selects the output. A regular file is written directly. Any other output
+ * is polled before each write, within a budget of waiting time that all threads share. */
 #include "base/logging/log_output.h"
 
 #include "base/daemon/problems.h"

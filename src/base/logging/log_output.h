@@ -1,5 +1,5 @@
-/* Writes the finished lines of the server's log (base/logging/log.h) to a file, a pipe, a socket or a terminal. Only log.c
- * writes through it.
+/* Writes the finished lines of the server's log (base/logging/log.h) to a file, a pipe, a socket or a terminal. Only
+ * log.c writes through it.
  *
  * A slow or stalled reader of the output must not stall the server. So logging waits for the reader for at most a tenth
  * of the time, and beyond that drops lines and counts them. Nothing is buffered, so a crash loses no line. All

@@ -1,5 +1,5 @@
-/* Implements the arena allocator of base/memory/arena.h. An arena is a list of blocks, the newest first. Allocations are taken
- * in sequence from the newest block, and a new block is added when one does not fit. */
+/* Implements the arena allocator of base/memory/arena.h. An arena is a list of blocks, the newest first. Allocations
+ * are taken in sequence from the newest block, and a new block is added when one does not fit. */
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
 #include <stdarg.h>

@@ -1,5 +1,5 @@
-/* Implements the cache of freed memory blocks of base/memory/free_list.h. Each size class is a stack, linked through the first
- * bytes of its blocks. Taking a block prefetches the next one. */
+/* Implements the cache of freed memory blocks of base/memory/free_list.h. Each size class is a stack, linked through
+ * the first bytes of its blocks. Taking a block prefetches the next one. */
 #include "base/memory/free_list.h"
 
 #include "base/memory/prefetch.h"

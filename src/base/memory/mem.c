@@ -1,5 +1,5 @@
-/* Implements the allocation functions of base/memory/mem.h, which wrap those of the C library and abort when memory runs
- * out. */
+/* Implements the allocation functions of base/memory/mem.h, which wrap those of the C library and abort when memory
+ * runs out. */
 #include "base/memory/mem.h"
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
-/* Implements base/memory/small_alloc.h, a slab allocator for small objects. It reserves one large region of address space, and
- * divides it into pages of 16 KiB. A page has a header, followed by slots of one size. Each size class has a lock and a
- * list of its pages with free slots. Pages are aligned, so the page of an object is found by masking its address. */
+/* Implements base/memory/small_alloc.h, a slab allocator for small objects. It reserves one large region of address
+ * space, and divides it into pages of 16 KiB. A page has a header, followed by slots of one size. Each size class has a
+ * lock and a list of its pages with free slots. Pages are aligned, so the page of an object is found by masking its
+ * address. */
 #include "base/memory/small_alloc.h"
 
 #include "base/memory/prefetch.h"

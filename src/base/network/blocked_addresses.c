@@ -1,5 +1,5 @@
-/* Implements base/network/blocked_addresses.h, which keeps HTTP requests away from forbidden networks. The check runs in the
- * callback with which libcurl opens its sockets. */
+/* Implements base/network/blocked_addresses.h, which keeps HTTP requests away from forbidden networks. The check runs
+ * in the callback with which libcurl opens its sockets. */
 #include "base/network/blocked_addresses.h"
 
 #include "base/memory/mem.h"

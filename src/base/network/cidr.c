@@ -1,5 +1,5 @@
-/* Implements the lists of IP networks of base/network/cidr.h. All networks are stored in IPv6 form, so one comparison serves
- * both address families. */
+/* Implements the lists of IP networks of base/network/cidr.h. All networks are stored in IPv6 form, so one comparison
+ * serves both address families. */
 #include "base/network/cidr.h"
 
 #include "base/memory/mem.h"

@@ -1,5 +1,5 @@
-/* Implements base/network/http.h, the common libcurl settings for all outgoing HTTP requests: proxies from the environment,
- * protection against dead connections, cancellation, and the cleaning of URLs and headers. */
+/* Implements base/network/http.h, the common libcurl settings for all outgoing HTTP requests: proxies from the
+ * environment, protection against dead connections, cancellation, and the cleaning of URLs and headers. */
 #include "base/network/http.h"
 
 #include "base/threads/activity.h"

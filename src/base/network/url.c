@@ -1,5 +1,5 @@
-/* Implements base/network/url.h: splitting any text into the parts of a URL, finding passwords in malformed URLs so that they
- * can be hidden, and validating URLs that users type. */
+/* Implements base/network/url.h: splitting any text into the parts of a URL, finding passwords in malformed URLs so
+ * that they can be hidden, and validating URLs that users type. */
 #include "base/network/url.h"
 
 #include "base/network/address.h"

@@ -1,5 +1,5 @@
-/* C wrappers around the C++ functions std::to_chars() and std::from_chars() for doubles. base/numbers/number.c uses them
- * because the C library cannot print the shortest digits that identify a double. Thread-safe. */
+/* C wrappers around the C++ functions std::to_chars() and std::from_chars() for doubles. base/numbers/number.c uses
+ * them because the C library cannot print the shortest digits that identify a double. Thread-safe. */
 #ifndef KAP_BASE_CHARCONV_H
 #define KAP_BASE_CHARCONV_H
 

@@ -1,6 +1,6 @@
-/* Implements base/numbers/number.h, which formats and parses numbers as Go does. A double is first converted to decimal digits
- * (struct decimal), which are then laid out with or without an exponent. Values with at most six decimals take a fast
- * path with integer arithmetic, and all others are converted by base/numbers/charconv.h. */
+/* Implements base/numbers/number.h, which formats and parses numbers as Go does. A double is first converted to decimal
+ * digits (struct decimal), which are then laid out with or without an exponent. Values with at most six decimals take a
+ * fast path with integer arithmetic, and all others are converted by base/numbers/charconv.h. */
 #include "base/numbers/number.h"
 #include "base/numbers/charconv.h"
 #include "base/memory/mem.h"

@@ -1,5 +1,6 @@
-/* Implements base/numbers/power.h with the algorithms of Go's math.Pow() and math.Pow10(), to get the same rounding. kap_pow()
- * splits the exponent: its fraction is handled with exp() and log(), and its integer part by repeated squaring. */
+/* Implements base/numbers/power.h with the algorithms of Go's math.Pow() and math.Pow10(), to get the same rounding.
+ * kap_pow() splits the exponent: its fraction is handled with exp() and log(), and its integer part by repeated
+ * squaring. */
 #include "base/numbers/power.h"
 
 #include <math.h>

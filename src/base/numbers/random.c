@@ -1,5 +1,5 @@
-/* Implements the random numbers of base/numbers/random.h. The seeded generator is xoshiro256** 1.0 by Blackman and Vigna
- * (public domain). Its state is initialized with splitmix64, as they advise. */
+/* Implements the random numbers of base/numbers/random.h. The seeded generator is xoshiro256** 1.0 by Blackman and
+ * Vigna (public domain). Its state is initialized with splitmix64, as they advise. */
 #include "base/numbers/random.h"
 #include <errno.h>
 #include <stdlib.h>

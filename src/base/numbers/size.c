@@ -1,5 +1,5 @@
-/* Implements base/numbers/size.h, the parser of sizes such as "512 MB". The position of the unit's letter in "kmgt" gives the
- * power of 1024, and `| 32` converts a letter to lower case. */
+/* Implements base/numbers/size.h, the parser of sizes such as "512 MB". The position of the unit's letter in "kmgt"
+ * gives the power of 1024, and `| 32` converts a letter to lower case. */
 #include "base/numbers/size.h"
 
 #include <strings.h>

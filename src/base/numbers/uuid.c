@@ -1,4 +1,5 @@
-/* Implements base/numbers/uuid.h, which generates version 4 UUIDs from 16 random bytes and validates their text form. */
+/* Implements base/numbers/uuid.h, which generates version 4 UUIDs from 16 random bytes and validates their text
+ * form. */
 #include "base/numbers/uuid.h"
 #include <ctype.h>
 

@@ -1,6 +1,6 @@
-/* Implements base/system/cgroup.h, which reads the CPU and memory limits of a process. /proc/PID/cgroup names the control
- * groups of the process, and /proc/PID/mountinfo says where they are mounted. The limit files are read in each folder
- * from the mount point down to the process's group, and the smallest limit wins. */
+/* Implements base/system/cgroup.h, which reads the CPU and memory limits of a process. /proc/PID/cgroup names the
+ * control groups of the process, and /proc/PID/mountinfo says where they are mounted. The limit files are read in each
+ * folder from the mount point down to the process's group, and the smallest limit wins. */
 #include "base/system/cgroup.h"
 
 #include "base/memory/mem.h"

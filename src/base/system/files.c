@@ -1,5 +1,5 @@
-/* Implements the helpers for private and durable files of base/system/files.h. An atomic replacement writes PATH.new, syncs
- * it, renames it, and then syncs the folder. */
+/* Implements the helpers for private and durable files of base/system/files.h. An atomic replacement writes PATH.new,
+ * syncs it, renames it, and then syncs the folder. */
 #include "base/system/files.h"
 
 #include "base/memory/mem.h"

@@ -1,5 +1,5 @@
-/* Implements base/system/memory_size.h, which reports the memory limit and the memory use of this process, as the Linux kernel
- * sees them. */
+/* Implements base/system/memory_size.h, which reports the memory limit and the memory use of this process, as the Linux
+ * kernel sees them. */
 #include "base/system/memory_size.h"
 
 #include "base/memory/mem.h"

@@ -1,5 +1,5 @@
-/* Implements base/system/processors.h, which counts the processors that this process can use, from its CPU affinity and its
- * control group. */
+/* Implements base/system/processors.h, which counts the processors that this process can use, from its CPU affinity and
+ * its control group. */
 #include "base/system/processors.h"
 
 #include "base/memory/mem.h"

@@ -1,5 +1,5 @@
-/* Implements the line-by-line comparison of base/text/diff.h with the algorithm of E. Myers, "An O(ND) difference algorithm
- * and its variations".
+/* Implements the line-by-line comparison of base/text/diff.h with the algorithm of E. Myers, "An O(ND) difference
+ * algorithm and its variations".
  *
  * Picture a grid in which x counts the lines of the old text and y those of the new one. A path from (0, 0) to the
  * opposite corner goes right for a removed line, down for an added line, and diagonally where both texts have the same

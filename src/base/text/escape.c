@@ -1,6 +1,6 @@
-/* Implements kap_escape() of base/text/escape.h. The input is escaped in pieces of about 128 bytes into a stack buffer that
- * is large enough for the worst case, so the inner loop needs no bounds checks. Runs of bytes that are never replaced
- * are copied in blocks of 16. */
+/* Implements kap_escape() of base/text/escape.h. The input is escaped in pieces of about 128 bytes into a stack buffer
+ * that is large enough for the worst case, so the inner loop needs no bounds checks. Runs of bytes that are never
+ * replaced are copied in blocks of 16. */
 #include "base/memory/mem.h"
 #include "base/text/escape.h"
 

@@ -1,6 +1,6 @@
-/* Escapes the data in a marked text (base/text/marked_text.h) for its destination, which is a chat or a URL. Tags and fields
- * come from whoever writes points. They must not notify a whole channel or redirect a request, while the markup that
- * the template's author wrote keeps working.
+/* Escapes the data in a marked text (base/text/marked_text.h) for its destination, which is a chat or a URL. Tags and
+ * fields come from whoever writes points. They must not notify a whole channel or redirect a request, while the markup
+ * that the template's author wrote keeps working.
  *
  * Ownership: results are in the arena. Threads: the functions only touch their arguments. */
 #ifndef KAP_BASE_ESCAPE_DATA_H

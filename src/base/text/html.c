@@ -1,4 +1,5 @@
-/* Implements base/text/html.h: escaping of text, and short rounded durations, for the HTML that the server generates. */
+/* Implements base/text/html.h: escaping of text, and short rounded durations, for the HTML that the server
+ * generates. */
 #include "base/text/html.h"
 
 #include "base/memory/mem.h"

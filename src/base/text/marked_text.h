@@ -1,8 +1,9 @@
 /* A marked text is a text that knows which of its bytes came from data, such as tag values, and which a template's
- * author wrote. Templates produce such texts (lang/template/marks.h), and base/text/escape_data.h escapes their data for a
- * destination. All markup consists of ASCII punctuation, so the marks of other bytes have no meaning.
+ * author wrote. Templates produce such texts (lang/template/marks.h), and base/text/escape_data.h escapes their data
+ * for a destination. All markup consists of ASCII punctuation, so the marks of other bytes have no meaning.
  *
- * Ownership: texts are borrowed, and marks are in the given arena. Threads: the functions only touch their arguments. */
+ * Ownership: texts are borrowed, and marks are in the given arena. Threads: the functions only touch their
+ * arguments. */
 #ifndef KAP_BASE_MARKED_TEXT_H
 #define KAP_BASE_MARKED_TEXT_H
 

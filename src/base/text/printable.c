@@ -1,5 +1,5 @@
-/* Implements base/text/printable.h, which makes untrusted text safe for terminals. It first repairs invalid UTF-8, and then
- * escapes the C0 and C1 control characters. */
+/* Implements base/text/printable.h, which makes untrusted text safe for terminals. It first repairs invalid UTF-8, and
+ * then escapes the C0 and C1 control characters. */
 #include "base/text/printable.h"
 
 #include "base/text/text.h"

@@ -1,5 +1,5 @@
-/* Implements base/text/redact.h. Services differ in which characters they escape when they quote a request, so a secret is
- * compared with the text character by character, and each character may have any of its usual spellings. */
+/* Implements base/text/redact.h. Services differ in which characters they escape when they quote a request, so a secret
+ * is compared with the text character by character, and each character may have any of its usual spellings. */
 #include "base/text/redact.h"
 
 #include "base/encoding/base64.h"

@@ -1,5 +1,5 @@
-/* Implements base/threads/activity.h: the names of work for crash reports, the marking of waits, and the list of threads that
- * the watchdog checks for hangs. */
+/* Implements base/threads/activity.h: the names of work for crash reports, the marking of waits, and the list of
+ * threads that the watchdog checks for hangs. */
 #include "base/threads/activity.h"
 
 #include "base/memory/mem.h"

@@ -1,6 +1,7 @@
 /* Tracks what each thread is working on, and whether it makes progress. A crash report names the work of the crashed
  * thread (server/crash/signals.h), so that work which crashes the server repeatedly can be quarantined, that is, not
- * run again (base/daemon/quarantine.h). The watchdog (server/crash/watchdog.h) reads the progress to detect threads that hang.
+ * run again (base/daemon/quarantine.h). The watchdog (server/crash/watchdog.h) reads the progress to detect threads
+ * that hang.
  *
  * Any thread may call these functions. Recording work and progress costs a few instructions and takes no lock. */
 #ifndef KAP_BASE_ACTIVITY_H

@@ -1,5 +1,6 @@
-/* Implements base/threads/lock.h as thin wrappers around pthreads. Debug builds check the order of locks (base/threads/lock_order.h).
- * Condition waits are reported to base/threads/activity.h, so that the watchdog does not mistake them for a hang. */
+/* Implements base/threads/lock.h as thin wrappers around pthreads. Debug builds check the order of locks
+ * (base/threads/lock_order.h). Condition waits are reported to base/threads/activity.h, so that the watchdog does not
+ * mistake them for a hang. */
 #include "base/threads/lock.h"
 
 #include "base/threads/activity.h"

@@ -1,10 +1,10 @@
 /* Mutexes, read-write locks and condition waits. All code uses these in place of the pthread functions, so that the
  * order of locks can be checked.
  *
- * Each lock has a name, which gives it a rank in the list in base/threads/lock_order.c. A thread may only take a lock that is
- * listed after all locks that it holds, which rules out deadlocks between locks. Debug builds check this whenever a
- * lock is taken, and abort on a violation. Unlocking never runs deferred work; any work that has to follow it is up to
- * the caller. */
+ * Each lock has a name, which gives it a rank in the list in base/threads/lock_order.c. A thread may only take a lock
+ * that is listed after all locks that it holds, which rules out deadlocks between locks. Debug builds check this
+ * whenever a lock is taken, and abort on a violation. Unlocking never runs deferred work; any work that has to follow
+ * it is up to the caller. */
 #ifndef KAP_BASE_LOCK_H
 #define KAP_BASE_LOCK_H
 

@@ -1,5 +1,5 @@
-/* The global order of all locks, and the check of that order in debug builds (base/threads/lock_order.h). A thread may only
- * take a lock that is listed after all locks that it holds, which rules out deadlocks between locks. */
+/* The global order of all locks, and the check of that order in debug builds (base/threads/lock_order.h). A thread may
+ * only take a lock that is listed after all locks that it holds, which rules out deadlocks between locks. */
 #include "base/threads/lock_order.h"
 
 #include "base/memory/mem.h"

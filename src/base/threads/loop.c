@@ -1,5 +1,5 @@
-/* Implements the event loop of base/threads/loop.h. Other threads append calls to a queue that a mutex protects, and wake the
- * libuv loop with an async handle, whose callback runs the queued calls. */
+/* Implements the event loop of base/threads/loop.h. Other threads append calls to a queue that a mutex protects, and
+ * wake the libuv loop with an async handle, whose callback runs the queued calls. */
 #include "base/threads/loop.h"
 #include "base/threads/activity.h"
 #include "base/memory/mem.h"

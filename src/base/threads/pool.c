@@ -1,5 +1,5 @@
-/* Implements the thread pools of base/threads/pool.h. A pool is a queue of jobs under one mutex, and a thread is added whenever
- * a new job would find no idle one. */
+/* Implements the thread pools of base/threads/pool.h. A pool is a queue of jobs under one mutex, and a thread is added
+ * whenever a new job would find no idle one. */
 #include "base/threads/pool.h"
 
 #include "base/memory/mem.h"

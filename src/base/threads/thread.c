@@ -1,5 +1,5 @@
-/* Implements base/threads/thread.h on top of pthreads. Each new thread starts in run_thread(), which names it and gives it an
- * alternate signal stack for crash reports. */
+/* Implements base/threads/thread.h on top of pthreads. Each new thread starts in run_thread(), which names it and gives
+ * it an alternate signal stack for crash reports. */
 #include "base/threads/thread.h"
 
 #include "base/memory/mem.h"

@@ -18,14 +18,14 @@ int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), v
  * kap_thread_start() does the same for all other threads. */
 void kap_thread_signal_stack(void);
 
-/* Returns whether the calling thread is running an event loop of base/threads/loop.h, such as the main thread's control loop,
- * and so must not block. kap_loop_run() sets this with kap_set_on_loop(). */
+/* Returns whether the calling thread is running an event loop of base/threads/loop.h, such as the main thread's control
+ * loop, and so must not block. kap_loop_run() sets this with kap_set_on_loop(). */
 bool kap_on_loop(void);
 void kap_set_on_loop(bool on);
 
 /* These functions wait for a thread to end, for a semaphore, or for `ns` nanoseconds. They are blocking waits, which
- * the watchdog (the detector of hanging threads) does not mistake for a hang (kap_wait_begin() in base/threads/activity.h).
- * They continue after a signal, and abort if they are called on the control loop. */
+ * the watchdog (the detector of hanging threads) does not mistake for a hang (kap_wait_begin() in
+ * base/threads/activity.h). They continue after a signal, and abort if they are called on the control loop. */
 void kap_thread_join(pthread_t thread);
 void kap_sem_wait(sem_t *sem);
 void kap_sleep(int64_t ns);

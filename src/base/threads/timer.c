@@ -1,6 +1,6 @@
-/* Implements the timers of base/threads/timer.h. One scheduler thread, named "timers", sleeps until the earliest timer is due,
- * and then starts its run in the background pool. A thread that changes a timer also starts the run itself if that is
- * due at once. */
+/* Implements the timers of base/threads/timer.h. One scheduler thread, named "timers", sleeps until the earliest timer
+ * is due, and then starts its run in the background pool. A thread that changes a timer also starts the run itself if
+ * that is due at once. */
 #include "base/threads/timer.h"
 
 #include "base/memory/mem.h"

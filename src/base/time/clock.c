@@ -1,5 +1,5 @@
-/* Implements the system clock of base/time/clock.h with clock_gettime(). A thread can freeze its view of the clocks to save
- * clock reads. The thread-local variable `frozen` then has `is_held` set, and caches the first reading of each
+/* Implements the system clock of base/time/clock.h with clock_gettime(). A thread can freeze its view of the clocks to
+ * save clock reads. The thread-local variable `frozen` then has `is_held` set, and caches the first reading of each
  * clock. */
 #include "base/time/clock.h"
 #include <stdbool.h>

@@ -1,5 +1,5 @@
-/* Implements the cron expressions of base/time/cron.h. Parsing turns each field into a set of allowed values. The next due
- * time is found by stepping through the calendar in local time, and is then corrected for changes of the zone's UTC
+/* Implements the cron expressions of base/time/cron.h. Parsing turns each field into a set of allowed values. The next
+ * due time is found by stepping through the calendar in local time, and is then corrected for changes of the zone's UTC
  * offset. */
 #include "base/time/cron.h"
 

@@ -1,5 +1,5 @@
-/* Implements base/time/duration.h, which parses and formats durations in InfluxQL and Go syntax. The error messages imitate
- * those of InfluxQL and of Go's time package. */
+/* Implements base/time/duration.h, which parses and formats durations in InfluxQL and Go syntax. The error messages
+ * imitate those of InfluxQL and of Go's time package. */
 #include "base/memory/mem.h"
 #include "base/numbers/number.h"
 #include "base/time/duration.h"

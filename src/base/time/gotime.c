@@ -1,6 +1,6 @@
-/* Implements base/time/gotime.h: calendar arithmetic, and the formatting and parsing of times as in Go. A Go layout is a
- * format string that spells out the example time "Mon Jan 2 15:04:05 MST 2006". Each of its elements, such as "Jan" or
- * "15", is called a chunk here. */
+/* Implements base/time/gotime.h: calendar arithmetic, and the formatting and parsing of times as in Go. A Go layout is
+ * a format string that spells out the example time "Mon Jan 2 15:04:05 MST 2006". Each of its elements, such as "Jan"
+ * or "15", is called a chunk here. */
 #include "base/time/gotime.h"
 #include "base/numbers/number.h"
 #include "base/time/duration.h"

@@ -1,5 +1,5 @@
-/* Implements base/time/prom_duration.h, the parser of Prometheus durations such as "1h30m". It walks through the table of
- * units only once, which rejects units that are repeated or out of order. */
+/* Implements base/time/prom_duration.h, the parser of Prometheus durations such as "1h30m". It walks through the table
+ * of units only once, which rejects units that are repeated or out of order. */
 #include "base/time/prom_duration.h"
 
 #include "base/memory/mem.h"

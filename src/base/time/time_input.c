@@ -1,5 +1,5 @@
-/* Implements base/time/time_input.h, which parses times and durations that people type. A time without a zone is recognized
- * by its length. It is completed to RFC 3339, parsed as UTC, and then converted from the given time zone. */
+/* Implements base/time/time_input.h, which parses times and durations that people type. A time without a zone is
+ * recognized by its length. It is completed to RFC 3339, parsed as UTC, and then converted from the given time zone. */
 #include "base/time/time_input.h"
 
 #include "base/time/duration.h"

@@ -1,6 +1,7 @@
-/* Implements the time zones of base/time/tz.h. A TZif file (RFC 8536) lists the instants at which a zone's offset from UTC
- * has changed. It ends with a rule in the syntax of the POSIX variable TZ, which gives the yearly changes for daylight
- * saving time after the last listed one. An offset is found by binary search in the list, or computed from the rule. */
+/* Implements the time zones of base/time/tz.h. A TZif file (RFC 8536) lists the instants at which a zone's offset from
+ * UTC has changed. It ends with a rule in the syntax of the POSIX variable TZ, which gives the yearly changes for
+ * daylight saving time after the last listed one. An offset is found by binary search in the list, or computed from the
+ * rule. */
 #include "base/time/tz.h"
 
 #include "base/memory/mem.h"

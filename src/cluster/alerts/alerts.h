@@ -43,8 +43,8 @@ struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
 enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
 /* Appends the state of an event ID whose latest event is `last`, in the format of the outbox. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
-/* These two convert between an encoded row of the alert table (alerts/state/table/table.h) and its stored state, which begins
- * with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
+/* These two convert between an encoded row of the alert table (alerts/state/table/table.h) and its stored state, which
+ * begins with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
 void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
 /* Begins to deliver. Call it on the control loop's thread, before the driver of the replicated log starts. */
@@ -105,8 +105,8 @@ void kap_alerts_set_link_store(struct kap_alerts *a, struct kap_users *users);
 /* Queues an event of an alert node, and takes its own reference. Blocks while too many events are pending. Any worker
  * thread. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
-/* Passes a command of an alert node, which is an encoded request to change the alert table (alerts/state/table/table.h), to
- * the leader, after the events that this thread has collected. Does not block. */
+/* Passes a command of an alert node, which is an encoded request to change the alert table
+ * (alerts/state/table/table.h), to the leader, after the events that this thread has collected. Does not block. */
 void kap_alerts_send_node_command(struct kap_alerts *a, struct kap_str command);
 /* Turns the batching of the calling thread's events on or off. While `open` is true, kap_alerts_collect() may keep them
  * back to pass several to the control loop at once. Turning it off passes on the rest, and may block like

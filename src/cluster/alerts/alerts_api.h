@@ -13,8 +13,8 @@
 struct kap_alerts;
 struct kap_json; /* Defined in base/encoding/json.h. */
 
-/* Passes a command (alerts/state/table/table.h) that does not come from an alert node to the leader. Does not wait for its
- * execution. */
+/* Passes a command (alerts/state/table/table.h) that does not come from an alert node to the leader. Does not wait for
+ * its execution. */
 void kap_alerts_send_command(struct kap_alerts *a, struct kap_str command);
 /* Waits until the leader has executed the commands that this member has sent so far. Returns false if that takes more
  * than five seconds; they are then executed later. */

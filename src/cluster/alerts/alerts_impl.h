@@ -2,12 +2,12 @@
  * handlers.
  *
  * Other threads put events into an inbox. The control loop submits them to the replicated log, whose leader accepts
- * each event once. Every member applies accepted events to its alert table (alerts/state/table/table.h), which has one row
- * for each topic and event ID. The leader passes the deliveries to the dispatcher, whose outcomes return through the
- * inbox. The outbox keeps undelivered events on disk, and a dead letter is a delivery that was given up. A command is a
- * request that the leader executes on the table, such as to end an alert. To reconcile a row is to send its handlers
- * what they still lack. A drain passes this member's deliveries to the others before it stops or is removed. A view is
- * the set of members that reach each other and share one replicated log.
+ * each event once. Every member applies accepted events to its alert table (alerts/state/table/table.h), which has one
+ * row for each topic and event ID. The leader passes the deliveries to the dispatcher, whose outcomes return through
+ * the inbox. The outbox keeps undelivered events on disk, and a dead letter is a delivery that was given up. A command
+ * is a request that the leader executes on the table, such as to end an alert. To reconcile a row is to send its
+ * handlers what they still lack. A drain passes this member's deliveries to the others before it stops or is removed. A
+ * view is the set of members that reach each other and share one replicated log.
  *
  * Everything belongs to the control loop unless a comment names a lock or another thread. A `void *` parameter named
  * `ctx` or `alerts` is the struct kap_alerts.

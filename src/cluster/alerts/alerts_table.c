@@ -1,6 +1,6 @@
-/* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table/table.h), which has one row for each
- * topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about tasks
- * and incidents (groups of related alerts).
+/* The callbacks of the alert table (struct kap_alert_table_driver in alerts/state/table/table.h), which has one row for
+ * each topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about
+ * tasks and incidents (groups of related alerts).
  *
  * The exported functions (alerts_impl.h) return these callbacks, record the result of a notification in its row, and
  * execute commands, which are requests to the leader such as to end an alert. alerts_reconcile() also makes the leader

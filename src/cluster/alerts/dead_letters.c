@@ -19,8 +19,8 @@ struct letter {
     enum kap_level level;
     /* The event that the dispatcher is replaying, or NULL. */
     struct kap_event *replaying;
-    /* A copy of the event if its delivery is quarantined after a crash (base/daemon/quarantine.h), and is to be replayed when
-     * that ends. Otherwise NULL. */
+    /* A copy of the event if its delivery is quarantined after a crash (base/daemon/quarantine.h), and is to be
+     * replayed when that ends. Otherwise NULL. */
     struct kap_event *quarantined;
 };
 

@@ -8,7 +8,8 @@
 #include "cluster/input/cluster_input_impl.h"
 #include "stream/nodes/sideload/sideload_reload.h"
 
-/* Fills in this member's offer, whose values are allocated in `arena`. `is_caller` means that this member asks itself. */
+/* Fills in this member's offer, whose values are allocated in `arena`. `is_caller` means that this member asks
+ * itself. */
 static void make_offer(const struct kap_cluster_input *o, const Kap__Rpc__SideloadQuery *query, bool is_caller,
                        struct kap_arena *arena, Kap__Rpc__SideloadOffer *ret)
 {

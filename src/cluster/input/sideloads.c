@@ -1,6 +1,7 @@
 /* Reloads the sources of sideload nodes, the files or URLs from which they take values, in the whole cluster. First
  * each member reads its sources. Then an entry of the replicated log makes all replicas switch to the new values
- * between the same two points. A source that one member cannot read keeps its old values on all members, and so does a folder whose files differ between members.
+ * between the same two points. A source that one member cannot read keeps its old values on all members, and so does a
+ * folder whose files differ between members.
  *
  * kap_cluster_input_reload_sideloads() (writes.h) runs a reload and waits for it. On each member,
  * cluster_input_read_sideloads() (cluster_input_impl.h) serves its RPC, and apply.c applies its entry. */
@@ -57,8 +58,8 @@ enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str
     return KAP_OK;
 }
 
-/* Waits for a member's response, and appends the sources that it could not read to `failures`, and its folders to `hashes`. Fails if there are such sources,
- * or without a response. */
+/* Waits for a member's response, and appends the sources that it could not read to `failures`, and its folders to
+ * `hashes`. Fails if there are such sources, or without a response. */
 static enum kap_status await_member(struct kap_peer_request *request, struct kap_buf *failures, struct kap_buf *hashes,
                                     struct kap_error *err)
 {

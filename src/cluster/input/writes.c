@@ -161,8 +161,8 @@ static void post_gathered_writes(void *cluster_input)
 
 /* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`.
  *
- * The clients' writes of one burst (base/threads/wakeups.h) are proposed together, so that they share their messages, their
- * acknowledgements and their commit. */
+ * The clients' writes of one burst (base/threads/wakeups.h) are proposed together, so that they share their messages,
+ * their acknowledgements and their commit. */
 static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
 {
     assert(kap_lock_is_held(&o->lock));

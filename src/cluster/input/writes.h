@@ -47,8 +47,8 @@ void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input 
 struct kap_cluster_input_messages {
     /* How far the messages have been read (inputs/log/bookmarks.h). */
     struct kap_str bookmark;
-    /* Identifies the messages for the quarantine, which refuses work that has crashed the server (base/daemon/quarantine.h).
-     * It is needed as the bytes of their write differ when they are read again. */
+    /* Identifies the messages for the quarantine, which refuses work that has crashed the server
+     * (base/daemon/quarantine.h). It is needed as the bytes of their write differ when they are read again. */
     uint64_t identity;
 };
 /* Like kap_cluster_input_send_input(), for points from Kafka. Points that another member has read too count once. */

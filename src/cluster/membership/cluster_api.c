@@ -192,8 +192,8 @@ int kap_cluster_get_rpc_port(struct kap_cluster *c)
     return kap_rpc_net_port(c->rpc);
 }
 
-/* A server in shadow mode (base/daemon/shadow.h), which runs beside a production server without any external effect, cannot
- * add members. */
+/* A server in shadow mode (base/daemon/shadow.h), which runs beside a production server without any external effect,
+ * cannot add members. */
 enum kap_status kap_cluster_add_member(struct kap_cluster *c, struct kap_str rpc_address, struct kap_str fingerprint,
                                        struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
 {

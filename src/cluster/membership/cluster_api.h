@@ -62,8 +62,8 @@ struct kap_cluster_check {
     bool may_be_transient;   /* One of the problems may also occur briefly without a fault. */
     int64_t clock_spread_ns; /* The largest difference between the clocks of two members. */
 };
-/* Checks the members, their clocks and [cluster] join, and raises a problem (base/daemon/problems.h) for each fault. With
- * `is_periodic`, the observers are contacted only rarely. */
+/* Checks the members, their clocks and [cluster] join, and raises a problem (base/daemon/problems.h) for each fault.
+ * With `is_periodic`, the observers are contacted only rarely. */
 struct kap_cluster_check kap_cluster_raise_problems(struct kap_cluster *c, bool is_periodic);
 int kap_cluster_get_rpc_port(struct kap_cluster *c); /* Returns the RPC port of this member. Any thread. */
 /* Writes a warning for users who change definitions, if this member's clock is wrong or differs from that of the only

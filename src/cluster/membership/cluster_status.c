@@ -1,6 +1,7 @@
 /* Implements the reports of cluster_api.h: observers, the members of topics and tasks, the status, problems, and the
- * gossip keys. A problem is a fault that the server reports about itself or its cluster (base/daemon/problems.h). The exported
- * functions are called on other threads. They read what the cluster publishes under its lock, or run a function named
+ * gossip keys. A problem is a fault that the server reports about itself or its cluster (base/daemon/problems.h). The
+ * exported functions are called on other threads. They read what the cluster publishes under its lock, or run a
+ * function named
  * .._on_loop on the control loop and wait for it. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/network/address.h"

@@ -1,5 +1,5 @@
-/* Implements the blocking HTTP client of http_client.h on top of net/http/client.h. It also tracks whether a failed request may have reached the endpoint, so that the caller
- * knows whether another member can safely repeat it. */
+/* Implements the blocking HTTP client of http_client.h on top of net/http/client.h. It also tracks whether a failed
+ * request may have reached the endpoint, so that the caller knows whether another member can safely repeat it. */
 #include "cluster/membership/http_client.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"

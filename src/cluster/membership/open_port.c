@@ -1,5 +1,5 @@
-/* Finds out whether the RPC port admits strangers (open_port.h). That changes while the server runs, as it gets its first
- * admin, and joins or leaves a cluster. */
+/* Finds out whether the RPC port admits strangers (open_port.h). That changes while the server runs, as it gets its
+ * first admin, and joins or leaves a cluster. */
 #include "cluster/membership/open_port.h"
 
 #include "base/daemon/problems.h"

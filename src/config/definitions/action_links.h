@@ -1,7 +1,8 @@
 /* The stored state behind action links. An action link is a signed URL in a notification, which acknowledges or
- * silences its alerts without a login; alerts/notify/content/action_link.h has the format of its token. This module keeps the
- * signing keys, and counts how often the links of each alert were used, so that a repeated request can be recognised
- * and ignored. Both are stored as entries of struct kap_users, so every member has them and they survive a restart.
+ * silences its alerts without a login; alerts/notify/content/action_link.h has the format of its token. This module
+ * keeps the signing keys, and counts how often the links of each alert were used, so that a repeated request can be
+ * recognised and ignored. Both are stored as entries of struct kap_users, so every member has them and they survive a
+ * restart.
  *
  * A key signs links for 30 days, and verifies them for 7 more. A new key is created by the first notification that
  * needs one. All functions are thread-safe. Those with an `err` parameter block until the store has the change. */

@@ -1,5 +1,6 @@
 /* Parses definition files in YAML or JSON, as declared in config/definitions/files.h. A file is first split into its
- * YAML documents at lines of "---" or "...", and each document is then parsed into a JSON object by base/encoding/yaml.h. */
+ * YAML documents at lines of "---" or "...", and each document is then parsed into a JSON object by
+ * base/encoding/yaml.h. */
 #include "config/definitions/files.h"
 
 #include "base/encoding/json.h"

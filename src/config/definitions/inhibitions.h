@@ -3,8 +3,9 @@
  * in this form:
  *   {"source": ["severity=\"critical\""], "target": ["severity=\"warning\""], "equal": ["host"]}
  *
- * Every member passes the stored inhibitions to its alert table, which evaluates them (alerts/state/inhibition/inhibitions.h). All
- * functions are thread-safe, but storing blocks and must not be done on the control loop. */
+ * Every member passes the stored inhibitions to its alert table, which evaluates them
+ * (alerts/state/inhibition/inhibitions.h). All functions are thread-safe, but storing blocks and must not be done on
+ * the control loop. */
 #ifndef KAP_CONFIG_DEFINITIONS_INHIBITIONS_H
 #define KAP_CONFIG_DEFINITIONS_INHIBITIONS_H
 

@@ -61,8 +61,8 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
 #define KAP_CLASSIC_TEXTS_ID "alert/default-texts"
 #define KAP_CLASSIC_TEXTS_JSON "{\"options\":{\"default-texts\":\"classic\"}}"
 
-/* The entry that makes "single-report" the default in the same way. Members of 0.4.0 receive it during an upgrade, so it
- * has the form of an override that sets nothing. */
+/* The entry that makes "single-report" the default in the same way. Members of 0.4.0 receive it during an upgrade, so
+ * it has the form of an override that sets nothing. */
 #define KAP_SINGLE_REPORT_ID "smtp/default-texts"
 #define KAP_SINGLE_REPORT_JSON "{\"options\":{}}"
 

@@ -1,5 +1,6 @@
 /* Stores retirements of hosts (alerts/state/lifecycle/retirements.h) as definitions, in this form:
- *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z", "until": "2027-01-01T10:10:00Z"}
+ *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z", "until":
+ * "2027-01-01T10:10:00Z"}
  *
  * All functions are thread-safe, but storing blocks and must not be done on the control loop. */
 #ifndef KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
@@ -19,9 +20,11 @@ struct kap_stored_retirements {
     _Atomic int64_t next_expiry_ns;
 };
 
-/* Applies the stored retirements, and from then on their changes. `st` is borrowed until kap_definitions_unregister(). */
+/* Applies the stored retirements, and from then on their changes. `st` is borrowed until
+ * kap_definitions_unregister(). */
 enum kap_status kap_stored_retirements_register(struct kap_stored_retirements *st, struct kap_error *err);
-/* Stores a copy of the retirement, in place of one with the same tags and task. Now and then it also deletes those that are older than a week, which all tasks have applied. */
+/* Stores a copy of the retirement, in place of one with the same tags and task. Now and then it also deletes those that
+ * are older than a week, which all tasks have applied. */
 enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, const struct kap_retirement *r,
                                            struct kap_error *err);
 

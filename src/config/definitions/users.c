@@ -481,8 +481,8 @@ void kap_users_protect_last_admin(struct kap_users *u)
     u->protects_last_admin = true;
 }
 
-/* Fails if the user is the only admin and must remain one. Without an admin, any process on a member's machine could make
- * itself one. The caller holds `change_lock`. */
+/* Fails if the user is the only admin and must remain one. Without an admin, any process on a member's machine could
+ * make itself one. The caller holds `change_lock`. */
 static enum kap_status refuse_last_admin(struct kap_users *u, struct kap_str name, struct kap_error *err)
 {
     void *other;

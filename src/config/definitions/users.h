@@ -63,7 +63,8 @@ enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct k
 enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int64_t offset, int64_t limit,
                                struct kap_arena *arena, struct kap_user **ret, size_t *ret_n, struct kap_error *err);
 bool kap_users_has_admin(struct kap_users *u);
-/* Makes kap_users_update() and kap_users_drop() fail with KAP_ESTATE if they would leave no admin. Call it before the HTTP server starts. */
+/* Makes kap_users_update() and kap_users_drop() fail with KAP_ESTATE if they would leave no admin. Call it before the
+ * HTTP server starts. */
 void kap_users_protect_last_admin(struct kap_users *u);
 
 /* Returns whether `name` consists of one or more letters, digits, '-', '.', '_' and '@'. */

@@ -1,6 +1,7 @@
 /* Internal header of the module that runs the queries of live batch tasks (batch.h). batch.c starts and stops tasks,
- * schedule.c decides when their queries run, query.c runs one query, outages.c protects alerting rules from the failures of their store, and progress.c records which queries have
- * completed, so that the server can continue there after a restart.
+ * schedule.c decides when their queries run, query.c runs one query, outages.c protects alerting rules from the
+ * failures of their store, and progress.c records which queries have completed, so that the server can continue there
+ * after a restart.
  *
  * Terms:
  * - A tick is a time at which a query node is scheduled to query.

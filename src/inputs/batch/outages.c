@@ -2,9 +2,9 @@
  * and terms, and documents the functions.
  *
  * A store that was down has a gap in its data. Prometheus itself evaluates no rule for that time. A task queries its
- * missed ticks late, and would see healthy targets as absent, and faulty ones as repaired. So these ticks are discarded,
- * and the responses after them end no alert for a while. The ticks are still queried and not skipped, because replicas
- * notice an outage at different times, and agree only through the shared call of each tick. */
+ * missed ticks late, and would see healthy targets as absent, and faulty ones as repaired. So these ticks are
+ * discarded, and the responses after them end no alert for a while. The ticks are still queried and not skipped,
+ * because replicas notice an outage at different times, and agree only through the shared call of each tick. */
 #include "inputs/batch/impl.h"
 
 #include "alerts/state/lifecycle/evaluations.h"

@@ -191,7 +191,8 @@ static void count_waiting(const struct scheduled_query *a, void *now_ns)
         s->oldest = a;
 }
 
-/* Raises or ends the problem (a fault that the server reports about itself) that a store fails, is too slow or lacks data. */
+/* Raises or ends the problem (a fault that the server reports about itself) that a store fails, is too slow or lacks
+ * data. */
 static void report_store(const struct store *s, int64_t now_ns)
 {
     if (s->limiter.failing)

@@ -70,7 +70,8 @@ const struct kap_prometheus_store *kap_batch_source_get_prometheus(const struct 
 /* Returns whether the node is a queryProm whose children are all alerting rules. */
 bool kap_batch_source_feeds_rules(const struct kap_batch_source *s);
 
-/* How far alerting rules can rely on a response of Prometheus. The replica that sends the query decides that for all. */
+/* How far alerting rules can rely on a response of Prometheus. The replica that sends the query decides that for
+ * all. */
 struct kap_batch_reliability {
     /* Up to this time of the data, responses may lack series, so that they must end no alert. It is 0 if there was no
      * failure. */

@@ -20,8 +20,8 @@
 #define PROBE_NS KAP_S
 /* Longest wait for librdkafka to close. */
 #define CLOSE_NS (2 * KAP_S)
-/* A cluster without offsets of its own reads no older backlog than this. The offsets of the group may be those of a trial
- * days ago, and the alerts since then have long ended. */
+/* A cluster without offsets of its own reads no older backlog than this. The offsets of the group may be those of a
+ * trial days ago, and the alerts since then have long ended. */
 #define FIRST_BACKLOG_NS KAP_HOUR
 enum {
     REQUEST_MS = 2000,
@@ -37,8 +37,9 @@ enum {
     MESSAGE_BYTES_MAX = 64 << 20,
 };
 
-/* The search for the end of a damaged batch of messages, which librdkafka would fetch for ever. It reports only the offset of
- * the batch, so the end is found by bisection: a fetch from any offset within the batch fails in the same way. */
+/* The search for the end of a damaged batch of messages, which librdkafka would fetch for ever. It reports only the
+ * offset of the batch, so the end is found by bisection: a fetch from any offset within the batch fails in the same
+ * way. */
 struct search {
     /* The error of the batch, or 0 if no search is in progress. */
     rd_kafka_resp_err_t error;
@@ -326,11 +327,11 @@ static void restart_fetch(struct kap_consumer *c, size_t i)
     start_fetch(c, i);
 }
 
-/* Restarts a fetch that has stopped because its offset is out of range. If the valid range cannot be determined, the new
- * fetch stops in the same way, and this is tried again.
+/* Restarts a fetch that has stopped because its offset is out of range. If the valid range cannot be determined, the
+ * new fetch stops in the same way, and this is tried again.
  *
- * A partition that has become shorter was either truncated, or belongs to a topic that was created again. If it begins at 0 it
- * may be new, so it is read from there, except for messages that are older than the last one that was read. */
+ * A partition that has become shorter was either truncated, or belongs to a topic that was created again. If it begins
+ * at 0 it may be new, so it is read from there, except for messages that are older than the last one that was read. */
 static void jump_into_range(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
@@ -351,8 +352,8 @@ static void jump_into_range(struct kap_consumer *c, size_t i)
     restart_fetch(c, i);
 }
 
-/* Asks the brokers where the old messages end that partition `i` skips, which is faster than reading them. Returns whether
- * that has advanced the next offset. */
+/* Asks the brokers where the old messages end that partition `i` skips, which is faster than reading them. Returns
+ * whether that has advanced the next offset. */
 static bool seek_past_old_messages(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
@@ -378,8 +379,8 @@ static bool is_damaged(const rd_kafka_message_t *m)
     return m->err == RD_KAFKA_RESP_ERR__BAD_COMPRESSION || m->err == RD_KAFKA_RESP_ERR__BAD_MSG;
 }
 
-/* Begins or continues the search for the end of a damaged batch with the first result of a fetch. The caller then restarts
- * the fetch. */
+/* Begins or continues the search for the end of a damaged batch with the first result of a fetch. The caller then
+ * restarts the fetch. */
 static void advance_search(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
 {
     struct kap_partition *p = &c->partitions[i];

@@ -35,7 +35,8 @@ enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct
 void kap_consumer_free(struct kap_consumer *c);
 /* Starts fetching. Each partition begins at its entry in `offsets`, or else at the group's committed offset, but not
  * before its entry in `floor`. Both lists have the format of offsets.h. If no partition has any offset, all begin at
- * their ends. If both lists are empty, a backlog that is older than an hour is skipped. May be called again after a failure. */
+ * their ends. If both lists are empty, a backlog that is older than an hour is skipped. May be called again after a
+ * failure. */
 enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                    struct kap_error *err);
 /* Returns the number of partitions that the brokers last reported. If it differs from the options, a new consumer must

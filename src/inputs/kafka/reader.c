@@ -5,8 +5,8 @@
  * While another member leads and is impaired, the thread runs a *trial*: a consumer that fetches but takes no messages.
  * It shows whether this member could take over.
  *
- * Faults are raised as problems (base/daemon/problems.h), which the server reports about itself. Control entries announce a
- * condition of the input to the tasks on all members. */
+ * Faults are raised as problems (base/daemon/problems.h), which the server reports about itself. Control entries
+ * announce a condition of the input to the tasks on all members. */
 #include "inputs/kafka/reader.h"
 
 #include "alerts/handlers/brokers/kafka.h"

@@ -47,8 +47,8 @@ enum kap_log_kind {
     /* The time up to which batch tasks have made their queries, as a signed number, and then the list of the unfinished
      * queries. */
     KAP_ENTRY_TICK = 6,
-    /* The response to a task's request: the request's key (8 bytes), and the result code (base/daemon/shared_call.h) as a
-     * signed number. */
+    /* The response to a task's request: the request's key (8 bytes), and the result code (base/daemon/shared_call.h) as
+     * a signed number. */
     KAP_ENTRY_RESPONSE = 7,
     /* A position, as a signed number: the log has the responses to the requests for all points from there on. It
      * applies only within its segment. */

@@ -249,8 +249,8 @@ static void wake_writer(const struct kap_input_log *log, int64_t delay_ns)
 static void schedule_writing(void *input_log);
 
 /* Releases `lock`, and schedules the writing of the queued entries. A lone entry is written at once, and entries that
- * keep arriving are gathered for GATHER_NS. The entries of a burst (base/threads/wakeups.h) count as one that arrives at its
- * end, so its thread must not acknowledge them before that. */
+ * keep arriving are gathered for GATHER_NS. The entries of a burst (base/threads/wakeups.h) count as one that arrives
+ * at its end, so its thread must not acknowledge them before that. */
 static void unlock_and_wake(struct kap_input_log *log)
 {
     if (log->is_write_scheduled || log->files.log.waiting.n == 0 || kap_wakeups_defer(schedule_writing, log)) {

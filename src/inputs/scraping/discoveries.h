@@ -2,8 +2,8 @@
  *
  * Each [[scraper]] names a discovery section of the configuration, such as a [[consul]], which says where its targets
  * are listed (discovery.h). This module updates the targets of all sections in use regularly in the background. If an
- * update fails, the previous targets remain, and the server reports a problem (base/daemon/problems.h). All functions are
- * thread-safe. */
+ * update fails, the previous targets remain, and the server reports a problem (base/daemon/problems.h). All functions
+ * are thread-safe. */
 #ifndef KAP_INPUTS_SCRAPING_DISCOVERIES_H
 #define KAP_INPUTS_SCRAPING_DISCOVERIES_H
 

@@ -218,9 +218,9 @@ struct kap_handler_type {
     size_t first_sensitive_arg;
     /* The options that TICKscript and handler files can set. */
     const struct kap_prop *props;
-    /* The options are not templates, so "{{" has no special meaning. This is for handlers that run programs, dial numbers or stay
-     * inside the server. For all others each string option may be a template. It is rendered before build() or send(),
-     * or by the handler itself if the property has `is_template`. */
+    /* The options are not templates, so "{{" has no special meaning. This is for handlers that run programs, dial
+     * numbers or stay inside the server. For all others each string option may be a template. It is rendered before
+     * build() or send(), or by the handler itself if the property has `is_template`. */
     bool has_literal_options;
     /* The names of the options that are texts in the service's markup, followed by NULL, and how data are escaped in
      * them (base/text/escape_data.h). Both are NULL if there are no such options. */

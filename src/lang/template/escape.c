@@ -29,8 +29,8 @@ struct escaped_body {
     struct escaped_body *next;
 };
 
-/* What a {{break}} or {{continue}} at the current node leaves: the innermost {{range}} of the same template, or else the
- * called template itself. The latter is possible in a {{block}} that stands in a {{range}}. */
+/* What a {{break}} or {{continue}} at the current node leaves: the innermost {{range}} of the same template, or else
+ * the called template itself. The latter is possible in a {{block}} that stands in a {{range}}. */
 struct loop {
     /* The merged context at the loop's {{break}} and {{continue}} actions. Its state is ST_DEAD if there were none. */
     struct kap_page exit_context;

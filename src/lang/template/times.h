@@ -1,8 +1,8 @@
 /* Calendar arithmetic for the time values of templates, internal to the template module. The functions are thread-safe.
  *
- * A time value is in nanoseconds since 1970, and may have a time zone, which is a name or a number of seconds ahead of UTC. Go's zero time, the start of the year 1, is
- * outside that range, so it is represented by KAP_T_ZERO_TIME (INT64_MIN). The functions here handle the zones and that
- * special case. */
+ * A time value is in nanoseconds since 1970, and may have a time zone, which is a name or a number of seconds ahead of
+ * UTC. Go's zero time, the start of the year 1, is outside that range, so it is represented by KAP_T_ZERO_TIME
+ * (INT64_MIN). The functions here handle the zones and that special case. */
 #ifndef KAP_LANG_TEMPLATE_TIMES_H
 #define KAP_LANG_TEMPLATE_TIMES_H
 

@@ -21,9 +21,10 @@
 
 /* Maximum size of a script. */
 #define KAP_TICK_SCRIPT_BYTES (1024 * 1024)
-#define KAP_TICK_NESTING 500         /* Maximum nesting of parentheses and calls. */
-#define KAP_TICK_DEPTH 5000          /* Maximum depth of an expression tree. Each operator of a + b + c adds a level. */
-#define KAP_TICK_LAMBDA_NODES 100000 /* Maximum number of tree nodes in a lambda once its variables are substituted. */
+#define KAP_TICK_NESTING 500 /* Maximum nesting of parentheses and calls. */
+#define KAP_TICK_DEPTH 5000  /* Maximum depth of an expression tree. Each operator of a + b + c adds a level. */
+/* Maximum number of tree nodes in a lambda once its variables are substituted. */
+#define KAP_TICK_LAMBDA_NODES 100000
 
 struct kap_tick_script;
 

@@ -4,7 +4,8 @@
  * that is requested. swim_handle_relay() passes on another member's response. swim_impl.h declares both.
  *
  * We also respond to two kinds of Serf's internal queries. Without responses to _serf_conflict, an agent exits after a
- * spurious name conflict. Commands about encryption keys wait for every member, so we list our key, and refuse changes. */
+ * spurious name conflict. Commands about encryption keys wait for every member, so we list our key, and refuse
+ * changes. */
 #include "lang/lambda/regex.h"
 #include "net/gossip/swim_impl.h"
 
@@ -172,8 +173,8 @@ static void send_key_response(struct kap_swim *s, const struct kap_serf_query *q
     respond(s, q, 0, kap_buf_str(&b));
 }
 
-/* Responds with only the key that encrypts the response, so the reader learns no key. The whole ring would give the next
- * key to somebody whom a rotation is meant to exclude. */
+/* Responds with only the key that encrypts the response, so the reader learns no key. The whole ring would give the
+ * next key to somebody whom a rotation is meant to exclude. */
 static void respond_with_key_list(struct kap_swim *s, const struct kap_serf_query *q)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 }, keys = { 0 };

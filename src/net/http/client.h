@@ -1,9 +1,9 @@
 /* The blocking HTTP client that the requests to Prometheus and InfluxDB, of service discovery, OAuth and task nodes
- * share. A caller takes a libcurl handle, sets its URL, TLS and headers (base/network/http.h), runs a call, and releases the
- * handle.
+ * share. A caller takes a libcurl handle, sets its URL, TLS and headers (base/network/http.h), runs a call, and
+ * releases the handle.
  *
- * A call runs on the caller's thread and holds no lock. A pool never makes a caller wait, but creates another handle. So
- * a peer that hangs stops only the work that needs it. Any thread but the control loop may use the client. */
+ * A call runs on the caller's thread and holds no lock. A pool never makes a caller wait, but creates another handle.
+ * So a peer that hangs stops only the work that needs it. Any thread but the control loop may use the client. */
 #ifndef KAP_NET_HTTP_CLIENT_H
 #define KAP_NET_HTTP_CLIENT_H
 
@@ -46,8 +46,8 @@ struct kap_http_call {
     size_t max_bytes;
     /* The rest of a longer body is discarded. Otherwise the call fails. */
     bool truncates;
-    /* If this is set, it gets the pieces of a body with the status 200 in place of `body`, and without a limit. The call
-     * fails if it returns false. */
+    /* If this is set, it gets the pieces of a body with the status 200 in place of `body`, and without a limit. The
+     * call fails if it returns false. */
     bool (*on_data)(void *ctx, struct kap_str piece);
     void *ctx;
 

@@ -99,8 +99,8 @@ struct kap_influxdb_write {
     /* Other members of the Kapacitor cluster run the same task and have the same points. The callback of
      * kap_influxdb_on_write_end() has to report the points, so that those members do not write them too. */
     bool is_shared;
-    /* The callback that receives the result of the write (base/threads/completion.h). The queue takes its own reference. May be
-     * NULL. */
+    /* The callback that receives the result of the write (base/threads/completion.h). The queue takes its own
+     * reference. May be NULL. */
     struct kap_completion *completion;
 };
 /* Queues a write and returns at once. Returns KAP_ENOTFOUND ("no such InfluxDB config NAME") for an unknown cluster. */

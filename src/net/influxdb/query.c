@@ -193,8 +193,8 @@ void kap_influxdb_set_read_only(struct kap_influxdb *db)
 }
 
 /* Fails if side effects are forbidden and `check` does not find that the query only reads. They are forbidden in a
- * backtest, which runs a task over past data, and in shadow mode (base/daemon/shadow.h). Every query passes here with its
- * final text, whoever composed it. */
+ * backtest, which runs a task over past data, and in shadow mode (base/daemon/shadow.h). Every query passes here with
+ * its final text, whoever composed it. */
 static enum kap_status check_read_only(const struct kap_influxdb *db, struct kap_str text,
                                        enum kap_status (*check)(struct kap_str text, struct kap_error *err),
                                        struct kap_error *err)

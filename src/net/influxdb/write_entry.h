@@ -22,8 +22,8 @@ struct kap_write_entry {
     const struct kap_sym *db, *rp, *precision, *consistency;
     struct kap_buf lines;
     struct kap_write_range range;
-    /* When the entry was queued: by the monotonic clock, and by the steady clock (base/time/steady_clock.h), which continues
-     * across restarts. */
+    /* When the entry was queued: by the monotonic clock, and by the steady clock (base/time/steady_clock.h), which
+     * continues across restarts. */
     int64_t queued_mono_ns, queued_ns;
     /* Monotonic time at which its last lines were queued. */
     int64_t ready_ns;

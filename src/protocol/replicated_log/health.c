@@ -80,8 +80,8 @@ static void measure_lateness(struct kap_replog *d)
     d->health.is_slow = d->health.late_share > SLOW_SHARE || (d->health.is_slow && !is_prompt(d));
 }
 
-/* Returns whether a follower could take the lead at once: it responds, stays, and is neither joining nor behind. If this
- * member is slow, the report must be from after it became late, as the whole machine may have paused. */
+/* Returns whether a follower could take the lead at once: it responds, stays, and is neither joining nor behind. If
+ * this member is slow, the report must be from after it became late, as the whole machine may have paused. */
 static bool can_lead(const struct kap_replog *d, const struct peer *p)
 {
     const struct status *s = &p->contact.status;

@@ -129,7 +129,8 @@ void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader
 }
 
 /* Adapts the indexes in alert queues and source records to the new leader's log, which ends at `last`, as those of our
- * former log mean nothing there. Also clears the records that this member has retracted, and old ones that the leader may have deleted. It sends all that it still has. */
+ * former log mean nothing there. Also clears the records that this member has retracted, and old ones that the leader
+ * may have deleted. It sends all that it still has. */
 static void rebase_indexes(struct kap_replog *d, uint64_t last)
 {
     size_t i = 0;
@@ -408,9 +409,9 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
     proposals_resolve(d, s);
 }
 
-/* Returns whether the joining member was down for so many views that the logs have nothing in common any more, and an event
- * with this time is so old that we may have forgotten its recovery. Such a member sends all its states, as a server
- * with alerts of its own does when it is added. */
+/* Returns whether the joining member was down for so many views that the logs have nothing in common any more, and an
+ * event with this time is so old that we may have forgotten its recovery. Such a member sends all its states, as a
+ * server with alerts of its own does when it is added. */
 static bool is_from_forgotten_past(const struct kap_replog *d, const struct peer *from, int64_t time_ns)
 {
     return from->join.common_index == 0 && d->log.nterms == TERMS_MAX && !from->join.has_kept_running &&

@@ -6,8 +6,8 @@
  * succeeds. A follower makes one attempt and reports the result, so the leader keeps control of order and retries. A
  * *view* is the list of the leader and its followers.
  *
- * An endpoint may also *refuse* an event for good, as when one member has a revoked key. After the leader's refusal each
- * follower tries in the order of the view, and only the last one gives the delivery up. A follower that is refused
+ * An endpoint may also *refuse* an event for good, as when one member has a revoked key. After the leader's refusal
+ * each follower tries in the order of the view, and only the last one gives the delivery up. A follower that is refused
  * before the leader has tried returns the delivery.
  *
  * impl.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
@@ -75,8 +75,8 @@ static uint64_t get_flags(struct reader *r)
     return r->in.n ? get_number(r) : 0;
 }
 
-/* Returns the first follower from `*index` of the view on that can deliver, and advances the index past it. Returns NULL
- * if there is none. */
+/* Returns the first follower from `*index` of the view on that can deliver, and advances the index past it. Returns
+ * NULL if there is none. */
 static struct peer *find_follower(struct kap_replog *d, size_t *index)
 {
     while (*index < d->view.n) {

@@ -8,8 +8,8 @@
  * Three rules make sure that some member always sends:
  * - Ranks have a total order, so the highest view continues.
  * - Only new beacons count. If their sender fails or stands back itself, the others continue after KAP_TAKEOVER_NS.
- * - A view must work. It has no rank if it is no majority, and is slow or cannot read or deliver. It is also ignored if data keep
- *   arriving only at the member that stands back, whose clients then know no other member.
+ * - A view must work. It has no rank if it is no majority, and is slow or cannot read or deliver. It is also ignored if
+ * data keep arriving only at the member that stands back, whose clients then know no other member.
  *
  * impl.h describes the structs and the standing_back_*() functions, and health.h the kap_replog_*() functions. */
 #include "protocol/replicated_log/impl.h"

@@ -3,8 +3,8 @@
  *
  * A change of a definition (a task, handler, user and so on) is recorded with the difference between its versions. Any
  * other HTTP request that may have changed something is recorded with its path, unless its route has
- * KAP_ROUTE_NO_AUDIT. The author of a change is the actor of the calling thread (base/daemon/actor.h). Logins and the tokens
- * of subscriptions are not recorded.
+ * KAP_ROUTE_NO_AUDIT. The author of a change is the actor of the calling thread (base/daemon/actor.h). Logins and the
+ * tokens of subscriptions are not recorded.
  *
  * A record is written to disk on the thread that makes the change, before the change returns. That may be any thread
  * but the control loop's. */

@@ -13,9 +13,9 @@ struct kap_caller_options {
     struct kap_cidrs proxies; /* The address ranges from which that header is trusted. Owned by this struct. */
 };
 
-/* Makes the caller of `rq` the actor of this thread (base/daemon/actor.h), to whom the audit attributes changes. `subjects`
- * collects lines that name what the request changes. It and `rq` are borrowed until the actor is cleared with
- * kap_actor_set(NULL). */
+/* Makes the caller of `rq` the actor of this thread (base/daemon/actor.h), to whom the audit attributes changes.
+ * `subjects` collects lines that name what the request changes. It and `rq` are borrowed until the actor is cleared
+ * with kap_actor_set(NULL). */
 void kap_caller_set_actor(const struct kap_caller_options *o, const struct kap_request *rq, struct kap_buf *subjects);
 
 #endif

@@ -34,8 +34,9 @@ static size_t find_url_end(struct kap_str text, size_t i)
     return find_word_end(text, url.has_password ? (size_t)(url.address.p - text.p) : i, "'\"`<>)]}\\,");
 }
 
-/* Returns the index after a URL that begins a string of a script, or the value in KEY=VALUE. Its key may follow a comma or a template action, as in
- * 'https://host/{{ .ID }}?key=K', so only the quote or a blank outside an action ends it. */
+/* Returns the index after a URL that begins a string of a script, or the value in KEY=VALUE. Its key may follow a comma
+ * or a template action, as in 'https://host/{{ .ID }}?key=K', so only the quote or a blank outside an action ends
+ * it. */
 static size_t find_url_value_end(struct kap_str text, size_t i)
 {
     for (bool is_in_action = false; i < text.n && !strchr("'\n", text.p[i]) && (is_in_action || text.p[i] != ' '); i++)

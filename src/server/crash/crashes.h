@@ -1,9 +1,10 @@
 /* Manages the crashes that this server knows of, its own and those of other members. It stores their list (list.h) in
- * DATA_DIR/crashes, exchanges it with the other members, and publishes which work is quarantined (base/daemon/quarantine.h).
+ * DATA_DIR/crashes, exchanges it with the other members, and publishes which work is quarantined
+ * (base/daemon/quarantine.h).
  *
  * Work is what a thread was processing, such as a task, a delivery or a file, and has a name like "task/cpu"
- * (base/threads/activity.h). Work on which two processes have crashed is quarantined: it is skipped until an operator asks for
- * a retry. Otherwise one fault could end every member at every start.
+ * (base/threads/activity.h). Work on which two processes have crashed is quarantined: it is skipped until an operator
+ * asks for a retry. Otherwise one fault could end every member at every start.
  *
  * Crashes are not kept in the catalog with the definitions, because a signal handler writes them, and because they
  * decide whether the catalog's file is opened at all. The daemon owns the object. Functions run on the main thread

@@ -1,7 +1,7 @@
 /* Reports a crash of the process. The handler for SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT appends a record (list.h)
- * to a file. It logs the signal, the version, what the thread was working on (base/threads/activity.h), and its stack. Then the
- * signal takes its usual course, so that the system can write a core file. The handler runs on the thread that has
- * crashed. */
+ * to a file. It logs the signal, the version, what the thread was working on (base/threads/activity.h), and its stack.
+ * Then the signal takes its usual course, so that the system can write a core file. The handler runs on the thread that
+ * has crashed. */
 #ifndef KAP_SERVER_CRASH_SIGNALS_H
 #define KAP_SERVER_CRASH_SIGNALS_H
 

@@ -1,6 +1,6 @@
-/* The watchdog thread, which ends the process when a watched thread hangs (watchdog.h). base/threads/activity.h counts the
- * progress of each thread. A timer on the control loop counts as progress too, so that an idle loop is not taken for a
- * hanging one. */
+/* The watchdog thread, which ends the process when a watched thread hangs (watchdog.h). base/threads/activity.h counts
+ * the progress of each thread. A timer on the control loop counts as progress too, so that an idle loop is not taken
+ * for a hanging one. */
 #include "server/crash/watchdog.h"
 
 #include "base/logging/log.h"

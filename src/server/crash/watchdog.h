@@ -1,6 +1,7 @@
 /* The watchdog detects threads that hang. Once a second, on its own thread, it checks whether the watched threads
- * (base/threads/activity.h) make progress. It logs when one does not, and ends the process if that lasts, so that the service
- * manager starts a new one and other members take over. It also sends the keep-alive messages for systemd's watchdog.
+ * (base/threads/activity.h) make progress. It logs when one does not, and ends the process if that lasts, so that the
+ * service manager starts a new one and other members take over. It also sends the keep-alive messages for systemd's
+ * watchdog.
  *
  * The functions are called on the main thread. */
 #ifndef KAP_SERVER_CRASH_WATCHDOG_H

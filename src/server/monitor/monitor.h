@@ -1,6 +1,6 @@
-/* The monitor turns the server's own problems (base/daemon/problems.h), such as a member that is down, into alerts on the
- * topic `kapacitor`. Every few seconds, on a background timer, it runs the checks for problems and updates the alerts
- * to match. It also logs when a problem begins and ends.
+/* The monitor turns the server's own problems (base/daemon/problems.h), such as a member that is down, into alerts on
+ * the topic `kapacitor`. Every few seconds, on a background timer, it runs the checks for problems and updates the
+ * alerts to match. It also logs when a problem begins and ends.
  *
  * Each member posts its alerts the way a Prometheus server posts to an Alertmanager: with its own start time, and
  * repeatedly, with an expiry time. An alert is thus open while any member has the problem, and expires if that member

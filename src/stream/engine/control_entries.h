@@ -20,7 +20,7 @@ enum kap_control_entry_kind {
     /* Writes were refused for overload. The subject is the database. */
     KAP_CONTROL_ENTRY_WRITES_REFUSED,
     /* A task is to accept no new groups for lack of memory. The subject is the task's ID and
-                               * run. */
+     * run. */
     KAP_CONTROL_ENTRY_TASK_FULL,
     /* An input such as a Kafka topic has no backlog. The subject is the input's name. */
     KAP_CONTROL_ENTRY_INPUT_CURRENT,

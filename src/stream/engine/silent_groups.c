@@ -1,11 +1,13 @@
-/* Visits all tasks of a worker for the sake of their *silent* groups, which no longer get data. It counts them for the problem GroupsGrow, deletes them in tasks that are short of memory (budget.c), and implements silent_groups.h. */
+/* Visits all tasks of a worker for the sake of their *silent* groups, which no longer get data. It counts them for the
+ * problem GroupsGrow, deletes them in tasks that are short of memory (budget.c), and implements silent_groups.h. */
 #include "stream/engine/silent_groups.h"
 
 #include "base/memory/mem.h"
 #include "stream/engine/core.h"
 #include "stream/runtime/group_lifecycle.h"
 
-/* Calls `visit` for each task of this worker that gets live input. The calls need no lock, because only this worker removes its tasks. */
+/* Calls `visit` for each task of this worker that gets live input. The calls need no lock, because only this worker
+ * removes its tasks. */
 static void visit_tasks(struct kap_worker *w, void (*visit)(struct kap_task *t, void *ctx), void *ctx)
 {
     struct kap_engine *e = w->engine;

@@ -3,9 +3,10 @@
  * member of the cluster.
  *
  * Outputs are numbered from the node's first input. Each replica offers its next outputs as a *block*, in a shared call
- * (base/daemon/shared_call.h), so that the replicated log selects one offer for all. Every replica emits the selected block.
- * For each output in a block of another replica it discards an own output of the same group. So if a member fails, the
- * others still have the outputs that it had not logged. The member that supplied a block is preferred for the next one.
+ * (base/daemon/shared_call.h), so that the replicated log selects one offer for all. Every replica emits the selected
+ * block. For each output in a block of another replica it discards an own output of the same group. So if a member
+ * fails, the others still have the outputs that it had not logged. The member that supplied a block is preferred for
+ * the next one.
  *
  * Replicas that began with different inputs share no blocks, and each emits its own outputs.
  *

@@ -20,7 +20,8 @@ static inline void kap_failing_hosts_note_success(struct kap_node *n, const stru
         kap_failing_hosts_remove(n, g);
 }
 
-/* Appends a text that names a node, the hosts that have failed there for half a minute, and the error. Appends nothing if there are no such hosts. */
+/* Appends a text that names a node, the hosts that have failed there for half a minute, and the error. Appends nothing
+ * if there are no such hosts. */
 void kap_failing_hosts_describe(const struct kap_instance *s, struct kap_buf *out);
 /* Frees the node's failing hosts. */
 void kap_failing_hosts_free(struct kap_node *n);

@@ -80,7 +80,8 @@ bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_gro
     return find_retirement(s, g, &terms);
 }
 
-/* Returns whether the group has had no data since this time, and no node exists to report that, as a deadman or a barrier without delete() does. With `includes_watched`, a deadman keeps only a group without tags. */
+/* Returns whether the group has had no data since this time, and no node exists to report that, as a deadman or a
+ * barrier without delete() does. With `includes_watched`, a deadman keeps only a group without tags. */
 static bool is_abandoned(const struct kap_instance *s, const struct kap_group *g, int64_t since_ns,
                          bool includes_watched)
 {

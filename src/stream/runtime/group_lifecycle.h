@@ -51,12 +51,14 @@ void kap_lifecycle_end_silent_group(struct kap_instance *s, struct kap_group *g,
 void kap_lifecycle_schedule_check(struct kap_instance *s);
 /* Deletes the groups that are retired or forgotten, and schedules the next check. */
 void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns);
-/* Notes that the task could receive no data since this time. After a long pause, hosts get some time to report before their groups are forgotten. */
+/* Notes that the task could receive no data since this time. After a long pause, hosts get some time to report before
+ * their groups are forgotten. */
 void kap_lifecycle_note_pause(struct kap_instance *s, int64_t since_ns);
 
 /* Updates kap_task_stats.silent_groups from the groups that have had no data since this time. */
 void kap_lifecycle_count_silent(struct kap_instance *s, int64_t since_ns);
-/* Frees memory by deleting the groups that have had no data since this time and have a value for `tag`, or are grouped by measurement if `tag` is NULL. Groups with an open alert or a deadman are kept. */
+/* Frees memory by deleting the groups that have had no data since this time and have a value for `tag`, or are grouped
+ * by measurement if `tag` is NULL. Groups with an open alert or a deadman are kept. */
 void kap_lifecycle_sweep(struct kap_instance *s, const struct kap_sym *tag, int64_t since_ns);
 
 #endif

@@ -115,7 +115,8 @@ struct kap_node {
     uint32_t nout, nby_index;
     /* The group states, indexed by kap_group.index. A slot is NULL if the node has no state for that group. */
     struct kap_group_state **by_index;
-    /* When data of each group last arrived, in seconds (group_lifecycle.h), indexed like `by_index`. This is a separate array because a field in the group state would cost each message a cache miss. */
+    /* When data of each group last arrived, in seconds (group_lifecycle.h), indexed like `by_index`. This is a separate
+     * array because a field in the group state would cost each message a cache miss. */
     uint32_t *arrivals_s;
     /* The hosts whose latest points have failed in this node (failing_hosts.h), or NULL if there are none. */
     struct kap_map *failing_hosts;
@@ -310,7 +311,8 @@ enum kap_status kap_instance_new(struct kap_graph *g, struct kap_str task, const
 int64_t kap_pin_time(int64_t time_ns);
 /* Sets the pinned time for the points of an entry, and what kap_points_are_resubmitted() returns on this thread. */
 void kap_pin_entry(int64_t time_ns, bool is_resubmitted);
-/* Sets when the write that this thread processes has arrived, which saves reading the clock for each point. A time of 0 clears it. */
+/* Sets when the write that this thread processes has arrived, which saves reading the clock for each point. A time of 0
+ * clears it. */
 void kap_set_write_time(int64_t time_ns);
 /* Sets `arrival_s` for a message that enters the instance. */
 void kap_instance_note_arrival(struct kap_instance *s);
@@ -372,7 +374,8 @@ void kap_instance_end_response(struct kap_instance *s, struct kap_node *query, i
 void kap_instance_progress(struct kap_instance *s, struct kap_node *from, const struct kap_progress *p);
 /* Feeds the deletion of a group to the node `to`, as if its first parent had emitted it. */
 void kap_instance_delete_group(struct kap_instance *s, struct kap_node *to, struct kap_group *g);
-/* Delivers the deletion of a group to the node `to` once for each of its parents, until the node has deleted the group. */
+/* Delivers the deletion of a group to the node `to` once for each of its parents, until the node has deleted the
+ * group. */
 void kap_node_end_group(struct kap_node *to, struct kap_group *g);
 /* Notifies all nodes that the input has ended, so that they emit what they have buffered. */
 void kap_instance_finish(struct kap_instance *s);
@@ -423,7 +426,8 @@ enum kap_status kap_instance_load(struct kap_instance *s, struct kap_str data, b
 /* Notifies the nodes (kap_node_run.lost_past) that some or all of them have started without state. */
 void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *lost);
 
-/* Reports to the nodes that watch `n` (kap_node_watch()) that it has emitted `points` points of the group, of which the newest has the time `time_ns`. */
+/* Reports to the nodes that watch `n` (kap_node_watch()) that it has emitted `points` points of the group, of which the
+ * newest has the time `time_ns`. */
 void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points, int64_t time_ns);
 /* Returns the hashes of what the `stats` node counts. Its graph must be settled. */
 struct kap_watch_hashes kap_watch_compute_hashes(const struct kap_graph_node *watcher);

@@ -10,7 +10,8 @@
 
 #include <math.h>
 
-#define NOT_BACKFILLED (-1) /* The lookback of a node that past points do not reach, because a node above stops them. */
+/* The lookback of a node that past points do not reach, because a node above stops them. */
+#define NOT_BACKFILLED (-1)
 
 /* sigma() depends on all earlier values. This duration and this number of points give it a usable mean and
  * deviation. */

@@ -123,7 +123,8 @@ struct kap_services {
     /* Returns whether another alert inhibits the event. May be NULL. */
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
     /* Ends the alerts of a group that an alert node has deleted. `last_ns` is the time of the group's last event. It is
-     * INT64_MIN if the node knows no open alert of the group, although an earlier run may have left one. `reason` is the message of the recovery, or NULL for the default. The callback may be NULL. */
+     * INT64_MIN if the node knows no open alert of the group, although an earlier run may have left one. `reason` is
+     * the message of the recovery, or NULL for the default. The callback may be NULL. */
     void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason);
     /* Passes a command to the alert table (alerts/state/table/table.h), after the events so far. May be NULL. */
     void (*alert_command)(void *ctx, struct kap_str command);

@@ -26,8 +26,8 @@ void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
     w->watchers[w->n++] = n;
 }
 
-/* Returns whether a point comes from the other side of a healed partition, and belongs to an interval that the watcher has
- * already reported. Counting it now would make a host that has died meanwhile seem alive. */
+/* Returns whether a point comes from the other side of a healed partition, and belongs to an interval that the watcher
+ * has already reported. Counting it now would make a host that has died meanwhile seem alive. */
 static bool is_of_past_interval(const struct kap_node *watcher, int64_t time_ns)
 {
     return kap_points_are_resubmitted() && watcher->run->interval_ns &&

@@ -1,9 +1,10 @@
 /* Implements window_ring.h: the queue of a window's points, stored in columns and divided into chunks of 32 points.
  *
  * Aggregate functions of one field read these columns directly (kap_node_run.batch_ring). Most of them combine stored
- * partial results (stream/nodes/aggregates/sliding.h), and median and percentile select a rank (stream/nodes/aggregates/quickselect.h). Sums
- * and means of floats, stddev and mode read the whole column each time, so that the replicas of a task agree in the
- * last bits, whenever they started. A test compares all of them with a window that is computed point by point. */
+ * partial results (stream/nodes/aggregates/sliding.h), and median and percentile select a rank
+ * (stream/nodes/aggregates/quickselect.h). Sums and means of floats, stddev and mode read the whole column each time,
+ * so that the replicas of a task agree in the last bits, whenever they started. A test compares all of them with a
+ * window that is computed point by point. */
 #include "stream/runtime/window_ring.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"

@@ -87,7 +87,8 @@ static const char *get_level_color(enum kap_level l)
 }
 
 /* Markup to disable where it comes from tags or fields. A "<" could begin a mention or a link: "<!channel>", "<@U123>",
- * "<https://example.com|text>". The next two entries keep data from turning an author's "<{{ .URL }}>" into a mention. */
+ * "<https://example.com|text>". The next two entries keep data from turning an author's "<{{ .URL }}>" into a
+ * mention. */
 static const struct kap_markup_escape escapes[] = {
     { "<", "&lt;" },    { "<!", "&lt;" },
     { "<@", "&lt;" },   { "@", "@" KAP_ZERO_WIDTH_SPACE, KAP_MARKUP_MENTION },

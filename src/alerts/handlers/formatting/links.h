@@ -1,6 +1,6 @@
 /* Adds links to the text of a notification, for alert handlers whose service has no separate fields or buttons for
- * them. The links come from alerts/notify/content/link.h. They open the alert on the web console, or acknowledge or silence it.
- * There are none if no console URL is configured.
+ * them. The links come from alerts/notify/content/link.h. They open the alert on the web console, or acknowledge or
+ * silence it. There are none if no console URL is configured.
  *
  * Results are allocated in the arena, or are the given message itself. Any thread may call the functions. */
 #ifndef KAP_ALERTS_HANDLERS_LINKS_H

@@ -147,9 +147,9 @@ static void add_alerts(struct writer *w, const struct kap_report *r, size_t max_
     }
 }
 
-/* Writes everything below the report's title: the description, alerts, facts, links and tags. The tags are last, because
- * a service with short messages cuts off the end. Plain text omits the link to the source, whose URL is too long to
- * show. */
+/* Writes everything below the report's title: the description, alerts, facts, links and tags. The tags are last,
+ * because a service with short messages cuts off the end. Plain text omits the link to the source, whose URL is too
+ * long to show. */
 static void write_body(struct writer *w, const struct kap_report *r, size_t max_chars, struct kap_arena *arena)
 {
     add_text(w, kap_cut(r->description, max_chars / (r->nalerts ? 8 : 2), arena));

@@ -1,6 +1,6 @@
 /* Makes the text of an event for the handlers of chats and push services. The text is the user's message if there is
- * one. Otherwise it is the "report", a generated description of the event (alerts/notify/content/report.h), written in the
- * service's markup.
+ * one. Otherwise it is the "report", a generated description of the event (alerts/notify/content/report.h), written in
+ * the service's markup.
  *
  * Results point into the arena or the event. Any thread may call the function. */
 #ifndef KAP_ALERTS_HANDLERS_REPORT_TEXT_H

@@ -1,6 +1,6 @@
 /* Formats a report as the text part and the HTML part of a mail, for the `smtp` handler. A "report"
- * (alerts/notify/content/report.h) is the generated description of an event that people get if the user has written no text.
- * Results are allocated in the arena. Any thread may call the functions. */
+ * (alerts/notify/content/report.h) is the generated description of an event that people get if the user has written no
+ * text. Results are allocated in the arena. Any thread may call the functions. */
 #ifndef KAP_ALERTS_HANDLERS_REPORT_MAIL_H
 #define KAP_ALERTS_HANDLERS_REPORT_MAIL_H
 

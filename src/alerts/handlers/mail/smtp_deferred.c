@@ -87,8 +87,8 @@ static void schedule_retry(struct deferred_mail *l)
     enqueue(l);
 }
 
-/* Removes a mail that is due from the queue, and returns it. If there is none, returns NULL and sets *ret_wait_ns to the
- * delay for the timer. */
+/* Removes a mail that is due from the queue, and returns it. If there is none, returns NULL and sets *ret_wait_ns to
+ * the delay for the timer. */
 static struct deferred_mail *take_due_mail(int64_t *ret_wait_ns)
 {
     kap_lock(&lock);

@@ -2,8 +2,8 @@
  * acknowledges the alert.
  *
  * This file only defines the handler's single option and its descriptor (lang/pipeline/handler.h). It has no function
- * that sends. The flag `escalates` makes the alert table run an escalation instead (alerts/state/escalation/escalation.c), which
- * notifies each person through other handlers. */
+ * that sends. The flag `escalates` makes the alert table run an escalation instead
+ * (alerts/state/escalation/escalation.c), which notifies each person through other handlers. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 

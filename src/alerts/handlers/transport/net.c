@@ -65,8 +65,8 @@ static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct 
     return -1;
 }
 
-/* Connects to the first address that responds. Each gets an equal share of the remaining time, so that a silent one does not
- * use up that of the others. Returns the socket, or -1 with an errno value in `error`. */
+/* Connects to the first address that responds. Each gets an equal share of the remaining time, so that a silent one
+ * does not use up that of the others. Returns the socket, or -1 with an errno value in `error`. */
 static int connect_any(const struct addrinfo *all, int64_t until_ns, const struct kap_handler_env *env, int *error)
 {
     int64_t untried = 0;

@@ -145,8 +145,8 @@ bool kap_action_link_is_signed(struct kap_str token, struct kap_str key)
 
 /* --- Hiding tokens in stored texts --- */
 
-/* Returns the position after the next "/a/" or "/a/twilio/", or NULL if there is none. Also finds the percent-encoded path, as in the
- * body of a form. */
+/* Returns the position after the next "/a/" or "/a/twilio/", or NULL if there is none. Also finds the percent-encoded
+ * path, as in the body of a form. */
 static const char *find_token_start(const char *from, const char *end)
 {
     static const char *const paths[] = { KAP_ACTION_LINK_PATH, "%2Fa%2F" };

@@ -41,7 +41,8 @@ struct kap_action_link {
     uint16_t receiver;
     struct kap_action_link_state state;
     enum kap_link_scope scope;
-    /* With KAP_LINK_MESSAGE, `alert` and these times are a struct kap_message_scope (alerts/state/table/receivers.h). */
+    /* With KAP_LINK_MESSAGE, `alert` and these times are a struct kap_message_scope
+     * (alerts/state/table/receivers.h). */
     int64_t first_ms, last_ms;
 };
 

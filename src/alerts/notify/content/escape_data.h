@@ -1,5 +1,5 @@
-/* Escapes the data in the texts of a notification for a chat (base/text/escape_data.h), and has the escapes that several
- * services share.
+/* Escapes the data in the texts of a notification for a chat (base/text/escape_data.h), and has the escapes that
+ * several services share.
  *
  * Ownership: results are in the given arena or in the event. Threads: the threads that send notifications. */
 #ifndef KAP_ALERTS_NOTIFY_ESCAPE_DATA_H
@@ -9,7 +9,8 @@
 #include "base/text/escape_data.h"
 #include "lang/pipeline/handler.h"
 
-/* The following macros are entries for a list of struct kap_markup_escape. This one puts `prefix` before a delimiter. */
+/* The following macros are entries for a list of struct kap_markup_escape. This one puts `prefix` before a
+ * delimiter. */
 #define KAP_DELIMITER_ESCAPE(prefix, c) \
     { \
         c, prefix c, KAP_MARKUP_DELIMITER \

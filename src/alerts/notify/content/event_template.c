@@ -308,8 +308,8 @@ static bool is_markup_option(const struct kap_handler_type *type, const char *na
     return false;
 }
 
-/* Renders one option, and escapes the event's data if it is a URL or markup. The option becomes empty if all its actions give
- * nothing, so that the value in the configuration applies. */
+/* Renders one option, and escapes the event's data if it is a URL or markup. The option becomes empty if all its
+ * actions give nothing, so that the value in the configuration applies. */
 static enum kap_status render_option(const struct kap_handler_type *type, const char *name, struct kap_str text,
                                      const struct kap_event *ev, const struct kap_handler_env *env,
                                      struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)

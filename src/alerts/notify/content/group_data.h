@@ -33,8 +33,8 @@ struct kap_group_data {
     bool has_own_title, has_own_text;
 };
 
-/* Builds the data. `events` is either the one event that stands for a group (alerts/state/grouping/group_event.h), or one or
- * more ordinary alerts. */
+/* Builds the data. `events` is either the one event that stands for a group (alerts/state/grouping/group_event.h), or
+ * one or more ordinary alerts. */
 struct kap_group_data *kap_group_data_new(const struct kap_event *const *events, size_t n,
                                           const struct kap_handler_env *env, struct kap_arena *arena);
 /* Returns the JSON body of a webhook, in Alertmanager's version 4, with at most `max` alerts. 0 means all. */

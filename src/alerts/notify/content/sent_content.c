@@ -1,6 +1,6 @@
 /* Hides secrets in the texts and URLs of sent notifications, and in the errors about them (see sent_content.h). Known
- * secrets are searched for (base/text/redact.h). Others are recognised by the name before them, or by their look in the path
- * of a URL. */
+ * secrets are searched for (base/text/redact.h). Others are recognised by the name before them, or by their look in the
+ * path of a URL. */
 #include "alerts/notify/content/sent_content.h"
 
 #include "alerts/notify/content/action_link.h"

@@ -1,6 +1,7 @@
 /* Prepares the content of sent notifications for the history, which shows people what was sent and where to. It keeps
  * only the beginning of the text, and replaces secrets by "***". Secrets are the values of options that are marked as
- * secret, the tokens of action links, and values after names such as "token" and "password". The errors of failed attempts are redacted too, because services quote requests.
+ * secret, the tokens of action links, and values after names such as "token" and "password". The errors of failed
+ * attempts are redacted too, because services quote requests.
  *
  * Ownership: results are written to the caller's buffer or arena. Threads: thread-safe. */
 #ifndef KAP_ALERTS_NOTIFY_SENT_CONTENT_H

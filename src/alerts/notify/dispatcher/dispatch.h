@@ -112,8 +112,8 @@ struct kap_dispatch_options {
     int64_t backoff_max_ns;
     /* An event of this age is given up when an attempt fails. By default there is no age limit. */
     int64_t give_up_after_ns;
-    /* Number of single messages before alerts to people are combined (alerts/notify/dispatcher/burst.h). By default they never
-     * are. */
+    /* Number of single messages before alerts to people are combined (alerts/notify/dispatcher/burst.h). By default
+     * they never are. */
     unsigned single_messages;
     /* How long deliveries to an undefined handler are retried before they are given up (60 s). */
     int64_t grace_ns;

@@ -14,7 +14,8 @@
 /* The longest pause of a throttled track if the endpoint does respond, since it may accept the next event. */
 #define RESPONDING_PAUSE_NS KAP_S
 #define UNSURE_ATTEMPTS 5 /* An event is given up after this many attempts that may have arrived (KAP_UNSURE). */
-#define UNSURE_PAUSE_NS (4 * KAP_S) /* Pause after the first such attempt. Each further pause is four times as long. */
+/* Pause after the first such attempt. Each further pause is four times as long. */
+#define UNSURE_PAUSE_NS (4 * KAP_S)
 
 /* Returns the pause after that many failures. It grows exponentially; half of it is fixed, and the other half is
  * random. */

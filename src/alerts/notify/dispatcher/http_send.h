@@ -27,15 +27,16 @@ struct kap_http_send {
     struct kap_buf body;
     /* libcurl's error message. */
     char error[CURL_ERROR_SIZE];
-    /* Describes an address that the configuration forbids to connect to (base/network/blocked_addresses.h). Empty if none was
-     * met. */
+    /* Describes an address that the configuration forbids to connect to (base/network/blocked_addresses.h). Empty if
+     * none was met. */
     char blocked[96];
     /* A connection to an address that is not blocked was attempted. */
     bool has_tried_to_connect;
     /* Socket of the connection, or -1 if it is unknown. */
     int fd;
     struct kap_handler_env env;
-    /* Secrets that the request may contain, and that must not appear in the history or in errors (alerts/notify/content/sent_content.h). */
+    /* Secrets that the request may contain, and that must not appear in the history or in errors
+     * (alerts/notify/content/sent_content.h). */
     struct kap_strings secrets;
     /* A shorter body without the event's series data, in case the endpoint rejects the request as too large. Empty for
      * small requests. */

@@ -1,5 +1,5 @@
-/* Implements announcements.h. The notification log records whose acknowledgement a destination was told, so a new leader
- * does not repeat it, and a person who takes the alert over is announced again. */
+/* Implements announcements.h. The notification log records whose acknowledgement a destination was told, so a new
+ * leader does not repeat it, and a person who takes the alert over is announced again. */
 #include "alerts/state/escalation/announcements.h"
 
 #include "alerts/notify/destination.h"

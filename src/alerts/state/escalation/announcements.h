@@ -1,5 +1,6 @@
-/* Tells the handlers with the setting `acknowledgements` who has acknowledged an alert that they were sent. Such a message
- * is an *announcement* (announcement_event.h). Alerts that are acknowledged together share one for each channel or thread.
+/* Tells the handlers with the setting `acknowledgements` who has acknowledged an alert that they were sent. Such a
+ * message is an *announcement* (announcement_event.h). Alerts that are acknowledged together share one for each channel
+ * or thread.
  *
  * Threads: the leader's control loop, with the lock of the topics. */
 #ifndef KAP_ALERTS_STATE_ANNOUNCEMENTS_H

@@ -129,8 +129,8 @@ struct kap_event {
     /* The series that caused the event, which are "data" in its JSON. */
     struct kap_row **rows;
     size_t nrows;
-    /* Data for the templates of a handler with `group`, `title` or `text` (alerts/notify/content/group_data.h). It is set only
-     * while the event is sent to that handler. */
+    /* Data for the templates of a handler with `group`, `title` or `text` (alerts/notify/content/group_data.h). It is
+     * set only while the event is sent to that handler. */
     const struct kap_group_data *group_data;
     /* Owns all memory of the event, including this struct. */
     struct kap_arena *arena;
@@ -147,7 +147,8 @@ static inline bool kap_event_is_posted(const struct kap_event *ev)
     return kap_str_is(ev->node, KAP_POSTED_RUN);
 }
 
-/* Returns whether the event has labels and annotations, as the alerts of Prometheus do (alerts/state/events/labels.h). */
+/* Returns whether the event has labels and annotations, as the alerts of Prometheus do
+ * (alerts/state/events/labels.h). */
 static inline bool kap_event_has_labels(const struct kap_event *ev)
 {
     return ev->from_labels || kap_event_is_posted(ev);

@@ -26,14 +26,16 @@ struct kap_retirement_terms {
 };
 
 struct kap_retirement {
-    /* At least one tag. If there is a host among them, a group must have that, and must not differ in the others. Otherwise it must have them all. */
+    /* At least one tag. If there is a host among them, a group must have that, and must not differ in the others.
+     * Otherwise it must have them all. */
     const struct kap_tags *tags;
     /* The only task that is affected, or an empty symbol for all tasks. */
     const struct kap_sym *task;
     struct kap_retirement_terms terms;
 };
 
-/* Returns the start for a new retirement. It leaves a second for all members to receive the definition, so that their replicas drop the groups between the same two points. */
+/* Returns the start for a new retirement. It leaves a second for all members to receive the definition, so that their
+ * replicas drop the groups between the same two points. */
 static inline int64_t kap_retirement_choose_start(int64_t now_ns)
 {
     return (now_ns / KAP_S + 2) * KAP_S;

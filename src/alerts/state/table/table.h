@@ -166,7 +166,8 @@ void kap_topics_note_service_change(struct kap_topics *ts);
 /* Reports that a group of an alert node has received its first message in this run of its task. The leader then
  * continues, moves or ends the group's rows from earlier runs. */
 void kap_command_continue(const struct kap_alert_lookup *who, struct kap_buf *out);
-/* Ends the alerts of a group that its node has deleted. `last_ns` is the data time of the group's last event. `reason` is the message of the recovery, or NULL for the default. */
+/* Ends the alerts of a group that its node has deleted. `last_ns` is the data time of the group's last event. `reason`
+ * is the message of the recovery, or NULL for the default. */
 void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, const char *reason,
                            struct kap_buf *out);
 /* Ends an alert for the user `by`. It applies only if the alert had begun by `seen_ns` (struct kap_alert_timestamps),

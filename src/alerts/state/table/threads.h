@@ -19,8 +19,8 @@ void kap_command_set_thread(const struct kap_event *ev, struct kap_str handler, 
 /* Stores a thread for the handler, and returns false if the alert has one already. `group` is the address of the
  * message's group, or 0. The caller holds the lock. */
 bool kap_thread_set(struct kap_active_alert *alert, struct kap_str handler, uint64_t group, uint64_t thread);
-/* Returns the thread to which the message that `env` is sending belongs, or 0 if it begins a new one. A burst is a reply
- * only if all its alerts are in the same thread. A new alert of a group joins the thread of the others. */
+/* Returns the thread to which the message that `env` is sending belongs, or 0 if it begins a new one. A burst is a
+ * reply only if all its alerts are in the same thread. A new alert of a group joins the thread of the others. */
 uint64_t kap_thread_find(const struct kap_handler_env *env);
 /* Stores a hash of the episode of each alert in that message in `ret`, at most `max`, and returns their number. */
 size_t kap_thread_hash_episodes(const struct kap_handler_env *env, uint64_t *ret, size_t max);

@@ -179,8 +179,8 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
 /* Writes the state of one event ID, with its details. */
 enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                                       struct kap_json *j, struct kap_error *err);
-/* Calls `fn` with the encoded latest event (alerts/state/events/event.h) of each ID that has at least the level `min`, sorted
- * by topic and ID in byte order. `fn` must not call the registry. */
+/* Calls `fn` with the encoded latest event (alerts/state/events/event.h) of each ID that has at least the level `min`,
+ * sorted by topic and ID in byte order. `fn` must not call the registry. */
 void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)(void *ctx, struct kap_str packed),
                            void *ctx);
 /* Writes {"link":..,"topic":..,"handlers":[..]} with the defined handlers whose IDs match the pattern. Inline handlers

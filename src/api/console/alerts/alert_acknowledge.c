@@ -441,7 +441,8 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
 }
 
 /* Replaces the acknowledgements of the targets by new ones, which are also written to `j` unless it is NULL. A silence
- * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. The new ones are stored first, because the leader would page people in any moment without an acknowledgement. */
+ * lists at most KAP_SILENCE_ALERTS entries, so several may be needed. The new ones are stored first, because the leader
+ * would page people in any moment without an acknowledgement. */
 static enum kap_status acknowledge_targets(const struct targets *t, struct kap_str by, struct kap_str note,
                                            struct kap_json *j, struct kap_error *err)
 {

@@ -14,8 +14,8 @@ struct kap_alert_choice {
     /* One topic and the event ID of each alert. */
     struct kap_row_name *rows;
     size_t n;
-    /* If it is not empty, an acknowledgement also applies to the alerts of this receiver (alerts/state/table/receivers.h) that
-     * join the same incident later. */
+    /* If it is not empty, an acknowledgement also applies to the alerts of this receiver
+     * (alerts/state/table/receivers.h) that join the same incident later. */
     struct kap_str incident_receiver;
 };
 

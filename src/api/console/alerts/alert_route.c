@@ -1,6 +1,6 @@
 /* GET /alerts/route/TOPIC?label=KEY=VALUE&..: shows who would be notified now of a new alert with these labels. The
- * route builds a sample event from the labels, and alerts/state/topics/routing.h checks it against the handlers. Nothing is
- * sent or stored. It runs in the `http call` pool. */
+ * route builds a sample event from the labels, and alerts/state/topics/routing.h checks it against the handlers.
+ * Nothing is sent or stored. It runs in the `http call` pool. */
 #include "alerts/state/topics/routing.h"
 #include "api/console/routes.h"
 #include "api/v1/resource.h"

@@ -1,5 +1,6 @@
-/* Describes a listed alert for people, in the words that its notifications have (alerts/notify/content/report.h). The console
- * shows these texts in place of an ID or a message that nobody has written. Any thread that may block can call this. */
+/* Describes a listed alert for people, in the words that its notifications have (alerts/notify/content/report.h). The
+ * console shows these texts in place of an ID or a message that nobody has written. Any thread that may block can call
+ * this. */
 #ifndef KAP_API_CONSOLE_ALERT_TEXTS_H
 #define KAP_API_CONSOLE_ALERT_TEXTS_H
 

@@ -1,6 +1,6 @@
 /* The routes of action links (/a/TOKEN). An action link is a signed link in a notification
- * (alerts/notify/content/action_link.h) that acknowledges or silences an alert without a login. GET and HEAD only show a page
- * (action_page.h), because link previews and mail scanners open links too. POST performs the action.
+ * (alerts/notify/content/action_link.h) that acknowledges or silences an alert without a login. GET and HEAD only show
+ * a page (action_page.h), because link previews and mail scanners open links too. POST performs the action.
  *
  * Each POST states which state of the alert its sender has seen. If the alert was acknowledged or silenced since, the
  * request changes nothing: it is a repetition, or another user was faster.

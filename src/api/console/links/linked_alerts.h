@@ -1,6 +1,6 @@
-/* Finds the alerts that the token of an action link (alerts/notify/content/action_link.h) stands for, with their present state.
- * The link's page lists these alerts, and its actions apply to them. They were all sent to the link's *receiver*, which
- * is a handler or a person's contact.
+/* Finds the alerts that the token of an action link (alerts/notify/content/action_link.h) stands for, with their
+ * present state. The link's page lists these alerts, and its actions apply to them. They were all sent to the link's
+ * *receiver*, which is a handler or a person's contact.
  *
  * Ownership: results are in the caller's arena. Threads: use it only on HTTP threads that may block. */
 #ifndef KAP_API_CONSOLE_LINKED_ALERTS_H
@@ -35,7 +35,8 @@ struct linked_alerts {
     struct kap_str receiver, person;
     /* See struct kap_alert_choice. */
     struct kap_str incident_receiver;
-    /* Changes when the alerts are acknowledged, or silenced by a link, so that an outdated request can be recognized. */
+    /* Changes when the alerts are acknowledged, or silenced by a link, so that an outdated request can be
+     * recognized. */
     struct kap_action_link_state state;
     int64_t now_ns;
 };

@@ -33,8 +33,8 @@ struct callback {
     struct linked_alerts alerts;
 };
 
-/* Sets `url` to the URL that the request's signature is for, or returns false if there is none. A proxy may have changed
- * the scheme and the host, so they are taken from `console-url`, as they were for Twilio. */
+/* Sets `url` to the URL that the request's signature is for, or returns false if there is none. A proxy may have
+ * changed the scheme and the host, so they are taken from `console-url`, as they were for Twilio. */
 static bool verify_request(struct callback *c)
 {
     const char *signature = kap_request_header(c->rq, "X-Twilio-Signature");

@@ -2,8 +2,8 @@
  * statistics. The noisiest task comes first. A second list ("look-at") has the tasks that need attention, each with a
  * diagnosis such as "no data".
  *
- * The definitions are local. What tasks do on other members comes from api/v1/cluster/cluster_activity.h. The route runs in the
- * `http call` pool and may wait for other members. */
+ * The definitions are local. What tasks do on other members comes from api/v1/cluster/cluster_activity.h. The route
+ * runs in the `http call` pool and may wait for other members. */
 #include "api/v1/cluster/cluster_activity.h"
 #include "api/console/alerts/alert_select.h"
 #include "api/v1/resource.h"

@@ -1,6 +1,7 @@
 /* Finds out what the definitions (tasks, templates, handlers) of a request's user may do on the server: read files, run
  * programs, and use the secrets of the configuration. Routes pass the result to the checks of lang/pipeline/host.h
- * before they store a definition. It also decides under which name a user may act. Call it on the thread that runs the request. */
+ * before they store a definition. It also decides under which name a user may act. Call it on the thread that runs the
+ * request. */
 #ifndef KAP_API_V1_ACCESS_H
 #define KAP_API_V1_ACCESS_H
 
@@ -14,8 +15,8 @@
 struct kap_host_access kap_api_get_access(const struct kap_api *api, const struct kap_request *rq);
 
 /* Sets the author, which is the member `key` of `definition`. The default is the request's user. Only an admin can
- * replace that name; another user's choice is added to it (base/daemon/author.h). An acknowledgement belongs to its author, so
- * it gets the user's name alone. Nothing changes if the request has no user. */
+ * replace that name; another user's choice is added to it (base/daemon/author.h). An acknowledgement belongs to its
+ * author, so it gets the user's name alone. Nothing changes if the request has no user. */
 void kap_api_set_author(const struct kap_request *rq, json_t *definition, const char *key, bool is_acknowledgement);
 
 #endif

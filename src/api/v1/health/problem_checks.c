@@ -20,7 +20,8 @@
 #include "stream/engine/control_entries.h"
 #include "stream/engine/recovery.h"
 
-#define MAX_QUEUE_DELAY_NS (60 * KAP_S) /* Points may wait this long for an InfluxDB server before that is a problem. */
+/* Points may wait this long for an InfluxDB server before that is a problem. */
+#define MAX_QUEUE_DELAY_NS (60 * KAP_S)
 /* A certificate is reported this long before it expires. */
 #define EXPIRES_SOON_S (14 * 24 * 3600)
 

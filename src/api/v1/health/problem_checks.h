@@ -1,6 +1,6 @@
 /* The server's health checks. They poll its parts (members, disk, tasks, handlers, ..), raise each fault that they find
- * in the list of problems (base/daemon/problems.h), and end those that they no longer find. A *problem* is a fault that the
- * server reports about itself.
+ * in the list of problems (base/daemon/problems.h), and end those that they no longer find. A *problem* is a fault that
+ * the server reports about itself.
  *
  * The monitor runs the checks periodically, and GET /cluster/status runs them on demand. They may block, so they must
  * not run on the control loop. Several threads may run them at once. */
@@ -12,7 +12,8 @@
 #include "base/time/duration.h"
 #include "cluster/membership/cluster_api.h"
 
-#define KAP_HANDLER_STUCK_NS (5 * KAP_S) /* A handler counts as stuck once it has accepted no delivery for this long. */
+/* A handler counts as stuck once it has accepted no delivery for this long. */
+#define KAP_HANDLER_STUCK_NS (5 * KAP_S)
 
 /* Runs all checks. `is_periodic` is true for the monitor, and false for a request, which avoids waiting for other
  * members where it can. The result says whether one of the problems may be transient, and how far the members' clocks

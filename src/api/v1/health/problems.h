@@ -1,6 +1,6 @@
 /* Presents the server's problems as JSON and as statistics, for GET /cluster/status, the console and the metrics. A
- * *problem* is a fault that the server reports about itself (base/daemon/problems.h), such as a member that is down or a
- * failing task. The functions are thread-safe, but may block. */
+ * *problem* is a fault that the server reports about itself (base/daemon/problems.h), such as a member that is down or
+ * a failing task. The functions are thread-safe, but may block. */
 #ifndef KAP_API_V1_PROBLEMS_H
 #define KAP_API_V1_PROBLEMS_H
 

@@ -1,7 +1,8 @@
 /* Lets a group of the alert node continue an alert that it has not raised, for the option [task] follow-hosts. That
- * happens when a host changes a tag, when a script gets another grouping, and when a deadman is renamed. The group takes
- * over the level without an event, and the alert table assigns the alert to it (alerts/state/lifecycle/succession.h). So nobody is
- * notified, and an acknowledgement stays. alert_impl.h explains the node and its terms. */
+ * happens when a host changes a tag, when a script gets another grouping, and when a deadman is renamed. The group
+ * takes over the level without an event, and the alert table assigns the alert to it
+ * (alerts/state/lifecycle/succession.h). So nobody is notified, and an acknowledgement stays. alert_impl.h explains the
+ * node and its terms. */
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "alerts/state/lifecycle/succession.h"
@@ -138,7 +139,8 @@ static struct kap_group *get_event_group(struct kap_node *n, const struct kap_ev
                           name_end ? kap_sym(kap_strn(ev->group.p, (size_t)(name_end - ev->group.p))) : NULL, ev->tags);
 }
 
-/* Continues the alert in this group. An event ID with the task's former name is kept until the recovery, as services such as PagerDuty know the alert by it. */
+/* Continues the alert in this group. An event ID with the task's former name is kept until the recovery, as services
+ * such as PagerDuty know the alert by it. */
 static void adopt_into_group(const struct heir *h, struct kap_group *kg, const struct kap_event *ev)
 {
     struct kap_node *n = h->node;

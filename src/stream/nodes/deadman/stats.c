@@ -31,7 +31,8 @@ struct state {
 
 /* The IDs of the node's timers. */
 enum { TICK = 1, ADOPTION };
-/* A renamed task may start before the old one is deleted. So a deadman looks for alerts to adopt before its first ADOPTION_TICKS reports, and once a minute during its first ADOPTION_NS. */
+/* A renamed task may start before the old one is deleted. So a deadman looks for alerts to adopt before its first
+ * ADOPTION_TICKS reports, and once a minute during its first ADOPTION_NS. */
 enum { ADOPTION_TICKS = 10 };
 #define ADOPTION_NS (10 * KAP_MINUTE)
 
@@ -42,7 +43,8 @@ static void schedule_next_tick(struct kap_node *n)
     kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
 }
 
-/* Returns whether the node continues the alerts of an equal deadman. Below a barrier that deletes groups it does not, as the barrier would not know the groups. */
+/* Returns whether the node continues the alerts of an equal deadman. Below a barrier that deletes groups it does not,
+ * as the barrier would not know the groups. */
 static bool adopts_alerts(const struct kap_node *n)
 {
     return n->gn->graph->defaults.follow_hosts && kap_node_services(n)->alert_each_inheritable &&
@@ -197,7 +199,8 @@ static bool prepare_save(struct kap_node *n, void *state)
     return true;
 }
 
-/* Snapshot versions, which have the same contents. The second says that the latest report was that of the placeholder, and the third that the last group was retired. */
+/* Snapshot versions, which have the same contents. The second says that the latest report was that of the placeholder,
+ * and the third that the last group was retired. */
 enum { VERSION = 2, PLACEHOLDER_VERSION = 3, VACANT_VERSION = 4 };
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)

@@ -98,7 +98,8 @@ static void add_grouping(struct groupings *all, const struct kap_dims *dims)
     all->v[all->n++] = dims;
 }
 
-/* Returns a key that is equal for a former and a current group if they agree in the tags that both have. `other` is the grouping of the counterpart of `g`. */
+/* Returns a key that is equal for a former and a current group if they agree in the tags that both have. `other` is the
+ * grouping of the counterpart of `g`. */
 static struct kap_str make_match_key(const struct kap_group *g, const struct kap_dims *other, struct kap_buf *key)
 {
     const uintptr_t pair = (uintptr_t)g->dims ^ (uintptr_t)other;
@@ -114,7 +115,8 @@ static struct kap_str make_match_key(const struct kap_group *g, const struct kap
     return kap_buf_str(key);
 }
 
-/* The ranks of groups. Of a former and a current group that match, the one with the lower rank is dropped. So a host that is down keeps its former group, and with it its alert, even if a backfill has found its new group. */
+/* The ranks of groups. Of a former and a current group that match, the one with the lower rank is dropped. So a host
+ * that is down keeps its former group, and with it its alert, even if a backfill has found its new group. */
 enum rank { RANK_FORMER = 1, RANK_BACKFILLED, RANK_FORMER_DOWN, RANK_REPORTING };
 
 static enum rank get_rank(const struct kap_node *n, struct kap_group *g, const struct kap_stats_group *state,

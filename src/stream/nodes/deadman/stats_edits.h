@@ -15,7 +15,8 @@ enum kap_stats_status {
     KAP_STATS_CURRENT = 0,
     /* The group stands for its host until that reports. */
     KAP_STATS_FORMER = 2,
-    /* The script may no longer select the host. The group becomes FORMER if it has an open alert, and is gone if not. */
+    /* The script may no longer select the host. The group becomes FORMER if it has an open alert, and is gone if
+     * not. */
     KAP_STATS_DOUBTFUL,
     /* The script cannot produce the group, so it is gone. */
     KAP_STATS_EXCLUDED,
@@ -30,7 +31,8 @@ struct kap_stats_group {
     bool is_loaded;
 };
 
-/* Returns the status of a group that is being loaded with the status `saved`. `was_silent` says that it had missed a whole interval when it was saved. */
+/* Returns the status of a group that is being loaded with the status `saved`. `was_silent` says that it had missed a
+ * whole interval when it was saved. */
 enum kap_stats_status kap_stats_classify_group(struct kap_node *n, const struct kap_group *g,
                                                enum kap_stats_status saved, bool was_silent);
 /* Deletes the groups that are gone because of an edit. Call it before each report. */

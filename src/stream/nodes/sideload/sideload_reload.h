@@ -31,13 +31,13 @@ const struct kap_sideload_source *kap_sideload_get_values(struct kap_sideload_us
 void kap_sideload_report_wrong_type(struct kap_sideload_user *u, struct kap_str path, const char *key,
                                     const char *type);
 
-/* Returns a new reference to the newest values that running tasks have for a folder, preferably those of `task`. Returns
- * NULL if no task uses the folder. */
+/* Returns a new reference to the newest values that running tasks have for a folder, preferably those of `task`.
+ * Returns NULL if no task uses the folder. */
 struct kap_sideload_source *kap_sideload_find_values(struct kap_str folder, struct kap_str task, bool *ret_is_of_task);
 /* Records the hash of the values that have just been read from this member's files in a folder. */
 void kap_sideload_note_files(struct kap_str folder, uint64_t files_hash);
-/* Calls `fn` once for each folder that running tasks use, with a lock held. `files_hash` is that of this member's own files
- * when they were last read, or 0 if they could not be. */
+/* Calls `fn` once for each folder that running tasks use, with a lock held. `files_hash` is that of this member's own
+ * files when they were last read, or 0 if they could not be. */
 void kap_sideload_each_folder(void (*fn)(void *ctx, const struct kap_sideload_source *source, uint64_t files_hash),
                               void *ctx);
 

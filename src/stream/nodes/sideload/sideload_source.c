@@ -85,8 +85,8 @@ static struct kap_value convert_json_value(struct kap_arena *arena, const json_t
     return (struct kap_value){ .type = KAP_MISSING };
 }
 
-/* Returns the hash of an entry with its place. Folders that begin with ".." do not count: Kubernetes keeps the files of a
- * ConfigMap in one whose name differs between pods, and links to them. */
+/* Returns the hash of an entry with its place. Folders that begin with ".." do not count: Kubernetes keeps the files of
+ * a ConfigMap in one whose name differs between pods, and links to them. */
 static uint64_t hash_entry(struct kap_str path, const char *key, const struct entry *e)
 {
     if (kap_str_has_prefix(path, KAP_STR("..")) || memmem(path.p, path.n, "/..", 3))

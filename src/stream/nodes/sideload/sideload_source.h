@@ -36,8 +36,8 @@ const struct kap_value *kap_sideload_source_get(const struct kap_sideload_source
 
 /* Returns the path of the folder in the location file:///folder, or an empty string for other locations. */
 struct kap_str kap_sideload_find_folder(struct kap_str location);
-/* Returns a hash of the values that is equal on all machines, whatever the order, comments and encoding in the files. It
- * is 0 only if `s` is NULL. */
+/* Returns a hash of the values that is equal on all machines, whatever the order, comments and encoding in the files.
+ * It is 0 only if `s` is NULL. */
 uint64_t kap_sideload_source_get_hash(const struct kap_sideload_source *s);
 /* Appends the values as JSON, for another member. */
 void kap_sideload_source_encode(const struct kap_sideload_source *s, struct kap_buf *out);

@@ -1,6 +1,6 @@
 /* Counts how many messages one handler would send in a backtest, if it combines alerts that arrive in a burst into one
- * message. It applies the rules of the live dispatcher (alerts/notify/dispatcher/burst.h), and assumes that the endpoint accepts
- * each message at once. rule.c has one counter for each such handler. All times are those of the data.
+ * message. It applies the rules of the live dispatcher (alerts/notify/dispatcher/burst.h), and assumes that the
+ * endpoint accepts each message at once. rule.c has one counter for each such handler. All times are those of the data.
  *
  * Ownership: the caller owns the counter. Threads: one at a time. */
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_MESSAGES_H

@@ -1,6 +1,6 @@
-/* Parses the JSON request that the server sends to the separate process in which it runs a backtest. api/v1/offline/backtests.c
- * writes the request, and server/backtest.c reads it with this module. The keys correspond to the fields of struct
- * kap_backtest (backtest.h):
+/* Parses the JSON request that the server sends to the separate process in which it runs a backtest.
+ * api/v1/offline/backtests.c writes the request, and server/backtest.c reads it with this module. The keys correspond
+ * to the fields of struct kap_backtest (backtest.h):
  *
  *      {"scripts": [{"name", "task", "script", "vars"}, ..], "dbrps": [{"db", "rp"}, ..], "influxdb": "",
  *       "values": "warn=78,80", "from", "to": RFC 3339, "long": "5m", "refresh": false, "silences": false,

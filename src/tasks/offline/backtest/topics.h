@@ -1,7 +1,7 @@
 /* Determines which handlers would be notified of the events of one rule (a script under test) in a backtest. It keeps a
- * private set of topics in memory, and selects the handlers with the same code as a server (alerts/state/topics/topics.h).
- * Instead of sending a notification, it calls a function of its owner, rule.c, and treats the delivery as successful.
- * All times are those of the data.
+ * private set of topics in memory, and selects the handlers with the same code as a server
+ * (alerts/state/topics/topics.h). Instead of sending a notification, it calls a function of its owner, rule.c, and
+ * treats the delivery as successful. All times are those of the data.
  *
  * Ownership: the caller owns the object. Threads: one at a time. */
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_TOPICS_H

@@ -11,7 +11,8 @@
 
 /* How long to wait after the stop time for late points, if agents are writing. */
 #define ACTIVE_GRACE_NS (10 * INT64_C(1000000000))
-#define QUIET_GRACE_NS INT64_C(1000000000) /* How long to wait after the stop time if no points have arrived lately. */
+/* How long to wait after the stop time if no points have arrived lately. */
+#define QUIET_GRACE_NS INT64_C(1000000000)
 /* A recording whose stop time was already past when it began ends after this long without a point. */
 #define IDLE_TIMEOUT_NS (60 * INT64_C(1000000000))
 /* Interval at which the job checks for its end and for cancellation. */

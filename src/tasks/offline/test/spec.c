@@ -11,7 +11,8 @@
 #include "base/data/line.h"
 #include "lang/tick/tick.h"
 
-#define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000) /* The default start of the clock, 2020-01-01T00:00:00Z. */
+/* The default start of the clock, 2020-01-01T00:00:00Z. */
+#define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000)
 
 static const char *const kind_names[KAP_TASK_TEST_KINDS] = {
     [KAP_TASK_TEST_ALERTS] = "alerts", [KAP_TASK_TEST_POINTS] = "points", [KAP_TASK_TEST_HTTP_OUT] = "http-out",
