@@ -50,7 +50,7 @@ comma = ,
 $(RELEASE)/build.ninja:
 	$(call configure,--buildtype=release -Db_lto=true -Dtests=false)
 $(PLAIN)/build.ninja:
-	$(call configure,-Ddebug=false -Doptimization=1 -Db_ndebug=true -Dtests=false)
+	$(call configure,-Ddebug=false -Doptimization=1 -Dtests=false)
 $(DEBUG)/build.ninja:
 	$(call configure,-Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address$(comma)undefined -Db_lundef=false -Ddefault_library=shared)
 # A build that was configured before the test tools were installed has to look for them again.
