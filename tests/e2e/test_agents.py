@@ -7,17 +7,16 @@ import gzip
 import http.client
 import os
 import pathlib
-import re
 import socket
 import sys
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, wait_for, wait_settled  # noqa: E402
+from cluster import Cluster, wait_for, wait_settled  # noqa: E402
 
 BUILD, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[-1]).resolve()
-PACKAGED = re.search(r'(?m)^max-header-size.*\n', (ROOT / 'etc/kapacitor.conf').read_text())[0]
+LOW_LIMIT = 'max-header-size = 12288\n'
 SINGLE_SIGN_ON = 'user-header = "X-Forwarded-User"\ntrusted-proxies = ["127.0.0.1/32"]\n'
 
 
@@ -88,6 +87,28 @@ class Gathering(WithAgents):
             wait_settled(cluster.members)
             self.check_rounds(cluster.members)
 
+    def test_other_clients_do_not_wait_for_the_gathered_writes(self):
+        """A pause ends at a multiple of 160 ms. A request that waits for it is never answered in the period in which it was sent."""
+        server, = self.enterContext(Cluster(BUILD, ('serverA',))).start().members
+        agents, period = [self.connect(server) for _ in range(4 * self.AGENTS)], 0.16
+        write, polling = make_write('m v=1'), self.connect(server)
+
+        def ping_during_a_pause(connect):
+            time.sleep(7 * period - time.time() % period)
+            began = time.time()
+            for agent in agents[::8]:
+                agent.sendall(write)
+            time.sleep(0.03)
+            connection = connect()
+            connection.sendall(b'GET /ping HTTP/1.1\r\nHost: a\r\n\r\n')
+            self.assertEqual(read_status(connection), 204)
+            return time.time() // period == began // period
+
+        for agent in agents:
+            agent.sendall(write)
+        wait_for('a new connection is served during a pause', lambda: ping_during_a_pause(lambda: self.connect(server)))
+        wait_for('an idle connection is served during a pause', lambda: ping_during_a_pause(lambda: polling))
+
 
 class HeaderSize(WithAgents):
     def start_server(self, keys, build=BUILD):
@@ -102,21 +123,21 @@ class HeaderSize(WithAgents):
         return read_status(connection)
 
     def test_large_headers_fit_by_default_and_with_single_sign_on(self):
-        for keys in ('', PACKAGED + SINGLE_SIGN_ON):
+        for keys in ('', LOW_LIMIT + SINGLE_SIGN_ON):
             server = self.start_server(keys)
             self.assertEqual(self.ping(server, size=32000), 204)
             self.assertEqual(self.ping(server, header='Cookie', size=16000), 204)
             self.assertEqual(self.ping(server, query='a=' + 'a' * 16000), 204)
 
-    def test_the_packaged_limit_applies_to_headers_cookies_and_the_url(self):
-        server = self.start_server(PACKAGED)
+    def test_a_low_limit_applies_to_headers_cookies_and_the_url(self):
+        server = self.start_server(LOW_LIMIT)
         self.assertEqual([self.ping(server, size=size) for size in (12000, 17000)], [204, 431])
         self.assertEqual([self.ping(server, header='Cookie', size=size) for size in (6000, 9000)], [204, 431])
         self.assertEqual([self.ping(server, query='a=' + 'a' * size) for size in (6000, 6200)], [204, 414])
         self.assertEqual([self.ping(server, query='&'.join(['a=' + 'a' * 58] * count)) for count in (96, 97)], [204, 414])
 
     def test_a_write_near_the_limit_is_either_accepted_or_refused(self):
-        server = self.start_server(PACKAGED)
+        server = self.start_server(LOW_LIMIT)
         statuses = []
         for header in [*(f'X-Token: {"a" * size}' for size in range(12000, 14000, 40)),
                        *(f'Cookie: a={"a" * size}' for size in range(6000, 7000, 20)),
@@ -128,8 +149,8 @@ class HeaderSize(WithAgents):
         self.assertEqual(server.stats('httpd')['points_written_ok'], statuses.count(204))
         wait_for('the log names the key', lambda: 'max-header-size' in server.log.read_text())
 
-    def test_an_idle_connection_takes_at_most_20_kib_with_the_packaged_limit(self):
-        server = self.start_server(PACKAGED, RELEASE)
+    def test_an_idle_connection_takes_at_most_20_kib_with_a_low_limit(self):
+        server = self.start_server(LOW_LIMIT, RELEASE)
 
         def add_agents(count):
             """Returns the resident bytes afterwards, without those of mapped files."""

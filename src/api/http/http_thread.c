@@ -17,6 +17,7 @@
 #include <poll.h>
 #include <stdbool.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -31,12 +32,14 @@ enum { WATCH_MS = 200 };
  * So a thread with MANY_CONNECTIONS (32) or more reads its connections only once in PERIOD_NS. Together with the wait
  * in stream/engine/worker.c, that delays a point by up to 0.2 s. The thread does not pause:
  * - for NO_PAUSE_NS after it has read from a client that is new, sends a large body, or was idle for less than
- *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another. If all these clients close their connections,
- *   as health checks do, they only get RECONNECT_NS to open the next one;
- * - while writes are queued for admission. */
+ *   AGENT_IDLE_NS (0.9 s), as when it sends one request after another. That time ends when all these clients have
+ *   closed their connections, as health checks do;
+ * - while writes are queued for admission.
+ *
+ * Only agents wait. A pause ends as soon as a client connects, or sends data on a connection whose latest request was
+ * not a write. */
 #define PERIOD_NS (160 * KAP_MS)
 #define NO_PAUSE_NS (200 * KAP_MS)
-#define RECONNECT_NS (20 * KAP_MS)
 #define AGENT_IDLE_NS (900 * KAP_MS)
 enum { MANY_CONNECTIONS = 32 };
 
@@ -45,6 +48,9 @@ struct kap_http_thread {
     pthread_t thread;
     /* An eventfd that interrupts the thread's poll(). */
     int wake;
+    /* An epoll set of the sockets that end a pause. It is edge-triggered, so a socket that the library leaves unread
+     * causes no busy loop. */
+    int interactive_sockets;
     _Atomic bool is_stopping;
     /* The thread had MANY_CONNECTIONS or more after its latest pass. */
     bool has_many_connections;
@@ -107,10 +113,24 @@ void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns
 void kap_http_thread_note_close(const struct kap_client_pace *client)
 {
     struct kap_http_thread *t = current;
-    if (t && client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0) {
-        const int64_t until_ns = kap_clock_mono(&kap_clock_system) + RECONNECT_NS;
-        t->no_pause_until_ns = KAP_MIN(t->no_pause_until_ns, until_ns);
-    }
+    if (t && client->urgent_ns >= t->no_pause_since_ns && --t->urgent_clients == 0)
+        t->no_pause_until_ns = 0;
+}
+
+/* Adds a socket to those that end a pause, or removes it. Returns false if the kernel refuses that. */
+static bool set_interactive(const struct kap_http_thread *t, int fd, bool is_interactive)
+{
+    struct epoll_event event = { .events = EPOLLIN | EPOLLET };
+    return epoll_ctl(t->interactive_sockets, is_interactive ? EPOLL_CTL_ADD : EPOLL_CTL_DEL, fd, &event) == 0;
+}
+
+void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive)
+{
+    if (client->is_interactive == is_interactive)
+        return;
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
+    if (info && set_interactive(current, info->connect_fd, is_interactive))
+        client->is_interactive = is_interactive;
 }
 
 void kap_http_thread_note_shortage(void)
@@ -182,6 +202,14 @@ bool kap_http_thread_is_in_burst(const struct kap_http_thread *t, uint64_t burst
     return t->is_in_burst && t->burst == burst;
 }
 
+/* Ends the pause for the interactive sockets that are ready. The library reads them in the next pass. */
+static void interrupt_pause(struct kap_http_thread *t)
+{
+    struct epoll_event events[64];
+    if (epoll_wait(t->interactive_sockets, events, KAP_COUNT(events), 0) > 0)
+        t->pause_until_ns = kap_clock_mono(&kap_clock_system);
+}
+
 /* Sleeps until a socket is ready, a timeout is due or the thread is woken. `library_fd` is the library's epoll
  * descriptor, which is ignored during a pause. */
 static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_queued_writes, int pause_ms)
@@ -194,10 +222,14 @@ static void wait_for_work(struct kap_http_thread *t, int library_fd, bool has_qu
         ms = WATCH_MS;
     if (pause_ms && ms != 0) {
         ms = pause_ms;
-        fds[0].fd = -1;
+        fds[0].fd = t->interactive_sockets;
     }
+    if (ms == 0 || poll(fds, KAP_COUNT(fds), ms) <= 0)
+        return;
+    if (pause_ms && fds[0].revents != 0)
+        interrupt_pause(t);
     uint64_t count;
-    if (ms != 0 && poll(fds, KAP_COUNT(fds), ms) > 0 && fds[1].revents != 0)
+    if (fds[1].revents != 0)
         (void)!read(t->wake, &count, sizeof count);
 }
 
@@ -267,6 +299,8 @@ static void thread_free(struct kap_http_thread *t)
     kap_admission_free(t->admission);
     if (t->wake >= 0)
         close(t->wake);
+    if (t->interactive_sockets >= 0)
+        close(t->interactive_sockets);
     kap_free(t);
 }
 
@@ -276,7 +310,10 @@ enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http
     t->daemon = daemon;
     t->admission = kap_admission_new();
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    const int error = t->wake < 0 ? errno : kap_thread_start(&t->thread, "http", run_event_loop, t);
+    t->interactive_sockets = epoll_create1(EPOLL_CLOEXEC);
+    const int listener = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_LISTEN_FD)->listen_fd;
+    const bool is_ready = t->wake >= 0 && t->interactive_sockets >= 0 && set_interactive(t, listener, true);
+    const int error = is_ready ? kap_thread_start(&t->thread, "http", run_event_loop, t) : errno;
     if (error != 0) {
         thread_free(t);
         return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP: %s", strerror(error));

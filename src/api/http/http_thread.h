@@ -26,13 +26,17 @@ struct kap_http_thread *kap_http_thread_current(void);
 
 /* The thread's record of the client of one connection. Initialize it with zeros. */
 struct kap_client_pace {
-    int64_t urgent_ns; /* When it has last prevented pauses, by the monotonic clock. */
+    int64_t urgent_ns;   /* When it has last prevented pauses, by the monotonic clock. */
+    bool is_interactive; /* Its next request ends a pause. */
 };
 
 /* Reports that a client has sent data after being idle for `idle_ns`; pass 0 for a new connection or a large body.
  * After a long idle time a busy thread may pause for up to 160 ms to gather small writes, and a short one prevents such
  * pauses (http_thread.c). Call it on the connection thread. */
 void kap_http_thread_note_client(struct kap_client_pace *client, int64_t idle_ns);
+/* Reports whether a client is interactive, which means that its latest request was not a write. Such a client never
+ * waits for a pause. Call it on the connection thread. */
+void kap_http_thread_classify_client(struct kap_client_pace *client, struct MHD_Connection *conn, bool is_interactive);
 /* Reports that the client's connection is closed. Does nothing outside a connection thread. */
 void kap_http_thread_note_close(const struct kap_client_pace *client);
 

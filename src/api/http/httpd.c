@@ -394,8 +394,10 @@ static void on_connection_change(void *ctx, struct MHD_Connection *conn, void **
     const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
     kap_admission_count_connection(kap_http_thread_get_admission(kap_http_thread_current()));
     *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
-    if (*socket_ctx)
+    if (*socket_ctx) {
         kap_http_thread_note_client(kap_connection_get_pace(*socket_ctx), 0);
+        kap_http_thread_classify_client(kap_connection_get_pace(*socket_ctx), conn, true);
+    }
 }
 
 /* Creates the request when its first line has arrived. The library passes the result to the later callbacks. */
@@ -674,8 +676,12 @@ static enum MHD_Result handle_request(void *ctx, struct MHD_Connection *conn, co
     struct kap_request *rq = *con_cls;
     if (rq == NULL)
         return MHD_NO;
-    if (!rq->seen_headers)
-        return on_headers_complete(rq, url, method, protocol);
+    if (!rq->seen_headers) {
+        const enum MHD_Result result = on_headers_complete(rq, url, method, protocol);
+        if (rq->connection)
+            kap_http_thread_classify_client(kap_connection_get_pace(rq->connection), conn, !is_write(rq));
+        return result;
+    }
     if (*n > 0) {
         if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
