@@ -9,7 +9,6 @@ import json
 import os
 import pathlib
 import random
-import shutil
 import signal
 import socket
 import subprocess
@@ -17,10 +16,12 @@ import tempfile
 import threading
 import time
 
+import evidence
 from endpoint import Endpoint
 from sanitizers import has_sanitizers
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+EDITION = '0.6'  # what the manual recommends
 HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
 SOAK = bool(os.environ.get('KAP_SOAK'))
 SEED = int(os.environ.get('KAP_SEED') or (random.SystemRandom().randrange(1 << 32) if SOAK else 1))
@@ -100,6 +101,15 @@ def wait_for(what, condition, seconds=15.0, every=None):
         time.sleep(min(0.05 + waited / 5, 0.25) if every is None else every)
 
 
+def wait_equal(what, read, expected, seconds=15.0):
+    """Polls until `read` returns the expected value. A failure shows the last value that it has returned."""
+    def is_equal():
+        if (found := read()) != expected:
+            raise Failed(f'expected {expected!r}, found {found!r}')
+        return True
+    wait_for(what, is_equal, seconds)
+
+
 def self_signed(folder):
     """A certificate for 127.0.0.1 and its key, as PEM files."""
     certificate, key = pathlib.Path(folder) / 'cert.pem', pathlib.Path(folder) / 'key.pem'
@@ -112,10 +122,12 @@ def self_signed(folder):
 class Member:
     """One kapacitord process with its own folder, ports and hostname."""
 
-    def __init__(self, build, folder, hostname, config='', ports=None):
+    def __init__(self, build, folder, hostname, config='', ports=None, edition=''):
+        self.edition = edition
         self.build, self.hostname = pathlib.Path(build).resolve(), hostname
         self.folder = pathlib.Path(folder) / hostname
         self.folder.mkdir(parents=True, exist_ok=True)
+        evidence.note_server(self.folder)
         self.gossip, self.rpc, self.http = ports or free_ports(3)
         self.config = self.folder / 'kapacitor.conf'
         self.log = self.folder / 'kapacitord.log'
@@ -124,7 +136,8 @@ class Member:
 
     def write_config(self, extra=''):
         """`extra` is TOML appended after the sections that every member needs."""
-        self.config.write_text(f'''hostname = "{self.hostname}"
+        edition = f'edition = "{self.edition}"\n' if self.edition else ''
+        self.config.write_text(f'''{edition}hostname = "{self.hostname}"
 data_dir = "{self.folder}/data"
 
 [http]
@@ -314,9 +327,9 @@ class Cluster:
     ends_by_kill = False  # Saves the time of the last stops. See search_leaks_once() for the exception.
     has_searched_leaks = False  # in this process
 
-    def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config=''):
+    def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config='', edition=''):
         self.build, self.folder = build, pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
-        self.members = [Member(build, self.folder, name, config) for name in names]
+        self.members = [Member(build, self.folder, name, config, edition=edition) for name in names]
 
     def __enter__(self):
         return self
@@ -351,7 +364,7 @@ class Cluster:
         running[0].stop()
 
     def __exit__(self, kind, value, trace):
-        if kind is not None and not issubclass(kind, KeyboardInterrupt):
+        if kind is not None and not issubclass(kind, KeyboardInterrupt) and not evidence.is_test_running:
             for member in self.members:
                 print(f'--- {member.hostname}\n{member.tail()}', flush=True)
         self.search_leaks_once()
@@ -359,7 +372,7 @@ class Cluster:
             if self.ends_by_kill and member.process:
                 member.kill()
             member.stop()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        evidence.remove_folder(self.folder)
 
 
 def wait_delivered(members):

@@ -6,6 +6,8 @@ import threading
 from collections.abc import Callable
 from typing import NamedTuple
 
+import evidence
+
 
 class Request(NamedTuple):
     method: str
@@ -26,6 +28,7 @@ class Connection(http.server.BaseHTTPRequestHandler):
         length = int(self.headers.get('Content-Length', 0))
         body = self.rfile.read(length)
         request = Request(self.command, self.path, self.headers, body, self.client_address[0])
+        evidence.note_request(f'{self.command} :{self.server.server_address[1]}{self.path}', body)
         response = self.server.respond(request) if len(body) == length else None  # a member was killed while it sent
         if response is None:
             self.close_connection = True

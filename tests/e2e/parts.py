@@ -23,6 +23,7 @@ from types import ModuleType
 from typing import Any, NoReturn, cast
 
 import cluster
+import evidence
 import sanitizers
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -80,7 +81,7 @@ def find_tests(module: ModuleType, name: str) -> list[str]:
     return parts.get(name) or [test for tests in parts.values() for test in tests if test.endswith(f'.test_{name}')] or [name]
 
 
-class TimedResult(sanitizers.CheckedResult):
+class TimedResult(sanitizers.CheckedResult, evidence.EvidenceResult):
     """Prints what each test has cost, which decides whether it belongs to `make check-all` or to `make soak`."""
 
     def startTest(self, test: unittest.TestCase) -> None:
