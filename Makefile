@@ -12,9 +12,11 @@
 #            ARCH=arm64 for another processor, in a container: some libraries can be installed for one processor at a time
 SHELL = /bin/bash
 RELEASE = build/release
-# For `run` and `check`: no sanitizers, little optimisation and none at link time. `make soak` tests the release build itself.
+# For `run` and `check`: assertions, no sanitizers, little optimisation and none at link time. `make soak` tests the release build itself.
 PLAIN = build/plain
 DEBUG = build/debug
+# For the simulators and judges of `make soak`: optimised, but with the assertions that the release lacks.
+ASSERTIONS = build/assertions
 FUZZ = build/fuzz
 FUZZ_SECONDS ?= 15
 PREFIX ?= /usr/local
@@ -51,11 +53,13 @@ $(RELEASE)/build.ninja:
 	$(call configure,--buildtype=release -Db_lto=true -Dtests=false)
 $(PLAIN)/build.ninja:
 	$(call configure,-Ddebug=false -Doptimization=1 -Dtests=false)
+$(ASSERTIONS)/build.ninja:
+	$(call configure,-Ddebug=false -Doptimization=2)
 $(DEBUG)/build.ninja:
 	$(call configure,-Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address$(comma)undefined -Db_lundef=false -Ddefault_library=shared)
 # A build that was configured before the test tools were installed has to look for them again.
-$(PLAIN)/has-tests: | $(PLAIN)/build.ninja
-	$(call configure,--reconfigure -Dtests=true)
+$(PLAIN)/has-tests: Makefile | $(PLAIN)/build.ninja
+	$(call configure,--reconfigure -Dtests=true -Db_ndebug=false)
 	@touch $@
 build/%/has-test-tools: | build/%/build.ninja
 	$(call configure,--reconfigure)
@@ -78,7 +82,7 @@ check-short: setup-check $(PLAIN)/has-tests
 	@scripts/run-tests check $(DEBUG) $(PLAIN)
 check-rest: bench-check $(PLAIN)/has-tests $(PLAIN)/has-test-tools $(DEBUG)/build.ninja
 	@STRICT=1 scripts/run-tests check-rest $(DEBUG) $(PLAIN)
-soak: setup-soak debug $(RELEASE)/has-test-tools
+soak: setup-soak debug $(RELEASE)/has-test-tools $(ASSERTIONS)/build.ninja
 	@scripts/run-tests soak $(DEBUG) $(RELEASE) $(if $(filter-out 0,$(CONTINUE)),--continue)
 
 # With REFERENCE, the kapacitord of Kapacitor 1.5.7, it writes bench/RESULTS.md.

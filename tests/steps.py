@@ -20,6 +20,7 @@ SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 CORES = len(os.sched_getaffinity(0))
 PYTHON = sys.executable
 RELEASE, DEBUG = 'build/programs', 'build/sanitizers'
+ASSERTIONS = 'build/assertions'  # the step and the folder of the build on which the soak runs simulators and judges
 NETWORKS = ('namespaces', 'virtual networks')
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30, 'health': 8}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
@@ -161,10 +162,10 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             *end_to_end(b, 'KAP_SEED=1', {})]
 
 
-def split_simulations(b: Builds, seed: int) -> dict[str, str]:
+def split_simulations(seed: int) -> dict[str, str]:
     """10,000 seeds take a simulator up to three hours, so each thousand is a step. The first one also has the scenarios."""
     seeded_tests = dict.fromkeys(SIMULATORS, 'random_*') | {'delivery': '*_runs', 'membership': 'after_any_faults_*'}
-    return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + 1000 * piece} KAP_SEEDS=1000 {b.release}/tests/sim/sim_{name}'
+    return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + 1000 * piece} KAP_SEEDS=1000 {ASSERTIONS}/tests/sim/sim_{name}'
                                    + (f" '{tests}'" if piece else '')
             for piece in range(10) for name, tests in seeded_tests.items()}
 
@@ -180,7 +181,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"',
-                 **split_simulations(b, seed)}
+                 **split_simulations(seed)}
     waiting = {'unit': 'KAP_SOAK=1 ' + make_unit_command(b.debug, '--no-suite sim'),
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
@@ -192,7 +193,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'cells': f'bench/cells {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
-             **{f'judges/site.{case}': f'{JUDGE} site {b.release} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
+             **{f'judges/site.{case}': f'{JUDGE} site {ASSERTIONS} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'twin.two': 'all --members 2', 'twin.three': 'all',
               'site.kafka': 'kafka --hosts 60',
@@ -206,18 +207,19 @@ def soak(b: Builds, seed: int) -> list[Step]:
               # The losing side may come to a request of httpPost before the winning side.
               'twin.short-cut': "plain --members 2 --steps '42.6 split second; 47.2 heal' --fill 0 --data 62002"}
     return [make_release_step(b),
+            Step(ASSERTIONS, Load.COMPUTES, f'scripts/compile {ASSERTIONS} for-check', slots=CORES),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
-            *(Step(name, Load.COMPUTES, command, (RELEASE,)) for name, command in computing.items()),
+            *(Step(name, Load.COMPUTES, command, (RELEASE, ASSERTIONS)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             *end_to_end(b, 'KAP_SOAK=1', long_forms),
             *list_previous_release_steps(b),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
-            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {b.release} {cases} --jobs 2', (RELEASE,))
+            *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {ASSERTIONS} {cases} --jobs 2', (ASSERTIONS,))
               for name, cases in judged.items()),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
-            *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]
+            *(Step(name, Load.ALONE, command, (RELEASE, ASSERTIONS)) for name, command in alone.items())]
 
 
 MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak}

@@ -23,6 +23,7 @@ sources += files(
     'encoding/percent.c',
     'encoding/snappy.c',
     'encoding/yaml.c',
+    'logging/invariant.c',
     'logging/log.c',
     'logging/log_output.c',
     'memory/arena.c',

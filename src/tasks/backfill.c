@@ -16,6 +16,7 @@
  * only during a read. internal.h declares the functions. */
 #include "tasks/internal.h"
 
+#include "base/logging/invariant.h"
 #include "base/time/duration.h"
 #include "base/threads/lock_order.h"
 #include "base/logging/log.h"
@@ -601,7 +602,7 @@ static void end_read(struct kap_backfills *all)
 /* Starts the reader thread for the next group, if any task is due for a read. */
 static void start_read(struct kap_backfills *all)
 {
-    assert(all->ngroup == 0);
+    KAP_INVARIANT(all->ngroup == 0);
     choose_group(all);
     if (all->ngroup == 0)
         return;

@@ -2,6 +2,7 @@
  * states and the functions. */
 #include "tasks/lifecycle.h"
 
+#include "base/logging/invariant.h"
 #include "base/threads/lock_order.h"
 #include "tasks/internal.h"
 
@@ -30,9 +31,9 @@ bool kap_task_lifecycle_allows(enum kap_task_lifecycle_state from, enum kap_task
 
 void kap_task_lifecycle_change(struct kap_task_entry *e, enum kap_task_lifecycle_state to)
 {
-    assert(kap_task_lifecycle_allows(e->running.state, to));
-    assert((to == KAP_LIFECYCLE_STOPPED) == (e->running.run_ns == 0));
-    assert(!kap_task_lifecycle_is_running(to) || e->running.fingerprint != 0);
+    KAP_INVARIANT(kap_task_lifecycle_allows(e->running.state, to));
+    KAP_INVARIANT((to == KAP_LIFECYCLE_STOPPED) == (e->running.run_ns == 0));
+    KAP_INVARIANT(!kap_task_lifecycle_is_running(to) || e->running.fingerprint != 0);
     e->running.state = to;
 }
 

@@ -17,6 +17,7 @@
  * the measurements that a task's graph reads. */
 #include "tasks/internal.h"
 
+#include "base/logging/invariant.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/activity.h"
@@ -126,7 +127,7 @@ static void ensure_change_lock(struct start *s)
  * `s->generation`, because the start itself changes the task's generation, which must not count as a restart. */
 static bool is_still_wanted(const struct start *s)
 {
-    assert(s->is_past_slow_part);
+    KAP_INVARIANT(s->is_past_slow_part);
     return !s->holds_change_lock ||
            (s->tasks->is_started && kap_tasks_get_running(s->tasks, s->def->id).generation == s->generation);
 }
@@ -314,7 +315,7 @@ static void run_start_job(void *start)
     struct kap_starts *starts = s->tasks->starts;
     run_start(starts, s);
     kap_lock(&starts->lock);
-    assert(starts->njobs > starts->nbackground);
+    KAP_INVARIANT(starts->njobs > starts->nbackground);
     starts->njobs--;
     pthread_cond_broadcast(&starts->progress);
     kap_unlock(&starts->lock);

@@ -78,6 +78,7 @@ unit_tests = {
         'files',
         'gzip',
         'http',
+        'invariant',
         'json',
         'liveness',
         'lock',

@@ -6,13 +6,12 @@
 #include "inputs/batch/impl.h"
 
 #include "alerts/state/lifecycle/evaluations.h"
+#include "base/logging/invariant.h"
 #include "base/time/gotime.h"
 #include "base/memory/mem.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/runtime/lookback.h"
 #include "stream/runtime/instance.h"
-
-#include <assert.h>
 
 /* Upper limit of the shift, so that a daily task stays near the hour at which it was enabled. */
 #define SPREAD_MAX_NS (5 * KAP_MINUTE)
@@ -96,7 +95,7 @@ void kap_batches_free(struct kap_batches *b)
     b->is_halted = true;
     for (size_t i = 0; kap_map_next(b->tasks, &i, NULL, &first);)
         stop_scheduled_queries(first);
-    assert(b->by_tick.n == 0);
+    KAP_INVARIANT(b->by_tick.n == 0);
     pthread_cond_signal(&b->changed);
     pthread_cond_broadcast(&b->query_ended);
     kap_unlock(&b->lock);

@@ -11,11 +11,11 @@
 #include "inputs/batch/impl.h"
 
 #include "base/daemon/problems.h"
+#include "base/logging/invariant.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "stream/engine/ordered_input.h"
 
-#include <assert.h>
 #include <limits.h>
 
 /* Interval of the watcher's checks. A failing store or a change of the clock is noticed within this time. */
@@ -83,7 +83,7 @@ void batch_cancel_tick(struct scheduled_query *a)
 static void schedule_tick(struct scheduled_query *a, int64_t tick_ns, int64_t due_ns)
 {
     struct kap_batches *b = a->owner;
-    assert(!a->query);
+    KAP_INVARIANT(!a->query);
     batch_cancel_tick(a);
     a->tick_ns = tick_ns;
     a->due_ns = due_ns;
@@ -390,7 +390,7 @@ enum kap_status batch_start_threads(struct kap_batches *b, struct kap_error *err
 
 void batch_free_schedule(struct kap_batches *b)
 {
-    assert(b->is_halted);
+    KAP_INVARIANT(b->is_halted);
     if (b->has_watcher)
         kap_thread_join(b->watcher);
     kap_pool_free(b->pool);

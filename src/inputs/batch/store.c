@@ -2,6 +2,7 @@
  * explains the rules and terms. */
 #include "inputs/batch/store.h"
 
+#include "base/logging/invariant.h"
 #include "base/memory/mem.h"
 #include "net/http/client.h"
 
@@ -75,7 +76,7 @@ static void note_failure(struct kap_store_limiter *g, struct kap_store_attempts 
 
 void kap_store_end_query(struct kap_store_limiter *g, struct kap_store_attempts *q, enum kap_store_outcome outcome)
 {
-    assert(g->running > 0);
+    KAP_INVARIANT(g->running > 0);
     g->running--;
     g->has_probe &= !q->is_probe;
     if (outcome == KAP_STORE_FAILED)

@@ -8,6 +8,7 @@
  * about itself (base/daemon/problems.h). */
 #include "inputs/scraping/scraper.h"
 
+#include "base/logging/invariant.h"
 #include "base/network/address.h"
 #include "base/time/duration.h"
 #include "base/containers/heap.h"
@@ -22,7 +23,6 @@
 #include "config/http_client.h"
 #include "inputs/scraping/prometheus.h"
 
-#include <assert.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -147,7 +147,7 @@ static void report_job(const struct job *j)
 
 static void set_health(struct target *t, enum health health)
 {
-    assert(t->job->targets[t->health] > 0);
+    KAP_INVARIANT(t->job->targets[t->health] > 0);
     t->job->targets[t->health]--;
     t->job->targets[health]++;
     t->health = health;

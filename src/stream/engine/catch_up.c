@@ -14,6 +14,7 @@
  * series. */
 #include "stream/engine/catch_up.h"
 
+#include "base/logging/invariant.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/activity.h"
@@ -192,7 +193,7 @@ static void feed_retained(struct kap_feeder *f)
     for (size_t i = 0; i < f->nretained; i++) {
         struct kap_input *in = f->retained[i];
         struct kap_past_entry entry = { .at = in->at, .is_read = true, .points = in->batch };
-        assert(in->logged_ns > f->pass->position_ns);
+        KAP_INVARIANT(in->logged_ns > f->pass->position_ns);
         entry.at.position_ns = in->logged_ns;
         feed_entry(f, &entry);
         atomic_fetch_sub(&w->queued_bytes, in->bytes);
@@ -244,7 +245,7 @@ static void await_step(struct pass *p)
 /* Sends a step to each worker that has tasks in this pass, without waiting. */
 static void send_step(struct pass *p, void (*step)(struct kap_feeder *f))
 {
-    assert(p->nsteps_running == 0);
+    KAP_INVARIANT(p->nsteps_running == 0);
     for (struct kap_feeder *f = p->feeders; f < p->feeders + p->engine->nworkers; f++) {
         if (!f->tasks)
             continue;
