@@ -4,6 +4,7 @@ programs = {
     'kapacitor': [
         'main.c',
         'show.c',
+        'site_config.c',
         'syntax.c',
         'admin/audit.c',
         'admin/server_commands.c',

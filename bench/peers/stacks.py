@@ -94,7 +94,8 @@ class Kapacitor(Stack):
 
     def programs(self, node: int, folder: Path) -> Programs:
         here = address(node)
-        config = f'''hostname = "{here}"
+        config = f'''edition = "0.6"
+hostname = "{here}"
 data_dir = "{folder}/data"
 [http]
 bind-address = "{here}:9092"

@@ -15,6 +15,7 @@
 #include "client/flags.h"
 #include "config/config.h"
 #include "config/definitions/users.h"
+#include "config/editions.h"
 #include "config/toml.h"
 #include "init_certificates.h"
 
@@ -53,6 +54,8 @@ struct init {
     /* The members of the run in `from`. */
     const char **former_members;
     size_t nformer_members;
+    /* The configuration of one of these members, or NULL if there is none. */
+    const struct kap_toml *former_config;
     const char *secret, *password;
     /* The contents of the files in `certificates` and `keys`. */
     struct key_pair *given_pairs;
@@ -121,6 +124,7 @@ static enum kap_status inherit_options(struct init *in, const char *member, stru
     struct kap_toml *root = NULL;
     KAP_TRY(read_file(in, path, &text, err));
     KAP_TRY(kap_toml_parse(kap_str(text), path, in->arena, &root, err));
+    in->former_config = root;
     set_default(&in->admin, find_text(in, root, "auth", "first-admin"));
     set_default(&in->data_dir, find_text(in, root, NULL, "data_dir"));
     const char *certificate = find_text(in, root, "http", "https-certificate");
@@ -348,8 +352,32 @@ static const char *list_members(const struct init *in, const char *before, const
     return kap_arena_str(in->arena, kap_buf_str(&list)).p;
 }
 
+/* Returns the edition of the former members, which is empty if they have none. A new site gets the latest one. */
+static const char *choose_edition(const struct init *in)
+{
+    const char *edition = in->former_config ? find_text(in, in->former_config, NULL, "edition")
+                                            : kap_edition_names[KAP_EDITIONS - 1];
+    return edition ? edition : "";
+}
+
+/* Appends the keys of the editions that the former members set in a section, because a new member must raise the same
+ * alerts as they do. */
+static void write_former_keys(const struct init *in, const char *section, struct kap_buf *out)
+{
+    const struct kap_toml *table = in->former_config ? kap_toml_get(in->former_config, kap_str(section)) : NULL;
+    for (const struct kap_edition_default *row = kap_edition_defaults; table && row->key; row++) {
+        const struct kap_toml *value = kap_toml_get(table, kap_str(row->key));
+        if (!value || strcmp(row->section, section) != 0)
+            continue;
+        kap_buf_addf(out, "  %s = ", row->key);
+        kap_config_print_value(out, value);
+        kap_buf_addc(out, '\n');
+    }
+}
+
 /* Appends a section with its `settings`, and with the other keys that the packaged configuration sets. */
-static void write_section(const struct kap_section *section, const struct setting *settings, struct kap_buf *out)
+static void write_section(const struct init *in, const struct kap_section *section, const struct setting *settings,
+                          struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
     const char *indent = section->name[0] ? "  " : "";
@@ -363,6 +391,7 @@ static void write_section(const struct kap_section *section, const struct settin
         if (is_needed)
             kap_buf_addf(&keys, "%s%s = %s\n", indent, p->option, p->sample);
     }
+    write_former_keys(in, section->name, &keys);
     if (keys.n && section->name[0])
         kap_buf_addf(out, section->is_repeatable ? "\n[[%s]]\n" : "\n[%s]\n", section->name);
     kap_buf_add(out, kap_buf_str(&keys));
@@ -373,6 +402,7 @@ static const char *make_configuration(const struct init *in, const char *member)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const char *console_url = in->console_url ? in->console_url : list_members(in, "https://", ":9092", ",");
     const struct setting settings[] = {
+        { "", "edition", quote_toml(in, choose_edition(in)) },
         { "", "hostname", quote_toml(in, member) },
         { "", "data_dir", quote_toml(in, in->data_dir) },
         { "http", "auth-enabled", "true" },
@@ -390,7 +420,7 @@ static const char *make_configuration(const struct init *in, const char *member)
     };
     kap_buf_adds(&text, "# Written by `kapacitord init`. docs/reference/configuration.md lists all keys.\n");
     for (const struct kap_section *const *section = kap_config_sections; *section; section++)
-        write_section(*section, settings, &text);
+        write_section(in, *section, settings, &text);
     return kap_arena_str(in->arena, kap_buf_str(&text)).p;
 }
 

@@ -6,6 +6,7 @@
 #include "base/memory/mem.h"
 #include "base/network/address.h"
 #include "base/text/text.h"
+#include "config/editions.h"
 #include "config/internal.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
@@ -210,6 +211,19 @@ static void isolate_shadow_server(struct kap_config *c)
     cluster->advertise_address = rpc->advertise_address = KAP_STR("127.0.0.1:0");
 }
 
+/* Returns a copy of the file's top-level table with only the entries in the NULL-terminated list `names`. */
+static struct kap_toml *select_entries(const struct kap_toml *root, const char *const *names, struct kap_arena *arena)
+{
+    struct kap_toml *selected = KAP_ARENA_NEW(arena, struct kap_toml);
+    selected->kind = KAP_TOML_TABLE;
+    selected->pairs = KAP_ARENA_ARRAY(arena, struct kap_toml_pair, root->npairs + 1);
+    for (size_t i = 0; i < root->npairs; i++)
+        for (const char *const *name = names; *name; name++)
+            if (kap_str_is_nocase(root->pairs[i].key, *name))
+                selected->pairs[selected->npairs++] = root->pairs[i];
+    return selected;
+}
+
 /* Fills the registered sections from all sources, and validates the result. */
 static enum kap_status load_sections(struct kap_config *c, const struct kap_config_args *args, struct kap_error *err)
 {
@@ -221,11 +235,14 @@ static enum kap_status load_sections(struct kap_config *c, const struct kap_conf
             return kap_wrap(err, "configuration file");
         KAP_TRY(kap_toml_parse(kap_buf_str(&text), c->path, c->arena, &root, err));
     }
+    if (args->only_names)
+        root = select_entries(root, args->only_names, c->arena);
     kap_config_add_element(c, kap_config_find_section(c, KAP_STR("")));
     KAP_TRY(kap_config_read(c, root, err));
     if (c->path == NULL)
         use_home_directories(c);
     KAP_TRY(kap_config_apply_environment(c, err));
+    KAP_TRY(kap_config_apply_edition(c, err));
     apply_flags(c, args);
     isolate_shadow_server(c);
     kap_config_note_bad_hostname(c);

@@ -1,6 +1,6 @@
 /* The server's configuration (kapacitor.conf). It is loaded at the start and at SIGHUP from these sources, of which the
- * later ones win: the defaults, the TOML file, environment variables, and the command line. Changes made through the
- * API ("overrides") are applied on top of that, and result in a new configuration.
+ * later ones win: the defaults, the edition (editions.h), the TOML file, environment variables, and the command line.
+ * Changes made through the API ("overrides") are applied on top of that, and result in a new configuration.
  *
  * Terms:
  * - A section is a plain struct with a table of properties (struct kap_prop), each of which describes one key. The
@@ -80,6 +80,8 @@ struct kap_config_args {
     const struct kap_section *const *sections;
     /* Notes about unknown keys, sections and variables, or about a bad hostname, make the load fail. */
     bool strict;
+    /* NULL-terminated list of the top-level keys and sections to read from the file. If NULL, all are read. */
+    const char *const *only_names;
 };
 
 /* A finding about a configuration that is nevertheless usable. */
@@ -110,6 +112,8 @@ void kap_config_print(const struct kap_config *c, struct kap_buf *out);
 /* Like kap_config_print(), but a secret that was read from a file is printed as KEY-file = PATH. This is the output of
  * `kapacitord config`. */
 void kap_config_print_with_paths(const struct kap_config *c, struct kap_buf *out);
+/* Appends a single value as TOML. */
+void kap_config_print_value(struct kap_buf *out, const struct kap_toml *v);
 /* Calls `fn` for each key whose value differs between `a` and `b`, except in overridable sections. If the number of a
  * section's elements differs, `fn` is called with the key "". Both configurations must have the same list of
  * sections. */
@@ -165,6 +169,7 @@ void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind
 /* The keys before the first section. Here and in the structs below, each field holds the key of the same name, and an
  * unset string is empty instead of NULL. */
 struct kap_config_root {
+    struct kap_str edition;
     /* Name under which others reach this server. */
     struct kap_str hostname;
     /* Directory of all data. The server does not start if it is empty. */
@@ -280,6 +285,8 @@ struct kap_config_alert {
     /* What people are sent where no user has written a text: "report", "single-report" or "classic". If it is empty,
      * the site's origin decides (server/site_origin.h). */
     struct kap_str default_texts;
+    /* "notify" or "text". If it is empty, the site's origin decides. */
+    struct kap_str mentions_in_data;
     /* Limits of the alert history. A size of 0 bytes disables the history, and an age of 0 means no limit. */
     int64_t history_size, history_age_ns;
 };
@@ -296,7 +303,7 @@ struct kap_config_task {
     int64_t memory_budget; /* Bytes from which a task refuses new groups. With 0, tasks share the machine's memory. */
     bool fill;             /* Stream tasks are backfilled with past points from the input log and InfluxDB. */
     int64_t max_point_age_ns;
-    bool keep_level_on_error, fill_absent_counts, follow_hosts;
+    bool keep_level_on_error, fill_absent_counts, follow_hosts, end_vanished_alerts;
     int64_t forget_groups_after_ns; /* Time without data after which a group's state is deleted; 0 means never. */
 };
 

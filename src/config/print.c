@@ -51,7 +51,7 @@ static void print_strings(struct kap_buf *out, const struct kap_strings *list)
     kap_buf_addc(out, ']');
 }
 
-static void print_toml(struct kap_buf *out, const struct kap_toml *v)
+void kap_config_print_value(struct kap_buf *out, const struct kap_toml *v)
 {
     switch (v->kind) {
     case KAP_TOML_STRING: print_string(out, v->s); break;
@@ -63,7 +63,7 @@ static void print_toml(struct kap_buf *out, const struct kap_toml *v)
         kap_buf_addc(out, '[');
         for (size_t i = 0; i < v->nitems; i++) {
             kap_buf_adds(out, i ? ", " : "");
-            print_toml(out, v->items[i]);
+            kap_config_print_value(out, v->items[i]);
         }
         kap_buf_addc(out, ']');
         break;
@@ -73,7 +73,7 @@ static void print_toml(struct kap_buf *out, const struct kap_toml *v)
             kap_buf_adds(out, i ? ", " : " ");
             print_string(out, v->pairs[i].key);
             kap_buf_adds(out, " = ");
-            print_toml(out, v->pairs[i].value);
+            kap_config_print_value(out, v->pairs[i].value);
         }
         kap_buf_adds(out, v->npairs ? " }" : "}");
         break;
@@ -100,7 +100,7 @@ void kap_config_print_key(struct kap_buf *out, const struct kap_prop *p, const v
         break;
     case KAP_PROP_STRINGS:
     case KAP_PROP_STRINGS_ADD: print_strings(out, at); break;
-    case KAP_PROP_CALL: print_toml(out, given); break;
+    case KAP_PROP_CALL: kap_config_print_value(out, given); break;
     case KAP_PROP_LAMBDA:
     case KAP_PROP_VALUES:
     case KAP_PROP_END: break;

@@ -18,11 +18,16 @@
 
 static void root_init(void *config)
 {
-    *(struct kap_config_root *)config = (struct kap_config_root){ .hostname = KAP_STR("localhost"),
+    *(struct kap_config_root *)config = (struct kap_config_root){ .edition = KAP_STR(""),
+                                                                  .hostname = KAP_STR("localhost"),
                                                                   .data_dir = KAP_STR(""),
                                                                   .default_retention_policy = KAP_STR("") };
 }
 static const struct kap_prop root_props[] = {
+    /* Upgrades replace the packaged file, so its edition must stay the same in all later releases. */
+    SET(STRING, struct kap_config_root, edition, "edition", "\"0.6\"",
+        "Selects the recommended defaults of that release, which single keys override. No upgrade changes them. Give "
+        "all members the same edition."),
     SET(STRING, struct kap_config_root, hostname, "hostname", "\"localhost\"",
         "Name or address under which clients, InfluxDB and other members reach this server."),
     SET(STRING, struct kap_config_root, data_dir, "data_dir", "\"/var/lib/kapacitor\"",
@@ -86,7 +91,7 @@ static const struct kap_prop http_props[] = {
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
         "Require credentials. Create an admin first: see docs/operation/security.md."),
     KEY(BOOL, struct kap_config_http, log_enabled, "log-enabled", "Log each request."),
-    SET(BOOL, struct kap_config_http, log_accepted_writes, "log-accepted-writes", "false",
+    KEY(BOOL, struct kap_config_http, log_accepted_writes, "log-accepted-writes",
         "With log-enabled, log successful writes too. false: only writes that fail."),
     KEY(BOOL, struct kap_config_http, write_tracing, "write-tracing", "Log the body of each write at level DEBUG."),
     KEY(BOOL, struct kap_config_http, pprof_enabled, "pprof-enabled", "Return CPU profiles at /debug/pprof."),
@@ -100,7 +105,7 @@ static const struct kap_prop http_props[] = {
     KEY(INT, struct kap_config_http, max_write_bytes, "max-write-size",
         "Largest body of a write, uncompressed, in bytes."),
     KEY(INT, struct kap_config_http, max_connections, "max-connections", "Largest number of concurrent connections."),
-    SET(INT, struct kap_config_http, max_header_bytes, "max-header-size", "12288",
+    KEY(INT, struct kap_config_http, max_header_bytes, "max-header-size",
         "Largest size of the URL and headers of a request: a number of bytes from 8192 to 1048576. Each connection "
         "takes a little more memory than this. With user-header, a value below 32768 counts as 32768."),
     END,
@@ -327,6 +332,7 @@ static void alert_init(void *config)
                                                                     .resolve_timeout_ns = 5 * KAP_MINUTE,
                                                                     .answer_links = true,
                                                                     .default_texts = KAP_STR(""),
+                                                                    .mentions_in_data = KAP_STR(""),
                                                                     .history_size = 64 << 20,
                                                                     .history_age_ns = 30 * 24 * KAP_HOUR };
 }
@@ -350,7 +356,7 @@ static const struct kap_prop alert_props[] = {
         "never."),
     KEY(DURATION, struct kap_config_alert, resolve_timeout_ns, "resolve-timeout",
         "An alert that is posted to /api/v2/alerts without endsAt ends after this time, unless it is posted again."),
-    SET(INT, struct kap_config_alert, single_messages, "single-messages", "3",
+    KEY(INT, struct kap_config_alert, single_messages, "single-messages",
         "Messages about single alerts that mail and chats get within 10 s, up to 32. More alerts are one message. 0: "
         "no "
         "limit."),
@@ -361,6 +367,9 @@ static const struct kap_prop alert_props[] = {
         "What mail, chats and push messages say where you have written no text: \"report\", \"single-report\" for "
         "plain lists of several alerts as in 0.4.0, or \"classic\" for the texts of InfluxData's Kapacitor. Default: "
         "report for a new site, else the texts that it had. Must be equal on all members."),
+    KEY(STRING, struct kap_config_alert, mentions_in_data, "mentions-in-data",
+        "Whether @name in a tag, field or label notifies that person or group in a chat: \"notify\" or \"text\". Data "
+        "never notify a whole channel. Default: notify for a site that began with 0.4.0 or earlier, else text."),
     KEY(INT, struct kap_config_alert, history_size, "history-size",
         "Disk space for the history of alerts and notifications, in bytes. Texts and copies of other members need up "
         "to 7/8 of it in addition. 0: no history."),
@@ -376,6 +385,8 @@ static enum kap_status check_alert(const void *config, struct kap_error *err)
     if (c->default_texts.n && !kap_str_is(c->default_texts, "report") && !kap_str_is(c->default_texts, "classic") &&
         !kap_str_is(c->default_texts, "single-report"))
         return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\", \"single-report\" or \"classic\"");
+    if (c->mentions_in_data.n && !kap_str_is(c->mentions_in_data, "notify") && !kap_str_is(c->mentions_in_data, "text"))
+        return kap_fail(err, KAP_EINVAL, "mentions-in-data must be \"notify\" or \"text\"");
     return KAP_OK;
 }
 static const struct kap_section alert_section = { .name = "alert",
@@ -407,7 +418,8 @@ static const struct kap_section storage_section = { .name = "storage",
 static void task_init(void *config)
 {
     *(struct kap_config_task *)config = (struct kap_config_task){ .dir = KAP_STR("./tasks"),
-                                                                  .snapshot_interval_ns = KAP_MINUTE };
+                                                                  .snapshot_interval_ns = KAP_MINUTE,
+                                                                  .end_vanished_alerts = true };
 }
 static const struct kap_prop task_props[] = {
     KEY(STRING, struct kap_config_task, dir, "dir", "Accepted, without effect."),
@@ -419,19 +431,20 @@ static const struct kap_prop task_props[] = {
     KEY(DURATION, struct kap_config_task, forget_groups_after_ns, "forget-groups-after",
         "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
         "never."),
-    SET(BOOL, struct kap_config_task, follow_hosts, "follow-hosts", "true",
-        "Alerts follow a host whose tags change, and end when their volume, unit or URL has had no data for an hour "
-        "while its host reports."),
-    SET(BOOL, struct kap_config_task, fill, "fill", "true",
+    KEY(BOOL, struct kap_config_task, follow_hosts, "follow-hosts", "Alerts follow a host whose tags change."),
+    KEY(BOOL, struct kap_config_task, end_vanished_alerts, "end-vanished-alerts",
+        "With follow-hosts, an alert ends when its volume, unit or URL has had no data for an hour while its host "
+        "reports. That also ends the alert of a thing that is silent because it is broken."),
+    KEY(BOOL, struct kap_config_task, fill, "fill",
         "Fill the windows of stream tasks that begin, or have missed data, with the past from the input log and "
         "InfluxDB."),
-    SET(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error", "true",
+    KEY(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error",
         "A point for which no condition of an alert can be evaluated leaves its level as it is: the default of "
         "keepLevelOnError()."),
-    SET(DURATION, struct kap_config_task, max_point_age_ns, "max-point-age", "\"1h0m0s\"",
+    KEY(DURATION, struct kap_config_task, max_point_age_ns, "max-point-age",
         "A point that is older by this than the newest of its series changes no alert: the default of maxAge() of from "
         "nodes that serve only alerts. 0s: no limit."),
-    SET(BOOL, struct kap_config_task, fill_absent_counts, "fill-absent-counts", "true",
+    KEY(BOOL, struct kap_config_task, fill_absent_counts, "fill-absent-counts",
         "A series that a query no longer returns counts as 0: the default of fillAbsent() of queries that count, and "
         "serve only alerts."),
     END,
@@ -490,8 +503,7 @@ static void logging_init(void *config)
 static const struct kap_prop logging_props[] = {
     KEY(STRING, struct kap_config_logging, file, "file", "\"STDERR\", \"STDOUT\" or the path of a file."),
     KEY(STRING, struct kap_config_logging, format, "format", "\"logfmt\", or \"json\" for an object on each line."),
-    SET(STRING, struct kap_config_logging, level, "level", "\"INFO\"",
-        "\"DEBUG\", \"INFO\", \"WARN\", \"ERROR\" or \"OFF\"."),
+    KEY(STRING, struct kap_config_logging, level, "level", "\"DEBUG\", \"INFO\", \"WARN\", \"ERROR\" or \"OFF\"."),
     END,
 };
 static enum kap_status check_logging(const void *config, struct kap_error *err)

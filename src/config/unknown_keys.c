@@ -58,6 +58,12 @@ void kap_config_note_unknown_key(struct kap_config *c, const struct kap_section 
 {
     if (is_outdated(def, pair->key))
         return;
+    /* A line that is appended to a file lands in its last section. */
+    if (kap_str_is_nocase(pair->key, "edition")) {
+        kap_config_add_note(c, KAP_LOG_WARN, "%s:%d:%d: %s has no effect: write it before the first section", c->path,
+                            pair->line, pair->column, kap_config_describe_key(c, def, pair->key));
+        return;
+    }
     const char *names[256];
     size_t n = 0;
     for (const struct kap_prop *p = def->props; p->kind != KAP_PROP_END && n < KAP_COUNT(names); p++) {

@@ -5,7 +5,7 @@
  * The process ends within 45 s, whatever other programs do. A second timer enforces two deadlines:
  *
  * 1. After CANCEL_WAITS_NS, all waits for endpoints, members and user-defined functions fail (base/daemon/stopping.h).
- * The stop then continues in its normal order.
+ *    The stop then continues in its normal order.
  * 2. After ABANDON_NS, the stop hangs in something that cannot be cancelled, such as a file system, and is abandoned.
  *    Its remaining steps are not taken, so nothing more is freed. Rescue threads store checkpoints, outbox and queues,
  *    and the process exits. */

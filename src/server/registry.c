@@ -36,7 +36,7 @@ struct kap_node_defaults kap_node_defaults_from_config(const struct kap_config *
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
     struct kap_node_defaults d = { task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts,
-                                   task->follow_hosts, task->forget_groups_after_ns };
+                                   task->follow_hosts,     task->end_vanished_alerts, task->forget_groups_after_ns };
     d.prometheus = kap_config_elements(config, "prometheus", &d.nprometheus);
     return d;
 }

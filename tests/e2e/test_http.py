@@ -65,11 +65,11 @@ class WithServer(unittest.TestCase):
 
 class RequestLog(unittest.TestCase):
     def test_the_packaged_configuration_logs_only_writes_that_fail(self):
-        packaged = ''.join(re.findall(r'(?m)^log-.*\n', (ROOT / 'etc/kapacitor.conf').read_text()))
-        for keys, statuses in ((packaged, ['400']), ('', ['204', '400'])):
-            with Cluster(BUILD, ('serverA',)) as cluster:
+        packaged = re.search(r'(?m)^edition = "(.+?)"', (ROOT / 'etc/kapacitor.conf').read_text())[1]
+        for edition, statuses in ((packaged, ['400']), ('', ['204', '400'])):
+            with Cluster(BUILD, ('serverA',), edition=edition) as cluster:
                 server = cluster.members[0]
-                server.config.write_text(server.config.read_text().replace('log-enabled = false', keys))
+                server.config.write_text(server.config.read_text().replace('log-enabled = false', ''))
                 server.start()
                 paths = ('/write?db=d', '/kapacitor/v1/write?db=d', '/api/v2/write?bucket=d', '/api/v3/write_lp?db=d')
                 for path in paths:

@@ -24,6 +24,7 @@
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/tick/tick.h"
+#include "site_config.h"
 #include "stream/nodes/alert/missing_data_warnings.h"
 #include "tasks/files.h"
 
@@ -36,7 +37,7 @@ static struct {
     const char *vars;
     const char *pipeline;
     const char *config;
-    struct kap_node_defaults defaults; /* The defaults for nodes from the configuration in -config. */
+    struct kap_node_defaults defaults; /* The defaults for nodes from -config, or else from the site. */
     bool strict, is_template;
 } options;
 
@@ -394,11 +395,23 @@ static void check_single_script(struct check_run *r, const char *path)
     kap_buf_done(&f.text);
 }
 
+/* Takes the defaults for nodes from the site of a file or directory. */
+static void use_site_defaults(struct check_run *r, const char *path)
+{
+    struct site_config site = { 0 };
+    struct kap_error err;
+    if (site_config_find(path, &site, &err) != KAP_OK)
+        report_file(r, path, true, err.msg);
+    options.defaults = site.defaults;
+}
+
 /* Checks each file or directory. Returns the exit code, which is 1 if there was an error. */
 static int check_paths(struct check_run *r, char **paths, size_t n)
 {
     struct stat info;
     for (size_t i = 0; i < n; i++) {
+        if (!options.config)
+            use_site_defaults(r, paths[i]);
         if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
             check_directory(r, paths[i]);
         else if (is_yaml_or_json(paths[i]) || kap_rule_file_has_extension(paths[i]))
@@ -431,7 +444,8 @@ static int run_check(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &options.config,
-      "A kapacitor.conf: warn of services and of options of [task] that it lacks." },
+      "A kapacitor.conf: warn of services and of options of [task] that it lacks. Default: the edition of the nearest "
+      "kapacitor.conf." },
     { KAP_FLAG_STRING, "pipeline", &options.pipeline, "Show the pipeline of each valid file: dot or json." },
     { KAP_FLAG_BOOL, "strict", &options.strict, "Warnings are errors." },
     { KAP_FLAG_BOOL, "template", &options.is_template, "The files are templates: vars need no values." },

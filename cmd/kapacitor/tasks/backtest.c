@@ -3,6 +3,7 @@
  * A "rule" is a TICKscript with its vars, from a file or from a task on the server. It can be compared with a second
  * rule on the same data. With -data the backtest runs in this process on a file of points; otherwise the server runs
  * it. The argument may also be a Prometheus "rule file", whose alerting rules are then backtested one by one. */
+#include "site_config.h"
 #include "tasks/offline/backtest/backtest.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
@@ -24,6 +25,7 @@ enum { EXIT_INVALID = 1, EXIT_TOO_MANY_NOTIFICATIONS = 2 };
 
 static struct {
     const char *last, *from, *to, *compare, *values, *show, *long_duration, *data, *influxdb, *at_most, *vars, *alert;
+    const char *config;
     bool refresh;
     struct kap_flag_list dbrps;
 } options;
@@ -230,6 +232,22 @@ static enum kap_status read_rules(struct kap_client *c, const char *first, struc
     b->dbrps = r->dbrps;
     b->ndbrps = r->ndbrps;
     return KAP_OK;
+}
+
+/* --- Running in this process --- */
+
+/* Runs the backtest with the settings of -config, or else of the site that the argument `rule` is in. The caller owns
+ * `*ret`. */
+static enum kap_status run_locally(struct kap_backtest b, const char *rule, json_t **ret, struct kap_error *err)
+{
+    struct site_config site;
+    KAP_TRY(options.config ? site_config_read(options.config, &site, err)
+                           : site_config_find(is_task_id(rule) ? "." : rule, &site, err));
+    struct kap_registry registry = *b.registry;
+    registry.defaults = site.defaults;
+    b.registry = &registry;
+    b.single_messages = site.single_messages;
+    return kap_backtest_run(&b, ret, err);
 }
 
 /* --- Running on the server --- */
@@ -474,6 +492,8 @@ static const char *check_flags(int64_t *at_most, int64_t *long_ns)
     if (options.show && strcmp(options.show, "lost") != 0 && strcmp(options.show, "new") != 0 &&
         strcmp(options.show, "all") != 0)
         return "-show must be lost, new or all.";
+    if (options.config && !options.data)
+        return "-config needs -data. Without it, the server runs the backtest with its own configuration.";
     return NULL;
 }
 
@@ -505,7 +525,7 @@ static int run_backtest(struct kap_client *c, const struct kap_command *self, ch
     if (st == KAP_OK)
         st = read_rules(c, args[0], &rules, &b, &err);
     if (st == KAP_OK)
-        st = b.data ? kap_backtest_run(&b, &result, &err) : run_on_server(c, &b, &rules, &result, &err);
+        st = b.data ? run_locally(b, args[0], &result, &err) : run_on_server(c, &b, &rules, &result, &err);
     const int code = st == KAP_OK ? show_result(result, at_most) : print_error(&err, rules.scripts);
     free_rules(&rules);
     return code;
@@ -514,6 +534,9 @@ static int run_backtest(struct kap_client *c, const struct kap_command *self, ch
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "data", &options.data,
       "A recording (*.srpl, *.brpl) or a file of line protocol, plain or in gzip." },
+    { KAP_FLAG_STRING, "config", &options.config,
+      "With -data, a kapacitor.conf whose edition, [task] and [alert] apply. Default: the edition of the nearest "
+      "kapacitor.conf." },
     { KAP_FLAG_STRING, "from", &options.from,
       "Only data from this time on: 2026-12-20, \"2026-12-20 14:30\" (UTC) or RFC 3339." },
     { KAP_FLAG_STRING, "to", &options.to, "Only data before this time." },

@@ -9,6 +9,7 @@
 #include "server/registry.h"
 #include "server/udf.h"
 #include "alerts/handlers/handlers.h"
+#include "site_config.h"
 #include "tasks/offline/test/task_test.h"
 
 #include <dirent.h>
@@ -94,6 +95,21 @@ static const char *plural(size_t n)
     return n == 1 ? "" : "s";
 }
 
+/* Runs the cases of one file with the configuration in -config, or else with the settings of the file's site. */
+static enum kap_status run_cases(const char *path, struct kap_buf *out, struct kap_task_test_result *ret,
+                                 struct kap_error *err)
+{
+    struct kap_registry registry = *options.registry;
+    struct kap_task_test_options for_file = options;
+    if (!config_path) {
+        struct site_config site;
+        KAP_TRY(site_config_find(path, &site, err));
+        registry.defaults = site.defaults;
+        for_file.registry = &registry;
+    }
+    return kap_task_test_run_file(path, &for_file, out, ret, err);
+}
+
 /* Runs the cases of one file, prints the outcome, and adds the counts to `total`. Returns false if the file itself is
  * broken, as opposed to having cases that fail. */
 static bool run_test_file(const char *path, struct kap_task_test_result *total)
@@ -102,7 +118,7 @@ static bool run_test_file(const char *path, struct kap_task_test_result *total)
     struct kap_task_test_result r = { 0 };
     struct kap_error err;
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    const enum kap_status st = kap_task_test_run_file(path, &options, &out, &r, &err);
+    const enum kap_status st = run_cases(path, &out, &r, &err);
     fputs(kap_buf_str(&out).p, stdout);
     fflush(stdout);
     total->passed += r.passed;
@@ -179,7 +195,8 @@ static int run_tests(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &config_path,
-      "A kapacitor.conf: the scripts may use its UDFs, and get its defaults of [task]." },
+      "A kapacitor.conf: the scripts may use its UDFs, and get its defaults of [task]. Default: the edition of the "
+      "nearest kapacitor.conf." },
     { KAP_FLAG_STRING, "run", &options.run, "Only the cases whose names match this pattern (shell style)." },
     { KAP_FLAG_BOOL, "show", &options.show, "Print the results of each case, in the form of 'expect'." },
     { KAP_FLAG_BOOL, "update", &options.update, "Replace the expectations in the files by the results." },

@@ -251,6 +251,14 @@ struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o)
     return kap_str(atomic_load(&o->has_single_report_entry) ? "single-report" : "report");
 }
 
+struct kap_str kap_overrides_get_mentions_in_data(const struct kap_overrides *o)
+{
+    const struct kap_config_alert *alert = kap_config_section(o->opt.base, "alert");
+    if (alert->mentions_in_data.n)
+        return alert->mentions_in_data;
+    return kap_str(atomic_load(&o->has_classic_entry) || atomic_load(&o->has_single_report_entry) ? "notify" : "text");
+}
+
 /* --- Updates from the API --- */
 
 /* One update, with the arguments of kap_overrides_update(). */

@@ -68,5 +68,7 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
 
 /* Returns the value of [alert] default-texts, by the configuration or else by these entries. Thread-safe. */
 struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o);
+/* Returns the value of [alert] mentions-in-data in the same way. Thread-safe. */
+struct kap_str kap_overrides_get_mentions_in_data(const struct kap_overrides *o);
 
 #endif

@@ -1,6 +1,6 @@
 /* Stores retirements of hosts (alerts/state/lifecycle/retirements.h) as definitions, in this form:
- *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z", "until":
- * "2027-01-01T10:10:00Z"}
+ *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z",
+ *    "until": "2027-01-01T10:10:00Z"}
  *
  * All functions are thread-safe, but storing blocks and must not be done on the control loop. */
 #ifndef KAP_CONFIG_DEFINITIONS_RETIREMENTS_H

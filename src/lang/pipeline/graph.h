@@ -31,6 +31,8 @@ struct kap_node_defaults {
     bool fill_absent_counts;
     /* Tasks notice that a group of a host was replaced or has vanished (stream/runtime/host_tracker.h). */
     bool follow_hosts;
+    /* With `follow_hosts`, the alert of a group that has vanished ends. */
+    bool end_vanished_alerts;
     /* Groups without data for this long are deleted. With 0 they are kept. */
     int64_t forget_groups_ns;
     /* The [[prometheus]] sections (lang/pipeline/prometheus_store.h), for `queryProm` nodes. They are borrowed. */

@@ -68,6 +68,7 @@ static void add_rule_settings(json_t *digests, const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
     add_task_key(digests, "follow-hosts", task->follow_hosts);
+    add_task_key(digests, "end-vanished-alerts", task->follow_hosts && task->end_vanished_alerts);
     add_task_key(digests, "forget-groups-after", task->forget_groups_after_ns);
     add_task_key(digests, "keep-level-on-error", task->keep_level_on_error);
     add_task_key(digests, "max-point-age", task->max_point_age_ns);
@@ -90,6 +91,7 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     for (const struct kap_handler_type *const *type = api->handler_types; *type; type++)
         kap_config_each_service_setting(config, (*type)->section, add_setting, digests);
     add_key(digests, "[alert]", "default-texts", kap_overrides_get_default_texts(api->overrides));
+    add_key(digests, "[alert]", "mentions-in-data", kap_overrides_get_mentions_in_data(api->overrides));
     add_rule_settings(digests, api->config);
     kap_sideload_each_folder(add_folder, digests);
     return digests;

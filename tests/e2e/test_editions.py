@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""The key `edition`, the commands that read it, and the promise that released defaults never change.
+
+released-defaults.toml is the output of `kapacitord config` of 0.5.0 for a file that names every section and sets no key.
+A release adds its new keys to that file, and never changes a value there or in the tables below.
+
+usage: test_editions.py BUILD
+"""
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import tomllib
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE))
+from cluster import EDITION, ROOT  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+EDITION_0_6 = {'edition': '0.6', 'task.follow-hosts': True, 'task.end-vanished-alerts': False, 'task.fill': True,
+               'task.keep-level-on-error': True, 'task.max-point-age': '1h0m0s', 'task.fill-absent-counts': True,
+               'alert.single-messages': 3, 'http.log-accepted-writes': False, 'logging.level': 'INFO'}
+PACKAGED = EDITION_0_6 | {'influxdb.name': 'localhost', 'influxdb.default': True}
+# A URL answers 503 and times out in turn. That is one event with the edition, and four without it.
+RULE = '''dbrp "d"."r"\nstream|from()|alert().id('a').message('m').crit(lambda: "code" >= 500).stateChangesOnly().topic('ops')\n'''
+POINTS = ''.join(f'http {"timeout=true" if i % 2 else "code=503i"} {i + 1}000000000\n' for i in range(4))
+
+
+def flatten_config(text):
+    """Returns the values of a configuration by "section.key", with the first element of each repeatable section."""
+    values = {}
+    for name, value in tomllib.loads(text).items():
+        section = value[0] if isinstance(value, list) and value else value
+        values |= {f'{name}.{key}': item for key, item in section.items()} if isinstance(section, dict) else {name: value}
+    return values
+
+
+class InFolder(unittest.TestCase):
+    tests_per_part = 10
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def save(self, name, text):
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / name).write_text(text)
+        return name
+
+    def run_program(self, program, *args, code=0, **variables):
+        done = subprocess.run([BUILD / 'cmd' / program, *args], cwd=self.folder, env=os.environ | variables, capture_output=True,
+                              text=True, timeout=60)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done
+
+
+class Defaults(InFolder):
+    def print_config(self, text, **options):
+        return self.run_program('kapacitord', 'config', '-config', self.save('test.conf', text), KAPACITOR_DATA_DIR='/data', **options)
+
+    def find_changes(self, text, **variables):
+        """Returns the values that differ from those of an empty file."""
+        plain = flatten_config(self.print_config('').stdout)
+        return {key: value for key, value in flatten_config(self.print_config(text, **variables).stdout).items() if plain[key] != value}
+
+    def test_released_defaults_and_editions_never_change(self):
+        text = (HERE / 'released-defaults.toml').read_text()
+        released = flatten_config(text)
+        implicit = self.print_config('').stdout
+        listed = ''.join(header for header in re.findall(r'(?m)^\[.*\n', text) if header not in implicit)
+        now = flatten_config(self.print_config(listed, KAPACITOR_PROMETHEUS_0_URLS_0='http://127.0.0.1:9090').stdout)
+        self.assertEqual({key: now.get(key) for key in released}, released)
+        self.assertEqual(self.find_changes('edition = "0.6"'), EDITION_0_6)
+        self.assertEqual(self.find_changes((ROOT / 'etc/kapacitor.conf').read_text()), PACKAGED)
+
+    def test_single_keys_override_the_edition(self):
+        expected = {key: value for key, value in EDITION_0_6.items() if key != 'task.fill'}
+        self.assertEqual(self.find_changes('[task]\nfill = false', KAPACITOR_EDITION='0.6'), expected)
+        self.assertEqual(self.find_changes('\ufeffEdition = "0.6 "\r\n', KAPACITOR_TASK_FILL='false'), expected | {'edition': '0.6 '})
+
+    def test_mistakes_are_named(self):
+        self.assertIn('test.conf:1:11: unknown edition "0.7": this release knows "0.6"', self.print_config('edition = "0.7"', code=1).stderr)
+        self.assertIn('KAPACITOR_EDITION: unknown edition "6"', self.print_config('', code=1, KAPACITOR_EDITION='6').stderr)
+        self.assertRegex(self.print_config('edition = 0.6', code=1).stderr, "'edition'.*string")
+        self.assertIn('before the first section', self.print_config('[[influxdb]]\nenabled = false\nedition = "0.6"').stderr)
+
+    def test_the_examples_of_the_manual_have_the_edition(self):
+        for page in [*ROOT.glob('docs/start/*.md'), *ROOT.glob('docs/guides/*.md'), *ROOT.glob('docs/examples/**/*.conf')]:
+            if re.search(r'(?m)^data_dir = ', page.read_text()):
+                self.assertIn(f'\nedition = "{EDITION}"', '\n' + page.read_text(), page)
+
+    def test_init_gives_a_new_site_the_edition_and_a_new_member_the_settings_of_its_site(self):
+        self.run_program('kapacitord', 'init', '-dir', 'first', 'a')
+        self.assertEqual(tomllib.loads((self.folder / 'first/a/kapacitor.conf').read_text())['edition'], EDITION)
+        self.save('first/a/kapacitor.conf', '[task]\nfollow-hosts = true\nmax-point-age = "2h"\n')
+        self.run_program('kapacitord', 'init', '-from', 'first', '-dir', 'second', 'a', 'b')
+        config = flatten_config((self.folder / 'second/b/kapacitor.conf').read_text())
+        self.assertEqual({key: value for key, value in config.items() if key in EDITION_0_6},
+                         {'edition': '', 'task.follow-hosts': True, 'task.max-point-age': '2h'})
+
+
+class Commands(InFolder):
+    def setUp(self):
+        super().setUp()
+        self.save('site/kapacitor.conf', 'edition = "0.6"\n[cluster]\nshared-secret-file = "/only/on/the/servers"\n')
+        self.save('site/tasks/url.tick', RULE)
+
+    def count_events(self, *args, **variables):
+        done = self.run_program('kapacitor', 'backtest', 'site/tasks/url.tick', '-data', self.save('points', POINTS), '-json', *args, **variables)
+        return json.loads(done.stdout)['rules'][0]['events']
+
+    def test_a_backtest_uses_the_site_or_the_named_file(self):
+        self.assertEqual(self.count_events(), 1)
+        self.assertEqual(self.count_events('-config', self.save('other.conf', '')), 4)
+        self.save('site/kapacitor.conf', 'edition = "0.6"\n[task]\nkeep-level-on-error = false\n')
+        self.assertEqual(self.count_events(), 4)
+        (self.folder / 'site/kapacitor.conf').unlink()
+        self.assertEqual([self.count_events(), self.count_events(KAPACITOR_EDITION='0.6')], [4, 1])
+
+    def test_a_site_without_an_edition_keeps_its_results(self):
+        for text in '{% if production %}', '[task]\nkeep-level-on-error = true\n':
+            self.save('site/kapacitor.conf', text)
+            self.assertEqual(self.count_events(), 4)
+        self.assertEqual(self.count_events('-config', 'site/kapacitor.conf'), 1)
+
+    def test_each_test_file_and_checked_script_uses_its_own_site(self):
+        for site in 'site', 'old':
+            self.save(f'{site}/tasks/url.tick', RULE)
+            self.save(f'{site}/tasks/load.tick', RULE.replace('from()', "from().measurement('system')").replace('code', 'load1'))
+            self.save(f'{site}/tasks/url.test.yaml', f'script: url.tick\ncases:\n- name: in turn\n  data: {json.dumps(POINTS)}\n'
+                      '  expect:\n    alerts: ""\n    errors: ""\n')
+        self.run_program('kapacitor', 'test', '-update', '.')
+        self.assertEqual([(self.folder / site / 'tasks/url.test.yaml').read_text().count(' a: m') for site in ('site', 'old')], [1, 4])
+        warnings = self.run_program('kapacitor', 'check', 'site', 'old').stderr
+        self.assertEqual(re.findall(r'(?m)^(\w+)/tasks/load.*keepLevelOnError', warnings), ['old'])
+
+    def test_a_wrong_or_misplaced_edition_is_reported(self):
+        self.save('site/kapacitor.conf', 'edition = "0.5"\n')
+        self.assertIn('unknown edition', self.run_program('kapacitor', 'check', 'site', code=1).stderr)
+        self.save('site/kapacitor.conf', '[http]\nedition = "0.6"\n')
+        self.assertIn('before the first section', self.run_program('kapacitor', 'check', 'site').stderr)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], '-v'])
