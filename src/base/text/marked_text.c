@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <stdlib.h>
+#include <strings.h>
 
 static bool is_word_byte(char c)
 {
@@ -12,6 +13,29 @@ static bool is_word_byte(char c)
 bool kap_text_is_inside_word(struct kap_str text, size_t i)
 {
     return i > 0 && i + 1 < text.n && is_word_byte(text.p[i - 1]) && is_word_byte(text.p[i + 1]);
+}
+
+/* Returns the index behind the entry of the NULL-terminated `list` that begins at index `i`, or 0 if none does. */
+static size_t skip_one_of(struct kap_str text, size_t i, const char *const *list)
+{
+    for (; *list; list++)
+        if (text.n - i >= strlen(*list) && strncasecmp(text.p + i, *list, strlen(*list)) == 0)
+            return i + strlen(*list);
+    return 0;
+}
+
+bool kap_text_has_channel_word(struct kap_str text, size_t i)
+{
+    static const char *const words[] = { "all", "channel", "here", "everyone", NULL };
+    const size_t end = i > 0 && is_word_byte(text.p[i - 1]) ? 0 : skip_one_of(text, i, words);
+    return end && (end == text.n || !is_word_byte(text.p[end]));
+}
+
+size_t kap_text_find_channel_mention(struct kap_str text, size_t i)
+{
+    static const char *const openings[] = { "@", "<!", "<users/", NULL };
+    const size_t word = text.p[i] == '@' || text.p[i] == '<' ? skip_one_of(text, i, openings) : 0;
+    return word && kap_text_has_channel_word(text, word) ? word : 0;
 }
 
 static void add_byte(struct kap_punctuation *set, struct kap_str text, size_t i)

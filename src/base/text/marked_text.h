@@ -1,6 +1,7 @@
 /* A marked text is a text that knows which of its bytes came from data, such as tag values, and which a template's
  * author wrote. Templates produce such texts (lang/template/marks.h), and base/text/escape_data.h escapes their data
- * for a destination. All markup consists of ASCII punctuation, so the marks of other bytes have no meaning.
+ * for a destination. All markup consists of ASCII punctuation, so the marks of other bytes have no meaning in a
+ * finished text.
  *
  * Ownership: texts are borrowed, and marks are in the given arena. Threads: the functions only touch their
  * arguments. */
@@ -22,6 +23,11 @@ struct kap_punctuation {
 
 /* Returns whether the byte at index `i` has a letter or digit on both sides, as in "used_percent". */
 bool kap_text_is_inside_word(struct kap_str text, size_t i);
+/* Returns whether a word by which chats address a whole channel, such as "here", begins at index `i`. */
+bool kap_text_has_channel_word(struct kap_str text, size_t i);
+/* If a mention of a whole channel begins at index `i`, such as "@all" or "<!here>", returns the index of its word.
+ * Otherwise returns 0. */
+size_t kap_text_find_channel_mention(struct kap_str text, size_t i);
 /* Adds the punctuation of a text to the set, except for a '_' inside a word, which is never markup. */
 void kap_punctuation_add_text(struct kap_punctuation *set, struct kap_str text);
 /* Does the same for those bytes of a text whose mark equals `is_data`. */

@@ -7,6 +7,7 @@
 #include "lang/template/functions.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 static bool is_string(struct kap_tvalue v)
 {
@@ -33,12 +34,24 @@ struct origins {
     struct kap_punctuation data, author;
 };
 
+/* The first letter of a word such as "here" is tracked like punctuation, because it turns an author's "@" into a
+ * mention of the whole channel. Both cases are added, as a function may change the case. */
+static void add_channel_words(struct kap_marked_text m, struct origins *all)
+{
+    for (size_t i = 0; i < m.text.n; i++) {
+        struct kap_punctuation *set = m.is_data[i] ? &all->data : &all->author;
+        if (kap_text_has_channel_word(m.text, i))
+            set->has[tolower((unsigned char)m.text.p[i])] = set->has[toupper((unsigned char)m.text.p[i])] = true;
+    }
+}
+
 static void add_origins(struct kap_tracker *t, struct kap_tvalue v, struct origins *all)
 {
     if (is_string(v)) {
         const struct kap_marked_text m = find_marks(t, v.s);
         kap_punctuation_add_marked(&all->data, m, true);
         kap_punctuation_add_marked(&all->author, m, false);
+        add_channel_words(m, all);
     }
     for (size_t i = 0; v.kind == KAP_T_LIST && i < v.list->n; i++)
         add_origins(t, v.list->v[i], all);
@@ -154,5 +167,10 @@ struct kap_marked_text kap_tracker_finish_output(struct kap_tracker *t, struct k
     const struct kap_marked_text m = kap_text_mark_all(kap_arena_str(t->arena, output), false, t->arena);
     memcpy(m.is_data, kap_buf_str(&t->output).p, t->output.n);
     kap_buf_done(&t->output);
+    for (size_t i = 0; i < m.text.n; i++) {
+        const size_t word = kap_text_find_channel_mention(m.text, i);
+        const bool is_address = m.text.p[i] == '@' && kap_text_is_inside_word(m.text, i);
+        m.is_data[i] |= word && m.is_data[word] && !is_address;
+    }
     return m;
 }

@@ -99,18 +99,19 @@ static const char *const markup_options[] = { "pretext", "footer", "preview", NU
 
 /* Writes the attachment with the event's text. Its `fallback` is what a phone's notification shows. Links do not work
  * there, so it has none. A report (the generated default text) is sent without Slack's formatting, mrkdwn, because that
- * has no escape for `*` and `_`. */
+ * has no escape for `*` and `_`. Sets `*ret_fallback`. */
 static enum kap_status write_attachment(struct kap_json *j, const struct options *o, const struct kap_handler_env *env,
-                                        const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
+                                        const struct kap_event *ev, struct kap_arena *arena,
+                                        struct kap_str *ret_fallback, struct kap_error *err)
 {
     const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_CHARS, arena);
     const struct kap_group_data *titled = !text.is_report && ev->group_data && ev->group_data->title.n ? ev->group_data
                                                                                                        : NULL;
     const struct kap_str body = titled ? kap_event_escape_text(ev, env, titled->text, escapes, arena) : text.whole;
     const struct kap_str preview = kap_or(o->preview, text.title);
-    const struct kap_str fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
+    *ret_fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
     kap_json_object(j);
-    kap_json_member_str(j, "fallback", fallback);
+    kap_json_member_str(j, "fallback", *ret_fallback);
     kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(get_level_color(ev->level))));
     if (titled)
         kap_json_member_str(j, "title", kap_event_escape_text(ev, env, titled->title, escapes, arena));
@@ -152,7 +153,8 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_array(j, "attachments");
     /* An announcement does not repeat the layout of its alert, which may have mentions. */
     const struct options plain = { .color = KAP_STR("#1d5fc2") };
-    KAP_TRY(write_attachment(j, kap_event_is_announcement(ev) ? &plain : o, env, ev, arena, err));
+    struct kap_str fallback;
+    KAP_TRY(write_attachment(j, kap_event_is_announcement(ev) ? &plain : o, env, ev, arena, &fallback, err));
     kap_json_array_end(j);
     kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
@@ -162,7 +164,9 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     /* A bot may lack the permission to set its icon and name, so empty ones are omitted. */
     else if (!c->token.n || icon.n)
         kap_json_member_str(j, "icon_emoji", icon);
-    kap_json_member_str(j, "text", KAP_STR(""));
+    /* The channel shows a reply without its attachments. */
+    const bool is_broadcast = c->token.n && kap_thread_find(env) && !kap_event_is_announcement(ev);
+    kap_json_member_str(j, "text", is_broadcast ? fallback : KAP_STR(""));
     if (!c->token.n || username.n)
         kap_json_member_str(j, "username", username);
     if (c->token.n)

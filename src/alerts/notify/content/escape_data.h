@@ -28,8 +28,13 @@
 /* Returns the marks of the texts of the event that a handler is sending. */
 struct kap_marked_texts kap_event_get_marks(const struct kap_event *ev, const struct kap_handler_env *env,
                                             struct kap_arena *arena);
-/* Returns `text` with the markup in the list `escapes` disabled where it is data. The text is the event's ID or
- * message, or the handler's rendered `title` or `text`. Any other text counts as data. */
+/* Returns the text with the markup in the list `escapes` disabled where it is data. The mention of one person or group
+ * stays if it comes from the site's own files, or if the site allows mentions in all data. */
+struct kap_str kap_event_escape_marked_text(const struct kap_event *ev, const struct kap_handler_env *env,
+                                            struct kap_marked_text m, const struct kap_markup_escape *escapes,
+                                            struct kap_arena *arena);
+/* Does the same for a text without marks, which is the event's ID or message, or the handler's rendered `title` or
+ * `text`. Any other text counts as data. */
 struct kap_str kap_event_escape_text(const struct kap_event *ev, const struct kap_handler_env *env, struct kap_str text,
                                      const struct kap_markup_escape *escapes, struct kap_arena *arena);
 

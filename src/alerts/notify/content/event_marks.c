@@ -21,10 +21,11 @@ struct marker {
     const struct kap_event *facts_of;
 };
 
+/* Only the template shows whether the word in a mention of the whole channel is data. */
 static bool has_data_to_escape(struct kap_marked_text m)
 {
     for (size_t i = 0; i < m.text.n; i++)
-        if (m.is_data[i] && strchr(ESCAPED_CHARACTERS, m.text.p[i]))
+        if ((m.is_data[i] && strchr(ESCAPED_CHARACTERS, m.text.p[i])) || kap_text_find_channel_mention(m.text, i))
             return true;
     return false;
 }

@@ -203,7 +203,7 @@ enum kap_status kap_event_render_markup(const char *name, struct kap_str text, c
     if (!contains_text(text, "{{"))
         return KAP_OK;
     KAP_TRY(render_marked(name, text, ev, env, kap_event_get_marks(ev, env, arena), arena, &marked, err));
-    *ret = kap_escape_data_in_text(marked, escapes, arena);
+    *ret = kap_event_escape_marked_text(ev, env, marked, escapes, arena);
     return KAP_OK;
 }
 

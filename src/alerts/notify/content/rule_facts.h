@@ -28,6 +28,13 @@ struct kap_rule_facts {
     /* The names and templates of the annotations of a Prometheus rule. */
     struct kap_tag *annotations;
     size_t nannotations;
+
+    /* --- Which data may mention a person or group (escape_data.h); these come with the templates --- */
+    /* All data may, by [alert] mentions-in-data. */
+    bool has_mentions_in_data;
+    /* The values of the event that come from the site's own files, by sideload() or default(). They are borrowed. */
+    struct kap_str *site_values;
+    size_t nsite_values;
 };
 
 #endif

@@ -12,6 +12,8 @@
 #include "stream/nodes/deadman/stats.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/prometheus_rule/rule.h"
+#include "stream/nodes/sideload/sideload.h"
+#include "stream/nodes/transforms/default.h"
 #include "stream/nodes/transforms/state_tracking.h"
 #include "stream/runtime/columns.h"
 
@@ -203,6 +205,31 @@ static void copy_templates(const struct kap_graph_node *alert, struct kap_arena 
         ret->annotations[i] = (struct kap_tag){ all.v[i].key, kap_arena_str(arena, all.v[i].val) };
 }
 
+/* Returns whether a sideload() or default() above the node has supplied a tag or field. The search ends at a join or
+ * union, whose other parents could have supplied it from the data. */
+static bool is_site_value(const struct kap_graph_node *node, const struct kap_sym *key, struct kap_str value,
+                          bool is_tag)
+{
+    for (; node->nparents == 1; node = node->parents[0])
+        if ((node->type == &kap_node_sideload && kap_sideload_sets_key(node, key, is_tag)) ||
+            (node->type == &kap_node_default && kap_default_has_text(node, value, is_tag)))
+            return true;
+    return false;
+}
+
+static void list_site_values(const struct kap_graph_node *alert, const struct kap_event *ev, struct kap_arena *arena,
+                             struct kap_rule_facts *ret)
+{
+    const size_t ntags = ev->tags ? ev->tags->n : 0;
+    ret->site_values = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + 1);
+    for (size_t i = 0; i < ntags; i++)
+        if (is_site_value(alert, ev->tags->v[i].key, ev->tags->v[i].val, true))
+            ret->site_values[ret->nsite_values++] = ev->tags->v[i].val;
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (ev->fields[i].v.type == KAP_STRING && is_site_value(alert, ev->fields[i].key, ev->fields[i].v.s, false))
+            ret->site_values[ret->nsite_values++] = ev->fields[i].v.s;
+}
+
 void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev, struct kap_arena *arena,
                           struct kap_rule_facts *ret)
 {
@@ -211,6 +238,7 @@ void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev,
         return;
     if (ret->wants_templates) {
         copy_templates(node, arena, ret);
+        list_site_values(node, ev, arena, ret);
         return;
     }
     const struct config *c = node->config;

@@ -38,6 +38,16 @@ struct state {
     struct kap_tag_buf tags;
 };
 
+bool kap_sideload_sets_key(const struct kap_graph_node *node, const struct kap_sym *key, bool is_tag)
+{
+    const struct config *c = node->config;
+    const struct kap_keyed_values *keys = is_tag ? &c->tags : &c->fields;
+    for (size_t i = 0; i < keys->n; i++)
+        if (keys->v[i].key == key)
+            return true;
+    return false;
+}
+
 static void close_sideload(struct kap_node *n, void *state)
 {
     struct state *s = state;

@@ -8,4 +8,7 @@
 
 extern const struct kap_node_type kap_node_sideload;
 
+/* Returns whether a sideload() node sets the tag, or else the field, with this name. */
+bool kap_sideload_sets_key(const struct kap_graph_node *node, const struct kap_sym *key, bool is_tag);
+
 #endif

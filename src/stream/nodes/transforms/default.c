@@ -1,5 +1,7 @@
 /* The default node: gives points the fields and tags that they lack. retag.h, which the delete node shares, passes
  * points and batches on, and calls the functions here for their new fields, tags and group. */
+#include "stream/nodes/transforms/default.h"
+
 #include "stream/runtime/columns.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/transforms/retag.h"
@@ -18,6 +20,16 @@ struct state {
     struct kap_retag retag;
     const struct config *cfg;
 };
+
+bool kap_default_has_text(const struct kap_graph_node *node, struct kap_str text, bool is_tag)
+{
+    const struct config *c = node->config;
+    const struct kap_keyed_values *defaults = is_tag ? &c->tags : &c->fields;
+    for (size_t i = 0; i < defaults->n; i++)
+        if (defaults->v[i].v.type == KAP_STRING && kap_str_eq(defaults->v[i].v.s, text))
+            return true;
+    return false;
+}
 
 /* Copies the fields of the point to `retag.fields`, and adds the defaults of those that are missing. */
 static void add_default_fields(struct kap_node *n, void *state, const struct kap_point *p)
