@@ -1,5 +1,5 @@
 /* Blocks tasks while they raise alert events faster than these are delivered or stored. The control loop calls
- * alerts_limit_tasks() (alerts_impl.h), which sets or clears `blocks_tasks`, and returns when to check again. Tasks
+ * alerts_limit_tasks() (internal/inbox.h), which sets or clears `blocks_tasks`, and returns when to check again. Tasks
  * then wait in kap_alerts_collect(). The control loop itself must not block, as the other members would regard this one
  * as failed.
  *

@@ -2,10 +2,10 @@
  * changing stored silences, and storing the keys of action links (signed links that acknowledge or silence an alert).
  * It runs on the history thread (alerts/state/events/changes.h).
  *
- * The exported functions (alerts_impl.h, alerts.h) create the queue to that thread, set the store of silences, and
- * queue the acknowledgement of an alert that joins an acknowledged incident, which is a group of related alerts. Those
- * of the last section run on the threads that send notifications. They record each attempt in the history, and name the
- * incidents of events. */
+ * The exported functions (internal/notifications.h, alerts.h) create the queue to that thread, set the store of
+ * silences, and queue the acknowledgement of an alert that joins an acknowledged incident, which is a group of related
+ * alerts. Those of the last section run on the threads that send notifications. They record each attempt in the
+ * history, and name the incidents of events. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"

@@ -4,7 +4,7 @@
  * Events and commands keep their order, except for events that are delayed for an inhibition.
  *
  * The exported functions add to the inbox, read it on the loop, or wait until the leader has what was added. alerts.h,
- * alerts_api.h and alerts_impl.h document them. */
+ * alerts_api.h and internal/inbox.h document them. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/state/grouping/group_event.h"

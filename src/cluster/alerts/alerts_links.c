@@ -1,7 +1,7 @@
 /* Supplies what a notification needs beside its event: the URL of a web console that is up, the facts about the alert's
  * rule from the task's script, and the token for action links. An action link is a signed link that acknowledges or
  * silences an alert without a login. Notifications are built on the threads of the dispatcher, so this state has its
- * own locks. alerts_impl.h and alerts.h document the exported functions. */
+ * own locks. internal/notifications.h and alerts.h document the exported functions. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/content/link.h"

@@ -4,8 +4,8 @@
  *
  * Such handlers belong to the anonymous topic that each alert node has for them. alerts_ensure_script_handlers() loads
  * them at the first event of that topic. When the server starts, alerts_note_pending() collects the topics of the
- * undelivered events on disk, and kap_alerts_set_tasks() loads their handlers. alerts_impl.h and alerts.h declare these
- * functions. */
+ * undelivered events on disk, and kap_alerts_set_tasks() loads their handlers. internal/notifications.h and alerts.h
+ * declare these functions. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/containers/map.h"

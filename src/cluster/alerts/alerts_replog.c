@@ -1,8 +1,8 @@
 /* The callbacks of the replicated log (struct kap_replog_io in protocol/replicated_log/replog.h). That log is a state
  * machine without I/O, which treats events and states as opaque. These functions connect it to the alert table, the
  * dispatcher that sends notifications, and the outbox that keeps undelivered events on disk. They
- * run on the control loop. The exported functions (alerts_impl.h) open the log, load it from the outbox, and pass it
- * events and the outcomes of deliveries.
+ * run on the control loop. The exported functions (internal/replication.h) open the log, load it from the outbox, and
+ * pass it events and the outcomes of deliveries.
  *
  * The log has an event in two forms: decoded, as a struct kap_event, and encoded, as bytes. What the log calls the
  * state of an event ID is a row of the alert table. A run of a task lasts from its enabling or a change to the next

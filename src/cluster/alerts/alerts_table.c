@@ -2,10 +2,10 @@
  * each topic and event ID. They turn the leader's decisions into entries of the replicated log, and supply facts about
  * tasks and incidents (groups of related alerts).
  *
- * The exported functions (alerts_impl.h) return these callbacks, record the result of a notification in its row, and
- * execute commands, which are requests to the leader such as to end an alert. alerts_reconcile() also makes the leader
- * compare each row with what its handlers were sent, and send the difference. Everything but wake_loop() runs on the
- * control loop. */
+ * The exported functions (internal/replication.h) return these callbacks, record the result of a notification in its
+ * row, and execute commands, which are requests to the leader such as to end an alert. alerts_reconcile() also makes
+ * the leader compare each row with what its handlers were sent, and send the difference. Everything but wake_loop()
+ * runs on the control loop. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"

@@ -4,7 +4,7 @@
  * move into the rows of the alert table, and are then deleted.
  *
  * alerts_note_old_record() collects the records while the stored states are loaded, and alerts_convert_old() then
- * converts everything. alerts_impl.h declares both. */
+ * converts everything. internal/replication.h declares both. */
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/containers/map.h"

@@ -1,12 +1,13 @@
 /* The apply thread of the cluster input, and the queue by which the control loop feeds it. The thread removes the
  * copies from each entry of the replicated log, and passes the remaining points to the engine. It also acknowledges
  * this member's committed writes, so the local tasks have a write by the time its client gets the response. The
- * exported functions (cluster_input_impl.h) queue an item for the thread, run the thread, and apply one entry.
+ * exported functions (internal/apply.h) queue an item for the thread, run the thread, and apply one entry.
  *
  * A copy is a point that the cluster has had already, according to the dedup window of recent hashes. A position is the
  * place of an entry in the log, expressed as a time. In a merge (merge.c), a member that was away fetches the points
  * that it has missed. The input log is this member's record of its points on disk. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/apply.h"
 
 #include "base/daemon/quarantine.h"
 #include "base/logging/log.h"

@@ -8,6 +8,8 @@
  * time. After a partition the losing side joins the winner's view, and in a merge (merge.c) resubmits the points that
  * only it has. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/apply.h"
+#include "cluster/input/internal/task_data.h"
 
 #include "base/memory/mem.h"
 #include "cluster/input/sideload_offers.h"

@@ -1,6 +1,6 @@
 /* Statistics and warnings about copies, which are points that the cluster leaves out because it has had them already.
  * This file counts them for each database. It also warns if equal lines without a time arrive at several members: each
- * member assigns its own time ("dates" them), so they are not recognised as copies. cluster_input_impl.h and writes.h
+ * member assigns its own time ("dates" them), so they are not recognised as copies. internal/dedup.h and writes.h
  * declare the functions. */
 #include "cluster/input/cluster_input_impl.h"
 

@@ -3,7 +3,7 @@
  * expressed as times). The input log has gaps where this member was away, or where it left out points. So the member
  * stores the whole window after each gap, and a restart adds the later points of the log to it.
  *
- * The exported functions (cluster_input_impl.h) store the window if that is due, restore it, and read a range of the
+ * The exported functions (internal/dedup.h) store the window if that is due, restore it, and read a range of the
  * input log. */
 #include "cluster/input/cluster_input_impl.h"
 

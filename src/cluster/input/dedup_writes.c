@@ -4,7 +4,7 @@
  * member has received before (arrivals.h).
  *
  * cluster_input_make_dedup_write() computes the hashes and the kinds, and cluster_input_number_dedup_write() later sets
- * the numbers, under `lock`. cluster_input_impl.h declares both. A position is the place of an entry in the replicated
+ * the numbers, under `lock`. internal/dedup.h declares both. A position is the place of an entry in the replicated
  * log, expressed as a time. */
 #include "cluster/input/cluster_input_impl.h"
 

@@ -1,4 +1,4 @@
-/* Encodes and decodes the entries of the cluster input. entries.h and cluster_input_impl.h document the functions and
+/* Encodes and decodes the entries of the cluster input. entries.h and internal/entries.h document the functions and
  * the head with which every entry begins.
  *
  * Members of release 0.4.0 share the log during a rolling upgrade, so the kinds keep the encoding of that release,

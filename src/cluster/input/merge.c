@@ -13,9 +13,10 @@
  *    them again. If this member was cut off, its newer writes have waited for this step.
  * 6. When these points are committed, this member is in sync.
  *
- * cluster_input_begin_merge() takes steps 1 to 3, and cluster_input_continue_merge() the others. cluster_input_impl.h
+ * cluster_input_begin_merge() takes steps 1 to 3, and cluster_input_continue_merge() the others. internal/merge.h
  * declares them, and has the state of a merge. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/apply.h"
 
 #include "base/logging/log.h"
 #include "base/memory/mem.h"

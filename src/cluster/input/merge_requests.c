@@ -1,6 +1,6 @@
 /* Both sides of the request by which a member that was away fetches what it needs to rejoin the others (merge.c): the
  * dedup window (the hashes of recent points) of another member, and the points of that member's input log on disk since
- * the two last had the same input. The exported functions (cluster_input_impl.h) serve such a request, make one, and
+ * the two last had the same input. The exported functions (internal/merge.h) serve such a request, make one, and
  * read the entries of its response. The state transfer carries the messages in pieces. A position is the place of an
  * entry in the replicated log, expressed as a time.
  *

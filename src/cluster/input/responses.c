@@ -2,10 +2,11 @@
  * points on disk. After a crash of all members, no member has them in memory. A task that continues from its checkpoint
  * could then not tell the requests that were made from those that it still has to make.
  *
- * The three exported functions (cluster_input_impl.h) record from which position of the input on all responses are
+ * The three exported functions (internal/task_data.h) record from which position of the input on all responses are
  * stored, store one response, and load the stored ones into the replicated log when the server starts. They run on the
  * control loop. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/task_data.h"
 
 #include "base/daemon/timeouts.h"
 #include "base/memory/mem.h"

@@ -4,8 +4,9 @@
  * folder whose files differ between members.
  *
  * kap_cluster_input_reload_sideloads() (writes.h) runs a reload and waits for it. On each member,
- * cluster_input_read_sideloads() (cluster_input_impl.h) serves its RPC, and apply.c applies its entry. */
+ * cluster_input_read_sideloads() (internal/task_data.h) serves its RPC, and apply.c applies its entry. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/task_data.h"
 
 #include "base/containers/map.h"
 #include "base/daemon/timeouts.h"

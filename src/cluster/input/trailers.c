@@ -5,7 +5,7 @@
  *   trailer  [bookmark], markers, size of both (4 bytes), ID of the sending process (8),
  *            hash by which the write is quarantined if it crashes the server (8)
  *
- * The exported functions (cluster_input_impl.h) read a trailer, add it when a write is proposed, and remove it when the
+ * The exported functions (internal/entries.h) read a trailer, add it when a write is proposed, and remove it when the
  * log returns the write. Meanwhile the write is in the list `proposed`, where cluster_input_flag_resent() and
  * cluster_input_note_entry() find it. Writes with the same digest (hash) that arrive together become one entry, so
  * cluster_input_add_trailer() changes the digest of a write that needs its own. */

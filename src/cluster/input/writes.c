@@ -2,12 +2,13 @@
  * encodes them as entries and queues these. The control loop proposes them to the replicated log. When the log has
  * committed or refused all entries of a client, its callback gets the result. Ticks (empty entries that advance the
  * time), task changes and control entries (which announce a condition to all replicas) take the same path. writes.h
- * documents the entry points for inputs, and cluster_input_impl.h the other functions and the format of an entry.
+ * documents the entry points for inputs, and internal/writes.h the other functions.
  *
  * Each point gets a dedup marker with its number among the equal points that this member has received, by which the
  * cluster recognises copies (arrivals.h). A view is the set of members that share one replicated log. A member that
  * joins one resubmits the points that only it has. */
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/task_data.h"
 
 #include "base/daemon/quarantine.h"
 #include "base/data/binary.h"

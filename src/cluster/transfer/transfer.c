@@ -8,6 +8,9 @@
  * one replicated log, and a member is in sync if it has all input of its view. A position is the place of an entry in
  * that log, expressed as a time. A run is one version of an enabled task. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
+#include "cluster/transfer/internal/survey.h"
+#include "cluster/transfer/internal/waiting_tasks.h"
 
 #include "base/logging/log.h"
 #include "base/memory/mem.h"

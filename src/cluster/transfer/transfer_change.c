@@ -6,6 +6,7 @@
  *
  * The replicas of a template's tasks receive a state from another member instead, as there may be thousands of them. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/survey.h"
 
 #include "base/memory/mem.h"
 

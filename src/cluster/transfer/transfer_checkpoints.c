@@ -1,6 +1,6 @@
 /* Copies checkpoints, the saved states of tasks, to other members. With kap_transfer_send_checkpoint() (transfer.h),
  * the replica of a task that ranks first in its placement sends each checkpoint to the members that would take the task
- * over if its replicas fail. transfer_receive_checkpoint() (transfer_impl.h) stores it there.
+ * over if its replicas fail. transfer_receive_checkpoint() (internal/sessions.h) stores it there.
  *
  * Such a member continues from the copy with the later points of its own input log on disk. So the position of the
  * copy, a place in the replicated log that is expressed as a time, must divide the input log into the points that the
@@ -8,6 +8,7 @@
  * replicated log. So copies pass only between members that are in sync, which means that they have all input of their
  * view. A member that joins a view gets in sync by a merge. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
 
 #include "base/memory/mem.h"
 #include "net/rpc/wire.h"

@@ -1,4 +1,4 @@
-/* Handles the tasks that have missed input, in two cases. transfer.h and transfer_impl.h document the exported
+/* Handles the tasks that have missed input, in two cases. transfer.h and internal/waiting_tasks.h document the exported
  * functions.
  *
  * After a restart, transfer_plan_restart() plans the replay of their points from the input log on disk. What
@@ -9,6 +9,9 @@
  * the missed points. kap_transfer_stop_replicas() has the transfer thread stop the tasks that also run on another
  * member, and these await their state from there. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
+#include "cluster/transfer/internal/survey.h"
+#include "cluster/transfer/internal/waiting_tasks.h"
 
 #include "base/logging/log.h"
 #include "base/memory/mem.h"

@@ -1,9 +1,9 @@
 /* The receiving side of the state transfer: it finds a state for each task that waits to start on this member.
  * kap_transfer_request_state() (transfer.h) adds such a task, and the transfer thread calls
- * transfer_advance_waiting_tasks() (transfer_impl.h) in rounds. Each round asks the other members about their replicas.
- * If one runs the task, it is the donor, and its state is fetched in pieces. If none does, the members that wait for
- * the task determine one that starts it from its checkpoint, and the others then fetch the state from there. Meanwhile
- * the task's input is buffered.
+ * transfer_advance_waiting_tasks() (internal/waiting_tasks.h) in rounds. Each round asks the other members about their
+ * replicas. If one runs the task, it is the donor, and its state is fetched in pieces. If none does, the members that
+ * wait for the task determine one that starts it from its checkpoint, and the others then fetch the state from there.
+ * Meanwhile the task's input is buffered.
  *
  * Terms:
  * - View: the members that reach each other and share one replicated log. A member that joins one gets all its input by
@@ -14,6 +14,9 @@
  * - Backfill: a task without any state reads past points before it starts.
  * - Outputs: the alerts and requests of a task. A replay does not repeat those that the cluster knows were made. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
+#include "cluster/transfer/internal/survey.h"
+#include "cluster/transfer/internal/waiting_tasks.h"
 
 #include "base/logging/log.h"
 #include "base/memory/mem.h"

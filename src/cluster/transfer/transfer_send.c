@@ -1,7 +1,7 @@
 /* The sending side of the state transfer, which moves tasks between members. It serves three RPCs of other members: WHO
  * reports the status of local replicas, TAKE sends the state of a task in pieces, and INPUT sends missed input in
- * pieces. A session is one such transfer in pieces. The exported functions (transfer_impl.h, transfer.h) register these
- * handlers, and manage the lists of sessions.
+ * pieces. A session is one such transfer in pieces. The exported functions (internal/sessions.h, transfer.h) register
+ * these handlers, and manage the lists of sessions.
  *
  * A background job copies a state part by part, as for a checkpoint, and the other member fetches the pieces meanwhile.
  * So no call lasts as long as the whole copy. The job does not wait for that member, as the checkpoints of all tasks
@@ -11,6 +11,9 @@
  * A position is the place of an entry in that log, expressed as a time. A run is one version of an enabled task, and a
  * backfill is its reading of past points before it starts. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
+#include "cluster/transfer/internal/survey.h"
+#include "stream/engine/input_buffer.h"
 
 #include "base/memory/mem.h"
 #include "base/threads/pool.h"

@@ -1,7 +1,9 @@
 /* Asks the other members about their replicas of tasks, and passes the responses to the function that chooses where
- * each task gets its state (protocol/members/state_source.h). transfer_impl.h defines the terms, and documents the
+ * each task gets its state (protocol/members/state_source.h). internal/survey.h defines the terms, and documents the
  * exported functions. They block, so they must not run on the control loop. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/survey.h"
+#include "cluster/transfer/internal/waiting_tasks.h"
 
 #include "base/memory/mem.h"
 #include "net/rpc/wire.h"

@@ -7,8 +7,8 @@
  * here.
  *
  * The *driver* is the code that uses the log and makes the requests. A *view* is the list of members that share one
- * leader and log. calls.h describes the kap_replog_*() functions, by which the driver begins and ends calls. impl.h
- * describes the calls_*() functions, which handle log entries, parts of messages and timers. */
+ * leader and log. calls.h describes the kap_replog_*() functions, by which the driver begins and ends calls.
+ * internal/requests.h describes the calls_*() functions, which handle log entries, parts of messages and timers. */
 #include "protocol/replicated_log/impl.h"
 
 /* Interval at which a member repeats its request for a call, as the leader keeps no request that it cannot grant. */

@@ -1,6 +1,6 @@
 /* Commands: opaque requests of any member to the driver (the code around the replicated log) on the leader, such as to
  * end an alert. replog.h describes the kap_replog_*() functions, by which the driver sends, fetches and confirms
- * commands. impl.h describes the commands_*() functions, which exchange them with the other members.
+ * commands. internal/requests.h describes the commands_*() functions, which exchange them with the other members.
  *
  * A member keeps each command until a leader confirms its execution, and sends the remaining ones again in each new
  * view (list of members). The leader queues the commands that it receives, and its driver fetches them one by one. The

@@ -8,7 +8,7 @@
  * - The impairments for which a member has handed over stay risks for a while, which grows with each hand-over. A fault
  *   that comes with the work of leading therefore moves the lead ever more rarely.
  *
- * impl.h describes struct health and the health_*() functions, and health.h the kap_replog_*() functions. */
+ * internal/health.h describes struct health and the health_*() functions, and health.h the kap_replog_*() functions. */
 #include "protocol/replicated_log/impl.h"
 
 /* A longer time between two ticks counts as late. In a cluster they are due every 100 ms. */

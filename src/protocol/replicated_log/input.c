@@ -10,11 +10,11 @@
  * would raise false alerts if time passed for them without points. So an isolated leader delays the writes until
  * RECONNECT_NS after points arrive again, which shows that its network works. After a partition, the members of the
  * losing side *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained
- * at struct input in impl.h.
+ * at struct input in internal/input.h.
  *
  * A *view* is the list of members that reach each other and share one leader. The *driver* is the code that proposes
- * the writes and reads the entries. input.h describes the kap_replog_*() functions that it calls. impl.h describes the
- * input_*() functions, which handle messages, log entries, changes of the view and timers. */
+ * the writes and reads the entries. input.h describes the kap_replog_*() functions that it calls. internal/input.h
+ * describes the input_*() functions, which handle messages, log entries, changes of the view and timers. */
 #include "protocol/replicated_log/impl.h"
 
 #include <stdlib.h>

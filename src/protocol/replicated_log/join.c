@@ -13,10 +13,11 @@
  * A *pending* event is accepted but not yet delivered to all its handlers. A *source record* (output_id.h) describes
  * the latest accepted event of one series, and an *alert queue* has the pending events of one alert. A *repetition*
  * sends the current state of an alert to its handlers again. The losing side *retracts* (withdraws) the changes that
- * the winner computes itself (retraction.c). impl.h has the other terms.
+ * the winner computes itself (retraction.c).
  *
- * impl.h also describes the exported functions. join_ask() takes step 1 and join_admit() step 5, and the join_on_*()
- * functions handle the messages in between. put_record() and get_record() encode and decode source records. */
+ * internal/join.h describes the exported functions. join_ask() takes step 1 and join_admit() step 5, and the
+ * join_on_*() functions handle the messages in between. put_record() and get_record() encode and decode source records.
+ */
 #include "protocol/replicated_log/impl.h"
 
 /* An event that a member has sent arrives at most this long after the member stopped. */

@@ -12,9 +12,9 @@
  * *record* describes its latest accepted event (output_id.h). A follower *offers* the leader those of its events that
  * the log lacks.
  *
- * impl.h describes the lead_*() functions. They accept events, start and withdraw deliveries, handle their results, and
- * take over or give up the pending events with the lead. replog.h describes the kap_replog_*() functions, by which the
- * driver names the handlers of an event. */
+ * internal/deliveries.h describes the lead_*() functions. They accept events, start and withdraw deliveries, handle
+ * their results, and take over or give up the pending events with the lead. replog.h describes the kap_replog_*()
+ * functions, by which the driver names the handlers of an event. */
 #include "protocol/replicated_log/impl.h"
 
 #define XXH_INLINE_ALL

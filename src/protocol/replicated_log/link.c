@@ -1,6 +1,6 @@
 /* Reliable, ordered messages between the replicated logs of two members, over a transport that may lose messages.
  *
- * The other files queue *parts* (enum part in impl.h). These are batched into numbered *packets*, which are kept and
+ * The other files queue *parts* (enum part). These are batched into numbered *packets*, which are kept and
  * resent until the peer acknowledges them. A message is a header and at most one packet. The header carries the
  * acknowledgement and the sender's status, so a bare header is the heartbeat. It also carries the sender's clock and
  * *echoes* the receiver's, which yields round-trip times and the leader's lease.
@@ -12,13 +12,14 @@
  * leader, and its *weight* is a count of its points (weight.c). A *relay* is a third member that forwards messages
  * (relay.c).
  *
- * impl.h describes the exported functions. link_add_part() queues a part, link_flush() sends, link_tick() resends and
- * schedules heartbeats, and link_receive() processes a message. The peer_by_*() functions look up other members. */
+ * internal/link.h describes the exported functions. link_add_part() queues a part, link_flush() sends, link_tick()
+ * resends and schedules heartbeats, and link_receive() processes a message. The peer_by_*() functions look up other
+ * members. */
 #include "protocol/replicated_log/impl.h"
 
 enum {
     /* The flags of a header. This one means that a packet is missing. The others mirror fields of struct status in
-     * impl.h. */
+     * internal/link.h. */
     HAS_GAP = 1,
     IS_READY_TO_LEAVE = 2,
     IS_INCOMPLETE = 4,

@@ -1,5 +1,5 @@
 /* The entries of the replicated log. The leader writes them, and the other members of its *view* (the members that
- * reach each other) apply them in the same order. An entry is its index, its type (enum log_kind in impl.h) and a body.
+ * reach each other) apply them in the same order. An entry is its index, its type (enum log_kind) and a body.
  * It may change the source records (the latest accepted event of each series, see output_id.h), the undelivered events,
  * the states of alerts or the view, or carry input for the tasks.
  *
@@ -7,7 +7,7 @@
  * remains is the list of *terms*: for each recent view, the index at which it began. By these a joining member and a
  * leader find where their logs diverge.
  *
- * impl.h describes the exported functions, except kap_replog_is_replicated() of replog.h. log_append() and
+ * internal/log.h describes the exported functions, except kap_replog_is_replicated() of replog.h. log_append() and
  * log_begin_entry() write an entry on the leader, and log_on_entry() applies a received one. The other log_*()
  * functions resend, trim and reset the log, and note what it lacks. The put_*() and get_*() functions encode and decode
  * terms and events. A *pending* event is not yet delivered to all its handlers, and a *proposal* is an event of this

@@ -6,9 +6,9 @@
  * for writing to disk. Events are stored after a short delay, so that most are delivered first and never written. The
  * *driver* is the code that does the I/O, and a *view* is the list of members that share one leader and log.
  *
- * impl.h describes the structs and the exported functions, except kap_replog_save() of replog.h. The pending_*() and
- * delivery_*() functions add, find and end events and deliveries. The alert_queue_*() functions keep the alert queues,
- * and the store_*() functions pass what is due to the driver. */
+ * internal/pending.h describes the structs and the exported functions, except kap_replog_save() of replog.h. The
+ * pending_*() and delivery_*() functions add, find and end events and deliveries. The alert_queue_*() functions keep
+ * the alert queues, and the store_*() functions pass what is due to the driver. */
 #include "protocol/replicated_log/impl.h"
 
 #include "base/memory/small_alloc.h"

@@ -7,8 +7,9 @@
  * series with one event ID, see output_id.h) and that of all proposals. A proposal is *old* if the log already has its
  * event or a later one. It is *retracted* if the winning side of a partition computes it again (retraction.c).
  *
- * impl.h describes the exported functions. proposal_new() takes in an event. proposals_resolve() and proposals_tick()
- * drop, accept or offer the waiting proposals, and proposals_take() removes the one that has appeared in the log. */
+ * internal/events.h describes the exported functions. proposal_new() takes in an event. proposals_resolve() and
+ * proposals_tick() drop, accept or offer the waiting proposals, and proposals_take() removes the one that has appeared
+ * in the log. */
 #include "protocol/replicated_log/impl.h"
 
 /* Wait before an offer if the leader's own replica supplied the source's previous event. That replica probably only

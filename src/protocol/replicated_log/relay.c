@@ -5,9 +5,9 @@
  * message is MESSAGE_RELAYED, the IDs of the recipient and the sender, and the original message. It takes one extra hop
  * at most. The direct path is used as well, and link.c drops the duplicate.
  *
- * impl.h describes the exported functions. relay_send() sends a message directly and, if necessary, through a relay.
- * relay_receive() reads or forwards a relayed message. relay_put_reached() and relay_get_reached() encode and decode
- * the list in a header. */
+ * internal/link.h describes the exported functions. relay_send() sends a message directly and, if necessary, through a
+ * relay. relay_receive() reads or forwards a relayed message. relay_put_reached() and relay_get_reached() encode and
+ * decode the list in a header. */
 #include "protocol/replicated_log/impl.h"
 
 /* A peer counts as directly reachable for this long after its last direct message. */

@@ -5,7 +5,7 @@
  * points, so nobody would raise the events. The member therefore accepts the copies into its log, as if the partition
  * had not ended. It can retract them again when it next joins a view.
  *
- * impl.h describes the exported functions. */
+ * internal/join.h describes the exported functions. */
 #include "protocol/replicated_log/impl.h"
 
 #include <assert.h>

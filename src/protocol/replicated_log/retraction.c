@@ -12,11 +12,11 @@
  * endpoint must get the recovery too. The same holds if the winner cannot raise the events, which the driver's callback
  * `is_recomputed` decides.
  *
- * impl.h describes struct retraction and the retraction_*() functions. retraction_note_sent() marks what has been sent
- * in a partition, and retraction_note_view() clears these marks when the view has all members again. retraction_begin()
- * selects the alerts at a join, and the retraction_covers_*() functions return whether an item is retracted, until
- * retraction_end(). replog.h describes kap_replog_get_side(), which compares the size of this member's side with that
- * of the others. */
+ * internal/join.h describes struct retraction and the retraction_*() functions. retraction_note_sent() marks what has
+ * been sent in a partition, and retraction_note_view() clears these marks when the view has all members again.
+ * retraction_begin() selects the alerts at a join, and the retraction_covers_*() functions return whether an item is
+ * retracted, until retraction_end(). replog.h describes kap_replog_get_side(), which compares the size of this member's
+ * side with that of the others. */
 #include "protocol/replicated_log/impl.h"
 
 void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery)

@@ -10,9 +10,9 @@
  * each follower tries in the order of the view, and only the last one gives the delivery up. A follower that is refused
  * before the leader has tried returns the delivery.
  *
- * impl.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to a follower, and
- * the other route_note_*() functions record who has reached the endpoint. The route_on_*() functions handle the
- * messages. The remaining ones return delegated deliveries to the leader. */
+ * internal/deliveries.h describes the exported functions. route_delegate() and route_note_failure() pass a delivery to
+ * a follower, and the other route_note_*() functions record who has reached the endpoint. The route_on_*() functions
+ * handle the messages. The remaining ones return delegated deliveries to the leader. */
 #include "protocol/replicated_log/impl.h"
 
 /* Number of the leader's failed attempts in a row after which it asks the followers. */

@@ -3,10 +3,10 @@
  * *output IDs*. By these the replicated log accepts an event once, although all replicas raise it. output_id.h has the
  * rules, and this file applies them with what the member knows.
  *
- * impl.h describes the exported functions. source_get() finds or creates a source, source_make_report() numbers an
- * event, and source_is_event_old() recognizes duplicates. source_set_record() and sources_note_recovery() correct a
- * record, and sources_expire() deletes unused sources. The *driver* is the code that uses the log, and owns the states
- * of alerts. */
+ * internal/events.h describes the exported functions. source_get() finds or creates a source, source_make_report()
+ * numbers an event, and source_is_event_old() recognizes duplicates. source_set_record() and sources_note_recovery()
+ * correct a record, and sources_expire() deletes unused sources. The *driver* is the code that uses the log, and owns
+ * the states of alerts. */
 #include "protocol/replicated_log/impl.h"
 
 #include "base/memory/small_alloc.h"

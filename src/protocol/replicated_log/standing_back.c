@@ -11,7 +11,8 @@
  * - A view must work. It has no rank if it is no majority, and is slow or cannot read or deliver. It is also ignored if
  * data keep arriving only at the member that stands back, whose clients then know no other member.
  *
- * impl.h describes the structs and the standing_back_*() functions, and health.h the kap_replog_*() functions. */
+ * internal/health.h describes the structs and the standing_back_*() functions, and health.h the kap_replog_*()
+ * functions. */
 #include "protocol/replicated_log/impl.h"
 
 /* Beacons must have arrived for this long before they count. After a partition, gossip may recover some seconds before

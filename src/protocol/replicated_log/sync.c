@@ -10,8 +10,8 @@
  * the member has everything after the last part. What a joining member *retracts*, because the leader's side computes
  * it again (retraction.c), is left out.
  *
- * impl.h describes struct sync and the sync_*() functions. sync_begin() starts a sync, sync_tick() sends its next
- * portion, and sync_cancel() ends it early. By the others, the rest of the log avoids freeing what a sync still
+ * internal/join.h describes struct sync and the sync_*() functions. sync_begin() starts a sync, sync_tick() sends its
+ * next portion, and sync_cancel() ends it early. By the others, the rest of the log avoids freeing what a sync still
  * needs. */
 #include "protocol/replicated_log/impl.h"
 

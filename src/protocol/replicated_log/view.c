@@ -15,9 +15,9 @@
  * A *process* is a random number that identifies one run of a member. A *pending* event is in the log, but not yet
  * delivered to all its handlers. The *weight* of a view is a count of its points (weight.c).
  *
- * impl.h describes struct view and the view_*() functions. view_tick() makes the decisions above. view_append() and
- * view_set() write and apply a new view, and view_abandon() leaves the current one. Most others report on the members,
- * the lease, and how long deliveries have to wait. */
+ * internal/view.h describes struct view and the view_*() functions. view_tick() makes the decisions above.
+ * view_append() and view_set() write and apply a new view, and view_abandon() leaves the current one. Most others
+ * report on the members, the lease, and how long deliveries have to wait. */
 #include "protocol/replicated_log/impl.h"
 
 /* Another view must be stronger for this long before this member abandons its own. */

@@ -6,8 +6,9 @@
  * The latest seconds do not count yet, and wait in a small ring. A member whose network returns gets the backlog of its
  * clients before it reaches the other members, but its tasks have run without these points.
  *
- * impl.h describes the structs and both exported functions. weight_add() counts points on the leader. weight_tick()
- * moves the older seconds into the weight, copies it on a follower, and resets it while the view has all members. */
+ * internal/view.h describes the structs and both exported functions. weight_add() counts points on the leader.
+ * weight_tick() moves the older seconds into the weight, copies it on a follower, and resets it while the view has all
+ * members. */
 #include "protocol/replicated_log/impl.h"
 
 /* Returns whether all other members of the cluster are in our view, and have recently confirmed that. */

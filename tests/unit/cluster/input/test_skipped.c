@@ -3,6 +3,7 @@
 
 #include "base/memory/mem.h"
 #include "cluster/input/cluster_input_impl.h"
+#include "cluster/input/internal/apply.h"
 
 struct member {
     struct kap_cluster_input order;

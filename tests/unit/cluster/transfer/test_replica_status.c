@@ -1,5 +1,7 @@
 /* The response to a member that asks who has the state of a task. The asking member starts the task alone if nobody has it. */
 #include "cluster/transfer/transfer_impl.h"
+#include "cluster/transfer/internal/sessions.h"
+#include "cluster/transfer/internal/survey.h"
 
 #include "base/memory/mem.h"
 #include "seeded.h"
