@@ -546,7 +546,7 @@ static void check_times(struct node *n, const struct kap_replog_entry *e)
 {
     struct members_input_verdict *seen = &n->m->seen;
     struct process *run = &n->input->run;
-    if (e->position_ns <= KAP_MAX(run->latest.position_ns, n->input->disk.last_ns) && seen->backwards++ < 6)
+    if (e->position <= KAP_MAX(run->latest.position_ns, n->input->disk.last_ns) && seen->backwards++ < 6)
         sim_trace(n->m->sim, "member %d reads a position that it has had", n->number);
     if (run->latest.at) {
         const int64_t moved_ns = KAP_MAX(e->ahead_ns - run->latest.ahead_ns, run->latest.ahead_ns - e->ahead_ns);
@@ -555,8 +555,8 @@ static void check_times(struct node *n, const struct kap_replog_entry *e)
         seen->jump_ns = KAP_MAX(seen->jump_ns, KAP_MAX(moved_ns - (now(n) - run->latest.at) / SLEW, early_ns));
     }
     if (e->bytes.n)
-        seen->ahead_ns = KAP_MAX(seen->ahead_ns, e->position_ns - e->clock_ns);
-    run->latest.position_ns = e->position_ns;
+        seen->ahead_ns = KAP_MAX(seen->ahead_ns, e->position - e->clock_ns);
+    run->latest.position_ns = e->position;
     run->latest.clock_ns = e->clock_ns;
     run->latest.ahead_ns = e->ahead_ns;
     run->latest.at = now(n);
@@ -572,7 +572,7 @@ static void on_entry(void *node, const struct kap_replog_entry *e)
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
     /* The lowest bit of the digest marks points that a member has added to the log when it joined. */
-    const struct item head = { .kind = ENTRY, .position_ns = e->position_ns, .is_resubmitted = e->digest & 1 };
+    const struct item head = { .kind = ENTRY, .position_ns = e->position, .is_resubmitted = e->digest & 1 };
     queue(run, &head, e->bytes);
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);

@@ -145,7 +145,7 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
         is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
     else if (is_raised && ev->task.n)
         is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < partition_start->wall_ns &&
-                    ((int64_t)ev->sequence > partition_start->resubmitted_after_ns || kap_str_is(ev->name, "stats"));
+                    ((int64_t)ev->sequence > partition_start->resubmitted_after || kap_str_is(ev->name, "stats"));
     kap_event_unref(ev);
     return is_raised;
 }

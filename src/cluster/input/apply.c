@@ -41,42 +41,42 @@ static size_t get_item_size(const struct cluster_input_item *item)
 }
 
 /* Appends an item to the queue. The caller holds `lock`. */
-static void add_item(struct kap_cluster_input *o, struct cluster_input_item *item)
+static void add_item(struct kap_cluster_input *input, struct cluster_input_item *item)
 {
     item->next = NULL;
-    *(o->items ? &o->last_item->next : &o->items) = item;
-    o->last_item = item;
-    o->item_bytes += get_item_size(item);
+    *(input->items ? &input->last_item->next : &input->items) = item;
+    input->last_item = item;
+    input->item_bytes += get_item_size(item);
 }
 
 /* Drops all queued entries and queues a merge, so this member continues as if it had been away. The caller holds
  * `lock`. */
-static void drop_entries(struct kap_cluster_input *o)
+static void drop_entries(struct kap_cluster_input *input)
 {
-    o->item_bytes = 0;
-    for (struct cluster_input_item *item = KAP_STEAL(o->items), *next; item; item = next) {
+    input->item_bytes = 0;
+    for (struct cluster_input_item *item = KAP_STEAL(input->items), *next; item; item = next) {
         next = item->next;
         if (item->kind == ITEM_ENTRY)
             kap_free(item);
         else
-            add_item(o, item);
+            add_item(input, item);
     }
     struct cluster_input_item *joined = cluster_input_item_new(ITEM_JOINED_VIEW, KAP_STR(""));
-    joined->epoch = ++o->epoch;
-    add_item(o, joined);
+    joined->epoch = ++input->epoch;
+    add_item(input, joined);
 }
 
 /* Reports to the replicated log whether the queue is full. Runs on the control loop. */
 static void report_full(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    if (o->is_closed)
+    struct kap_cluster_input *input = cluster_input;
+    if (input->is_closed)
         return;
-    kap_lock(&o->lock);
-    const bool is_full = o->item_bytes >= FULL_BYTES;
-    kap_unlock(&o->lock);
-    kap_replog_set_full(o->replog, is_full);
-    kap_replog_driver_schedule_run(o->opts.replog_driver);
+    kap_lock(&input->lock);
+    const bool is_full = input->item_bytes >= FULL_BYTES;
+    kap_unlock(&input->lock);
+    kap_replog_set_full(input->replog, is_full);
+    kap_replog_driver_schedule_run(input->opts.replog_driver);
 }
 
 static void wake_apply_thread(void *cluster_input)
@@ -84,59 +84,59 @@ static void wake_apply_thread(void *cluster_input)
     pthread_cond_signal(&((struct kap_cluster_input *)cluster_input)->has_items);
 }
 
-void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item)
+void cluster_input_queue_item(struct kap_cluster_input *input, struct cluster_input_item *item)
 {
-    kap_lock(&o->lock);
-    const bool is_accepted = !o->is_stopping, was_full = o->item_bytes >= FULL_BYTES;
-    const bool is_stuck = is_accepted && o->item_bytes >= STUCK_BYTES && item->kind == ITEM_ENTRY;
+    kap_lock(&input->lock);
+    const bool is_accepted = !input->is_stopping, was_full = input->item_bytes >= FULL_BYTES;
+    const bool is_stuck = is_accepted && input->item_bytes >= STUCK_BYTES && item->kind == ITEM_ENTRY;
     if (is_stuck)
-        drop_entries(o);
+        drop_entries(input);
     if (is_accepted)
-        add_item(o, item);
-    if (was_full != (o->item_bytes >= FULL_BYTES))
-        kap_loop_post(o->opts.loop, report_full, o);
-    kap_unlock(&o->lock);
-    if (!kap_wakeups_defer(wake_apply_thread, o))
-        wake_apply_thread(o);
+        add_item(input, item);
+    if (was_full != (input->item_bytes >= FULL_BYTES))
+        kap_loop_post(input->opts.loop, report_full, input);
+    kap_unlock(&input->lock);
+    if (!kap_wakeups_defer(wake_apply_thread, input))
+        wake_apply_thread(input);
     if (is_stuck)
         kap_log_often(KAP_LOG_ERROR, "cluster",
                       "the tasks of this member do not keep up with those of the others, and miss points");
     if (!is_accepted && item->committed)
-        cluster_input_complete_write(o, item->committed, true);
+        cluster_input_complete_write(input, item->committed, true);
     if (!is_accepted)
         kap_free(item);
 }
 
 /* Waits for the next item, which the caller frees. Returns NULL once the thread is to end and the queue is empty. */
-static struct cluster_input_item *take_item(struct kap_cluster_input *o)
+static struct cluster_input_item *take_item(struct kap_cluster_input *input)
 {
-    kap_lock(&o->lock);
-    while (!o->items && !o->is_stopping)
-        kap_cond_wait(&o->has_items, &o->lock);
-    struct cluster_input_item *item = o->items;
+    kap_lock(&input->lock);
+    while (!input->items && !input->is_stopping)
+        kap_cond_wait(&input->has_items, &input->lock);
+    struct cluster_input_item *item = input->items;
     if (item) {
-        const bool was_full = o->item_bytes >= FULL_BYTES;
-        o->items = item->next;
-        o->item_bytes -= get_item_size(item);
-        if (was_full && o->item_bytes < FULL_BYTES)
-            kap_loop_post(o->opts.loop, report_full, o);
+        const bool was_full = input->item_bytes >= FULL_BYTES;
+        input->items = item->next;
+        input->item_bytes -= get_item_size(item);
+        if (was_full && input->item_bytes < FULL_BYTES)
+            kap_loop_post(input->opts.loop, report_full, input);
     }
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     return item;
 }
 
-static bool is_stopping(struct kap_cluster_input *o)
+static bool is_stopping(struct kap_cluster_input *input)
 {
-    kap_lock(&o->lock);
-    const bool stops = o->is_stopping;
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    const bool stops = input->is_stopping;
+    kap_unlock(&input->lock);
     return stops;
 }
 
-bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns)
+bool cluster_input_pause(struct kap_cluster_input *input, int64_t ns)
 {
     kap_sleep(ns);
-    return !is_stopping(o);
+    return !is_stopping(input);
 }
 
 /* --- Applying entries --- */
@@ -148,23 +148,25 @@ static void post_semaphore(void *sem)
 
 /* Waits until the engine has space for the input. A stop ends the wait and the input is applied anyway, as the queue is
  * limited too, and other members have committed these entries. */
-static void await_engine_space(struct kap_cluster_input *o, const struct kap_input *in)
+static void await_engine_space(struct kap_cluster_input *input, const struct kap_input *in)
 {
-    while (!is_stopping(o) && !kap_engine_has_capacity(o->opts.engine, in, post_semaphore, &o->engine_space)) {
-        kap_sem_wait(&o->engine_space);
-        (void)kap_engine_cancel_wait(o->opts.engine, &o->engine_space);
+    while (!is_stopping(input) &&
+           !kap_engine_has_capacity(input->opts.engine, in, post_semaphore, &input->engine_space)) {
+        kap_sem_wait(&input->engine_space);
+        (void)kap_engine_cancel_wait(input->opts.engine, &input->engine_space);
     }
 }
 
 /* Parses the points of an entry. Returns NULL for a tick (an empty entry that only advances the time), or if no point
  * could be parsed. The caller owns the result. */
-static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str bytes)
+static struct kap_input *parse_entry(struct kap_cluster_input *input, struct kap_str bytes)
 {
     struct kap_input *in = NULL;
     struct kap_write w;
     struct kap_error err;
     size_t n;
-    if (bytes.n && cluster_input_read_write(bytes, &w) && kap_engine_parse(o->opts.engine, &w, &in, &n, &err) != KAP_OK)
+    if (bytes.n && cluster_input_read_write(bytes, &w) &&
+        kap_engine_parse(input->opts.engine, &w, &in, &n, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "cluster", "points of the cluster were refused here", kap_kv_n("database", w.db),
                       kap_kv_s("err", err.msg));
     if (in)
@@ -177,25 +179,26 @@ static struct kap_input *parse_entry(struct kap_cluster_input *o, struct kap_str
  *
  * Returns the number of copies that clients have sent. Missed points that a merge applies are not counted. They come
  * from another member's input log and have no trailer, so their markers are derived from the two windows. */
-static size_t remove_copies(struct kap_cluster_input *o, struct kap_str bytes, struct kap_line_batch *b,
-                            int64_t position_ns)
+static size_t remove_copies(struct kap_cluster_input *input, struct kap_str bytes, struct kap_line_batch *b,
+                            kap_position position)
 {
     const size_t n = b->n;
-    const bool is_missed = o->merge.exchange.from != NULL;
+    const bool is_missed = input->merge.exchange.from != NULL;
     const struct cluster_input_trailer trailer = cluster_input_read_trailer(bytes);
-    KAP_AUTO_FREE struct kap_dedup_marker *markers = is_missed ? kap_dedup_window_keep_missing(&o->merge.exchange, b)
-                                                               : kap_dedup_markers_read(trailer.markers, n);
-    const struct kap_dedup_window_entry e = { position_ns, markers,
+    KAP_AUTO_FREE struct kap_dedup_marker *markers = is_missed
+                                                         ? kap_dedup_window_keep_missing(&input->merge.exchange, b)
+                                                         : kap_dedup_markers_read(trailer.markers, n);
+    const struct kap_dedup_window_entry e = { position, markers,
                                               trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
                                               .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
-    cluster_input_check_dated_lines(o, b, &e, trailer.sender);
-    if (o->window)
-        kap_dedup_window_add(o->window, b, &e);
+    cluster_input_check_dated_lines(input, b, &e, trailer.sender);
+    if (input->window)
+        kap_dedup_window_add(input->window, b, &e);
     const size_t copies = is_missed ? 0 : n - b->n;
-    for (size_t i = 0; i < o->merge.nformer; i++)
-        kap_dedup_window_remove_from(o->merge.former_windows[i], b, &e);
-    o->received++;
-    o->repeated += b->n < n;
+    for (size_t i = 0; i < input->merge.nformer; i++)
+        kap_dedup_window_remove_from(input->merge.former_windows[i], b, &e);
+    input->received++;
+    input->repeated += b->n < n;
     return copies;
 }
 
@@ -213,89 +216,89 @@ static bool is_quarantined(const struct kap_work *entry)
 /* Records a gap in the input log before the first entry that is applied since this server got other members. An entry
  * whose position is later than its time counts as a gap too, as a replay of the log after a crash could not fire the
  * timers at the right places between such entries. */
-static void note_gap(struct kap_cluster_input *o, struct kap_str bytes, const struct kap_entry_time *at)
+static void note_gap(struct kap_cluster_input *input, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const bool is_ahead = bytes.n && at->position_ns > at->clock_ns;
-    if (o->opts.log && (!o->has_entries || is_ahead))
-        kap_input_log_note_gap(o->opts.log, at->position_ns);
-    o->has_entries = true;
+    if (input->opts.log && (!input->has_entries || is_ahead))
+        kap_input_log_note_gap(input->opts.log, at->position_ns);
+    input->has_entries = true;
 }
 
-void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
+void cluster_input_apply_entry(struct kap_cluster_input *input, struct kap_str bytes, uint64_t digest,
                                const struct kap_entry_time *at)
 {
     const struct cluster_input_entry decoded = cluster_input_decode_entry(bytes);
     const struct kap_work entry = cluster_input_describe_work(bytes, digest);
     KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
-    note_gap(o, bytes, at);
+    note_gap(input, bytes, at);
     if (decoded.kind == CLUSTER_INPUT_ENTRY_CONTROL)
-        kap_engine_apply_control_entry(o->opts.engine, decoded.control, at->clock_ns);
+        kap_engine_apply_control_entry(input->opts.engine, decoded.control, at->clock_ns);
     const bool has_points = decoded.kind == CLUSTER_INPUT_ENTRY_POINTS && !is_quarantined(&work);
-    struct kap_input *in = has_points ? parse_entry(o, bytes) : NULL;
+    struct kap_input *in = has_points ? parse_entry(input, bytes) : NULL;
     if (in)
-        await_engine_space(o, in);
-    kap_lock(&o->window_lock);
+        await_engine_space(input, in);
+    kap_lock(&input->window_lock);
     if (in)
-        cluster_input_count_copies(o, bytes, remove_copies(o, bytes, kap_input_points(in), at->position_ns));
-    kap_engine_apply(o->opts.engine, in, at);
-    o->applied_ns = at->position_ns;
-    o->clock_ns = at->clock_ns;
-    o->window_since_ns = o->window ? kap_dedup_window_since(o->window) : at->position_ns;
-    kap_unlock(&o->window_lock);
+        cluster_input_count_copies(input, bytes, remove_copies(input, bytes, kap_input_points(in), at->position_ns));
+    kap_engine_apply(input->opts.engine, in, at);
+    input->applied_position = at->position_ns;
+    input->clock_ns = at->clock_ns;
+    input->window_start = input->window ? kap_dedup_window_since(input->window) : at->position_ns;
+    kap_unlock(&input->window_lock);
     if (decoded.kind == CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD)
         kap_sideload_apply_sources(at->clock_ns, decoded.failed_sources);
     else if (decoded.kind == CLUSTER_INPUT_ENTRY_TASK_CHANGE)
-        kap_transfer_apply_change_entry(o->state_transfer, decoded.run_ns);
+        kap_transfer_apply_change_entry(input->state_transfer, decoded.run_id);
 }
 
-static void free_window(struct kap_cluster_input *o)
+static void free_window(struct kap_cluster_input *input)
 {
-    kap_lock(&o->window_lock);
-    kap_dedup_window_free(KAP_STEAL(o->window));
-    kap_unlock(&o->window_lock);
+    kap_lock(&input->window_lock);
+    kap_dedup_window_free(KAP_STEAL(input->window));
+    kap_unlock(&input->window_lock);
 }
 
-static void process_item(struct kap_cluster_input *o, struct cluster_input_item *item)
+static void process_item(struct kap_cluster_input *input, struct cluster_input_item *item)
 {
     switch (item->kind) {
     case ITEM_ENTRY:
-        if (cluster_input_needs_merge(&o->merge, item->at.position_ns))
-            cluster_input_begin_merge(o, &item->at);
-        if (!o->merge.is_abandoned)
-            cluster_input_apply_entry(o, kap_strn(item->bytes, item->n), item->digest, &item->at);
+        if (cluster_input_needs_merge(&input->merge, item->at.position_ns))
+            cluster_input_begin_merge(input, &item->at);
+        if (!input->merge.is_abandoned)
+            cluster_input_apply_entry(input, kap_strn(item->bytes, item->n), item->digest, &item->at);
         break;
     case ITEM_COMMITTED:
-        if (o->merge.is_abandoned)
-            cluster_input_repeat_or_refuse_write(o, item->committed);
+        if (input->merge.is_abandoned)
+            cluster_input_repeat_or_refuse_write(input, item->committed);
         else
-            cluster_input_complete_write(o, item->committed, true);
+            cluster_input_complete_write(input, item->committed, true);
         break;
     case ITEM_BEGAN_VIEW:
     case ITEM_JOINED_VIEW:
-        o->merge.epoch = item->epoch;
-        o->merge.is_abandoned = false;
-        o->merge.is_due = item->kind == ITEM_JOINED_VIEW;
+        input->merge.epoch = item->epoch;
+        input->merge.is_abandoned = false;
+        input->merge.is_due = item->kind == ITEM_JOINED_VIEW;
         if (item->kind == ITEM_BEGAN_VIEW)
-            cluster_input_end_merge(o);
+            cluster_input_end_merge(input);
         break;
-    case ITEM_HAS_MEMBERS: cluster_input_restore_window(o, item->at.position_ns); break;
+    case ITEM_HAS_MEMBERS: cluster_input_restore_window(input, item->at.position_ns); break;
     case ITEM_ALONE:
-        cluster_input_end_merge(o);
-        free_window(o);
-        o->has_entries = false;
+        cluster_input_end_merge(input);
+        free_window(input);
+        input->has_entries = false;
         break;
     }
-    cluster_input_continue_merge(o);
+    cluster_input_continue_merge(input);
 }
 
 void *cluster_input_run_apply_thread(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    for (struct cluster_input_item *item; (item = take_item(o)); kap_free(item))
-        process_item(o, item);
-    kap_dedup_window_free(KAP_STEAL(o->merge.view_window));
-    cluster_input_free_former_windows(&o->merge);
-    cluster_input_store_window_at_stop(o);
-    free_window(o);
+    struct kap_cluster_input *input = cluster_input;
+    for (struct cluster_input_item *item; (item = take_item(input)); kap_free(item))
+        process_item(input, item);
+    kap_dedup_window_free(KAP_STEAL(input->merge.view_window));
+    cluster_input_free_former_windows(&input->merge);
+    cluster_input_store_window_at_stop(input);
+    free_window(input);
     return NULL;
 }

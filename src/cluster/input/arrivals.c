@@ -41,24 +41,23 @@ static void number_point(struct kap_arrivals *a, const struct kap_dedup_key *key
     const struct kap_dedup_record latest = kap_dedup_window_find(a->table, key);
     const bool continues = kap_dedup_marker_has_own_key(m) || (latest.count && latest.number < first);
     m->earlier = KAP_MAX(latest.count, continues ? m->earlier : 0);
-    kap_dedup_window_put(a->table, key,
-                         (struct kap_dedup_record){ .position_ns = a->position_ns, .count = m->earlier + 1 });
+    kap_dedup_window_put(a->table, key, (struct kap_dedup_record){ .position = a->position, .count = m->earlier + 1 });
 }
 
-void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, int64_t position_ns)
+void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, kap_position position)
 {
     if (t->n == 0)
         return;
     if (!a->table)
         a->table = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, 0);
-    a->position_ns = position_ns;
+    a->position = position;
     const uint64_t first = kap_dedup_window_get_next_number(a->table);
     size_t plain = 0;
     while (plain < t->n && t->markers[plain].earlier == 0)
         plain++;
     for (size_t i = 0; i < t->n; i++) {
         if (i < plain)
-            i += kap_dedup_window_put_newest(a->table, t->keys + i, plain - i, position_ns);
+            i += kap_dedup_window_put_newest(a->table, t->keys + i, plain - i, position);
         if (i < t->n)
             number_point(a, &t->keys[i], &t->markers[i], first);
     }
@@ -78,7 +77,7 @@ void kap_arrivals_close_write(struct kap_arrivals *a, struct kap_dedup_write *t,
         const uint32_t count = kap_dedup_window_find(a->table, &t->keys[i]).count;
         if (count)
             kap_dedup_window_put(a->table, &t->keys[i],
-                                 (struct kap_dedup_record){ .position_ns = a->position_ns, .count = count - 1 });
+                                 (struct kap_dedup_record){ .position = a->position, .count = count - 1 });
     }
 }
 

@@ -37,16 +37,16 @@ struct kap_arrivals {
     /* The writes whose clients have no response yet, the newest first. */
     LIST_HEAD(kap_dedup_writes, kap_dedup_write) open;
     /* The position (a time in the replicated log) at which the latest write was numbered. */
-    int64_t position_ns;
+    kap_position position;
 };
 
 /* Returns true if this member has already received one of the points. Also closes the open writes that may contain
  * these points and whose clients have left, which releases their numbers. */
 bool kap_arrivals_find_repeats(struct kap_arrivals *a, const struct kap_dedup_write *t);
 /* Sets `earlier` in each marker to the number of equal points that this member has received before, and opens the write
- * if it has a client. `position_ns` is the current time of the cluster, on the scale of the replicated log's positions.
+ * if it has a client. `position` is the current time of the cluster, on the scale of the replicated log's positions.
  * Writes must reach the replicated log in the order of these calls. */
-void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, int64_t position_ns);
+void kap_arrivals_number_points(struct kap_arrivals *a, struct kap_dedup_write *t, kap_position position);
 /* Closes the write if it is open. Unless the client got a confirmation, this releases the numbers of its points. */
 void kap_arrivals_close_write(struct kap_arrivals *a, struct kap_dedup_write *t, bool is_confirmed);
 /* Frees the keys and markers. The write must not be open. */

@@ -49,30 +49,30 @@ enum kap_status kap_cluster_input_new(const struct kap_cluster_input_options *op
                                       struct kap_error *err);
 /* Connects to the replicated log, and starts the thread. Call it on the control loop's thread before any input
  * arrives. */
-enum kap_status kap_cluster_input_start(struct kap_cluster_input *o, struct kap_transfer *state_transfer,
+enum kap_status kap_cluster_input_start(struct kap_cluster_input *input, struct kap_transfer *state_transfer,
                                         struct kap_error *err);
 /* Waits up to a second for the commit of the writes so far, and then ends the thread. No entry reaches the engine
  * afterwards. It blocks, so call it on another thread than the control loop's, unless that loop is not running. */
-void kap_cluster_input_stop(struct kap_cluster_input *o);
+void kap_cluster_input_stop(struct kap_cluster_input *input);
 /* Refuses all further writes, and those that are waiting. Call it on the control loop's thread. */
-void kap_cluster_input_refuse_writes(struct kap_cluster_input *o);
+void kap_cluster_input_refuse_writes(struct kap_cluster_input *input);
 /* Refuses all writes, and disconnects from the replicated log. Call it on the control loop's thread. Accepts NULL. */
-void kap_cluster_input_close(struct kap_cluster_input *o);
+void kap_cluster_input_close(struct kap_cluster_input *input);
 /* Frees the object at once. Call it only after the control loop has run all calls that the object has posted. Accepts
  * NULL. */
-void kap_cluster_input_free(struct kap_cluster_input *o);
+void kap_cluster_input_free(struct kap_cluster_input *input);
 
 /* Sets the list of all members with their liveness. Call it on the control loop's thread, before the replicated log
  * gets the same list. */
-void kap_cluster_input_set_members(struct kap_cluster_input *o, const struct kap_member_life *members, size_t n);
+void kap_cluster_input_set_members(struct kap_cluster_input *input, const struct kap_member_life *members, size_t n);
 
 /* --- Functions for any thread --- */
 /* Returns the callbacks by which the state transfer, which moves tasks between members, uses the cluster input. */
-struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *o);
+struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *input);
 /* Returns true if this member has others, and since the server started has never had all the input that they have. The
  * reason is then appended to `why`. */
-bool kap_cluster_input_is_not_ready(struct kap_cluster_input *o, struct kap_buf *why);
+bool kap_cluster_input_is_not_ready(struct kap_cluster_input *input, struct kap_buf *why);
 /* Writes the counters of writes, copies and missed input, under the name "kapacitor_forwarding". */
-void kap_cluster_input_write_stats(struct kap_cluster_input *o, struct kap_stat_writer *w);
+void kap_cluster_input_write_stats(struct kap_cluster_input *input, struct kap_stat_writer *w);
 
 #endif

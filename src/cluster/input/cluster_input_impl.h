@@ -32,7 +32,7 @@ struct cluster_input_member {
     /* The member is in this member's current view. */
     bool is_in_view;
     /* Up to this position the member has certainly had the same input as this one. */
-    int64_t common_until_ns;
+    kap_position common_position;
 };
 
 /* The cluster input of this server. The fields up to `process_id` are atomic, or constant once the server has started.
@@ -56,18 +56,18 @@ struct kap_cluster_input {
      * `epoch`. */
     _Atomic unsigned synced_epoch;
     /* Position of the latest entry that was passed to the engine. */
-    _Atomic int64_t applied_ns;
+    _Atomic kap_position applied_position;
     /* The dedup window has all points after this position. It is updated with each entry. */
-    _Atomic int64_t window_since_ns;
+    _Atomic kap_position window_start;
     /* Wall-clock time at which this member last joined a view. */
     _Atomic int64_t joined_ns;
     /* Position of the first entry that this process has received, or 0. */
-    _Atomic int64_t first_ns;
+    _Atomic kap_position first_position;
     /* Position at which this member last got in sync. */
-    _Atomic int64_t merged_ns;
+    _Atomic kap_position merged_position;
     /* The responses of tasks for all points from this position on were loaded from the input log. It is 0 if none
      * were. */
-    _Atomic int64_t responses_from_ns;
+    _Atomic kap_position responses_from;
     /* Statistics:
      * - `sent`: writes that were proposed.
      * - `received`: entries with points that were applied; `repeated`: those from which copies were removed.
@@ -75,7 +75,7 @@ struct kap_cluster_input {
      * - `merges`: merges that began; `gaps`: those for which no member supplied the missed input. */
     _Atomic uint64_t sent, received, repeated, refused, merges, gaps;
     /* Points up to this position arrived before the dedup window was restored, so `arrivals` does not have them. */
-    _Atomic int64_t restored_until_ns;
+    _Atomic kap_position restored_position;
     /* A random number that identifies this process in trailers. */
     uint64_t process_id;
 
@@ -91,7 +91,7 @@ struct kap_cluster_input {
     /* When the dedup window was stored on disk, and when it may be stored again (dedup_restore.c). */
     struct {
         /* End of the input log's latest gap when the window was stored. */
-        int64_t gap_ns;
+        kap_position gap_position;
         /* Earliest monotonic time at which to store it again. */
         int64_t next_ns;
     } stored_window;
@@ -118,7 +118,8 @@ struct kap_cluster_input {
     /* An entry was applied since this server got other members. The input log has a gap before the first such entry. */
     bool has_entries;
 
-    /* Guards `window` and `clock_ns`. It is held while an entry is passed to the engine, so both match `applied_ns`. */
+    /* Guards `window` and `clock_ns`. It is held while an entry is passed to the engine, so both match
+     * `applied_position`. */
     kap_mutex window_lock;
     /* The dedup window, or NULL if this server has no other members. */
     struct kap_dedup_window *window;
@@ -158,9 +159,9 @@ struct kap_cluster_input {
 };
 
 /* Returns the time of the cluster's clock. */
-static inline int64_t cluster_input_read_clock(const struct kap_cluster_input *o)
+static inline int64_t cluster_input_read_clock(const struct kap_cluster_input *input)
 {
-    return kap_clock_wall(o->clock);
+    return kap_clock_wall(input->clock);
 }
 
 /* Returns the database of a batch, which must not be empty. */
@@ -171,12 +172,12 @@ static inline struct kap_str cluster_input_get_database_name(const struct kap_li
 
 /* --- cluster_input.c: members and the view (any thread) --- */
 /* Returns true if this member has all input of its view. */
-bool cluster_input_is_in_sync(const struct kap_cluster_input *o);
+bool cluster_input_is_in_sync(const struct kap_cluster_input *input);
 /* Copies what is known about another member to `ret`. Returns false if that member is not in the view. */
-bool cluster_input_find_member(struct kap_cluster_input *o, struct kap_str id, struct cluster_input_member *ret);
+bool cluster_input_find_member(struct kap_cluster_input *input, struct kap_str id, struct cluster_input_member *ret);
 /* Copies the IDs of the view's members, the leader first, and returns their number. */
-size_t cluster_input_copy_view(struct kap_cluster_input *o, kap_uuid ret[static KAP_MEMBERS_MAX]);
+size_t cluster_input_copy_view(struct kap_cluster_input *input, kap_uuid ret[static KAP_MEMBERS_MAX]);
 /* Returns true if there is an RPC connection to the member. */
-bool cluster_input_is_linked(struct kap_cluster_input *o, const char *member);
+bool cluster_input_is_linked(struct kap_cluster_input *input, const char *member);
 
 #endif

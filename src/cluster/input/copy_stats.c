@@ -7,32 +7,32 @@
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 
-void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points)
+void cluster_input_count_copies(struct kap_cluster_input *input, struct kap_str entry, size_t points)
 {
     struct kap_write w;
     if (points == 0 || cluster_input_is_resubmitted(entry) || !cluster_input_read_write(entry, &w) || w.is_own)
         return;
-    o->copies.points += points;
-    kap_lock(&o->lock);
-    uint64_t *count = kap_map_get(o->copies.by_database, w.db);
+    input->copies.points += points;
+    kap_lock(&input->lock);
+    uint64_t *count = kap_map_get(input->copies.by_database, w.db);
     if (!count)
-        kap_map_put(o->copies.by_database, w.db, count = KAP_NEW(uint64_t));
+        kap_map_put(input->copies.by_database, w.db, count = KAP_NEW(uint64_t));
     *count += points;
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
 }
 
-uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database)
+uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *input, struct kap_str database)
 {
-    kap_lock(&o->lock);
-    const uint64_t *count = kap_map_get(o->copies.by_database, database);
+    kap_lock(&input->lock);
+    const uint64_t *count = kap_map_get(input->copies.by_database, database);
     const uint64_t points = count ? *count : 0;
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     return points;
 }
 
 /* Raises a problem if another member has just received an equal line without a time. Only the first such line in each
  * entry of the replicated log is checked. That is enough, as the clients in question send each member the same body. */
-void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_check_dated_lines(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender)
 {
     size_t i = 0;
@@ -46,14 +46,14 @@ void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct k
     one.n = 1;
     kap_hash_points(&one, KAP_HASH_CURRENT, &point);
     const uint64_t hash = kap_hash_make_own_key(&point, &(struct kap_dedup_marker){ KAP_DEDUP_MARKER_TIMELESS }).hash;
-    struct cluster_input_dated_line *seen = &o->copies.dated[hash % KAP_COUNT(o->copies.dated)];
+    struct cluster_input_dated_line *seen = &input->copies.dated[hash % KAP_COUNT(input->copies.dated)];
     const struct kap_str db = cluster_input_get_database_name(b);
-    if (seen->hash == hash && seen->sender != sender && e->position_ns - seen->position_ns < CLUSTER_INPUT_SPREAD_NS &&
-        cluster_input_get_database(o, db).equal_points == KAP_EQUAL_POINTS_AUTO)
+    if (seen->hash == hash && seen->sender != sender && e->position - seen->position < CLUSTER_INPUT_SPREAD_NS &&
+        cluster_input_get_database(input, db).equal_points == KAP_EQUAL_POINTS_AUTO)
         kap_problem_raise(
             KAP_PROBLEM_LINES_WITHOUT_TIME, db,
             "equal lines of \"%s\" without a time arrive at several members, and each counts: if they are copies, run "
             "'kapacitor-ctl equal-points once %.*s', otherwise 'kapacitor-ctl equal-points each %.*s'",
             one.points->series->family->name->s, KAP_STR_ARG(db), KAP_STR_ARG(db));
-    *seen = (struct cluster_input_dated_line){ hash, sender, e->position_ns };
+    *seen = (struct cluster_input_dated_line){ hash, sender, e->position };
 }

@@ -42,16 +42,16 @@ static bool list_database(void *listing, struct kap_str id, struct kap_str text)
     return true;
 }
 
-static enum kap_status list_databases(struct kap_cluster_input *o, kap_database_fn fn, void *ctx)
+static enum kap_status list_databases(struct kap_cluster_input *input, kap_database_fn fn, void *ctx)
 {
     struct kap_error err;
-    return kap_definitions_each(o->opts.definitions, KAP_DEFINITION_DATABASE, list_database,
+    return kap_definitions_each(input->opts.definitions, KAP_DEFINITION_DATABASE, list_database,
                                 &(struct listing){ fn, ctx }, &err);
 }
 
-void kap_cluster_input_each_database(struct kap_cluster_input *o, kap_database_fn fn, void *ctx)
+void kap_cluster_input_each_database(struct kap_cluster_input *input, kap_database_fn fn, void *ctx)
 {
-    (void)list_databases(o, fn, ctx);
+    (void)list_databases(input, fn, ctx);
 }
 
 static void add_database(void *map, struct kap_str name, struct kap_database_settings settings)
@@ -70,14 +70,14 @@ void cluster_input_free_by_database(struct kap_map *map)
 }
 
 /* Reloads the cache from the definitions. The old cache stays if they cannot be read. */
-static void read_databases(struct kap_cluster_input *o)
+static void read_databases(struct kap_cluster_input *input)
 {
     struct kap_map *all = kap_map_new();
-    if (list_databases(o, add_database, all) == KAP_OK) {
-        kap_lock(&o->lock);
-        struct kap_map *former = o->databases;
-        o->databases = all;
-        kap_unlock(&o->lock);
+    if (list_databases(input, add_database, all) == KAP_OK) {
+        kap_lock(&input->lock);
+        struct kap_map *former = input->databases;
+        input->databases = all;
+        kap_unlock(&input->lock);
         all = former;
     }
     cluster_input_free_by_database(all);
@@ -91,42 +91,42 @@ static void on_change(void *cluster_input, enum kap_definition_kind kind, struct
         kap_problem_end(KAP_PROBLEM_LINES_WITHOUT_TIME, id);
 }
 
-enum kap_status cluster_input_watch_databases(struct kap_cluster_input *o, struct kap_error *err)
+enum kap_status cluster_input_watch_databases(struct kap_cluster_input *input, struct kap_error *err)
 {
     static const struct kap_definition_type type = { .changed = on_change };
-    read_databases(o);
-    return kap_definitions_register(o->opts.definitions, KAP_DEFINITION_DATABASE, &type, o, err);
+    read_databases(input);
+    return kap_definitions_register(input->opts.definitions, KAP_DEFINITION_DATABASE, &type, input, err);
 }
 
-struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *o, struct kap_str database)
+struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *input, struct kap_str database)
 {
-    kap_lock(&o->lock);
-    const struct kap_database_settings *found = o->databases ? kap_map_get(o->databases, database) : NULL;
+    kap_lock(&input->lock);
+    const struct kap_database_settings *found = input->databases ? kap_map_get(input->databases, database) : NULL;
     const struct kap_database_settings settings = found ? *found : (struct kap_database_settings){ 0 };
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     return settings;
 }
 
-bool cluster_input_is_forwarded(struct kap_cluster_input *o, struct kap_str database)
+bool cluster_input_is_forwarded(struct kap_cluster_input *input, struct kap_str database)
 {
-    return cluster_input_get_database(o, database).forwards;
+    return cluster_input_get_database(input, database).forwards;
 }
 
-enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *o, struct kap_str database,
+enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *input, struct kap_str database,
                                                const bool *forwards, const enum kap_equal_points *equal_points,
                                                struct kap_error *err)
 {
-    const struct kap_database_settings was = cluster_input_get_database(o, database);
+    const struct kap_database_settings was = cluster_input_get_database(input, database);
     const struct kap_database_settings is = { forwards ? *forwards : was.forwards,
                                               equal_points ? *equal_points : was.equal_points };
     if (!equal_points && !is.forwards && !was.forwards)
         return kap_fail(err, KAP_ENOTFOUND, "writes to '%.*s' are not forwarded", KAP_STR_ARG(database));
     if (!is.forwards && is.equal_points == KAP_EQUAL_POINTS_AUTO)
-        return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_DATABASE, database, err);
+        return kap_definitions_drop(input->opts.definitions, KAP_DEFINITION_DATABASE, database, err);
     KAP_AUTO_FREE char *json = is.equal_points == KAP_EQUAL_POINTS_AUTO
                                    ? kap_asprintf("{}")
                                    : kap_asprintf("{\"forward\":%s,\"equal-points\":\"%s\"}",
                                                   is.forwards ? "true" : "false",
                                                   kap_equal_points_names[is.equal_points]);
-    return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_DATABASE, database, kap_str(json), err);
+    return kap_definitions_put(input->opts.definitions, KAP_DEFINITION_DATABASE, database, kap_str(json), err);
 }

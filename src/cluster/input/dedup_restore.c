@@ -20,42 +20,42 @@
  * took. */
 enum { PAUSE_FACTOR = 20 };
 
-void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64_t until_ns,
-                            bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx)
+void cluster_input_read_log(struct kap_cluster_input *input, kap_position after_position, kap_position until_position,
+                            bool (*fn)(void *ctx, kap_position position, struct kap_line_batch *b), void *ctx)
 {
-    if (o->opts.log && after_ns < until_ns)
-        kap_input_log_read_span(o->opts.log, o->opts.engine, after_ns, until_ns, fn, ctx);
+    if (input->opts.log && after_position < until_position)
+        kap_input_log_read_span(input->opts.log, input->opts.engine, after_position, until_position, fn, ctx);
 }
 
 /* Adds the points of one entry of the input log to a window. */
-static bool add_logged_points(void *window, int64_t position_ns, struct kap_line_batch *b)
+static bool add_logged_points(void *window, kap_position position, struct kap_line_batch *b)
 {
-    kap_dedup_window_add(window, b, &(struct kap_dedup_window_entry){ position_ns, .is_counted = true });
+    kap_dedup_window_add(window, b, &(struct kap_dedup_window_entry){ position, .is_counted = true });
     return true;
 }
 
-/* Writes the window to disk, unless the gap that ends at `gap_ns` is older than all of it. Returns true if the stored
- * window and the input log together have all points of the window up to that gap. */
-static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_stopped)
+/* Writes the window to disk, unless the gap that ends at `gap_position` is older than all of it. Returns true if the
+ * stored window and the input log together have all points of the window up to that gap. */
+static bool write_window(struct kap_cluster_input *input, kap_position gap_position, bool has_stopped)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
-    kap_lock(&o->window_lock);
-    const int64_t position_ns = o->applied_ns;
-    const bool is_readable = o->window && (has_stopped || cluster_input_is_in_sync(o));
-    if (is_readable && gap_ns > kap_dedup_window_since(o->window))
-        kap_dedup_window_write(o->window, &encoded);
-    kap_unlock(&o->window_lock);
+    kap_lock(&input->window_lock);
+    const kap_position position = input->applied_position;
+    const bool is_readable = input->window && (has_stopped || cluster_input_is_in_sync(input));
+    if (is_readable && gap_position > kap_dedup_window_since(input->window))
+        kap_dedup_window_write(input->window, &encoded);
+    kap_unlock(&input->window_lock);
     if (encoded.n == 0)
         return is_readable;
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    const char *dir = o->opts.data_dir;
-    const int64_t began_ns = kap_clock_mono(o->opts.clock);
+    const char *dir = input->opts.data_dir;
+    const int64_t began_ns = kap_clock_mono(input->opts.clock);
     const bool is_stored = kap_checkpoint_write(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT, kap_buf_str(&encoded),
-                                                position_ns, &temporary, &err) == KAP_OK &&
+                                                position, &temporary, &err) == KAP_OK &&
                            kap_checkpoint_commit(dir, WINDOW_NAME, temporary, &err) == KAP_OK;
-    const int64_t now_ns = kap_clock_mono(o->opts.clock);
-    o->stored_window.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
+    const int64_t now_ns = kap_clock_mono(input->opts.clock);
+    input->stored_window.next_ns = now_ns + (is_stored ? PAUSE_FACTOR * (now_ns - began_ns) : RETRY_NS);
     if (!is_stored)
         kap_log_often(KAP_LOG_WARN, "cluster", "cannot store the hashes of recent points", kap_kv_s("err", err.msg));
     return is_stored;
@@ -63,15 +63,16 @@ static bool write_window(struct kap_cluster_input *o, int64_t gap_ns, bool has_s
 
 /* Stores the window if the input log has a new gap. While a gap lasts, the disk may be full or too slow, so this waits
  * until the gap ends or the server stops. */
-static void store_window_if_due(struct kap_cluster_input *o, bool has_stopped)
+static void store_window_if_due(struct kap_cluster_input *input, bool has_stopped)
 {
-    if (!o->opts.log || !o->has_members)
+    if (!input->opts.log || !input->has_members)
         return;
-    const int64_t gap_ns = kap_input_log_stats(o->opts.log).complete_after_ns;
-    const bool waits = gap_ns == INT64_MAX || !cluster_input_is_in_sync(o) ||
-                       kap_clock_mono(o->opts.clock) < o->stored_window.next_ns;
-    if (gap_ns != o->stored_window.gap_ns && (has_stopped || !waits) && write_window(o, gap_ns, has_stopped))
-        o->stored_window.gap_ns = gap_ns;
+    const kap_position gap_position = kap_input_log_stats(input->opts.log).complete_after_ns;
+    const bool waits = gap_position == INT64_MAX || !cluster_input_is_in_sync(input) ||
+                       kap_clock_mono(input->opts.clock) < input->stored_window.next_ns;
+    if (gap_position != input->stored_window.gap_position && (has_stopped || !waits) &&
+        write_window(input, gap_position, has_stopped))
+        input->stored_window.gap_position = gap_position;
 }
 
 void cluster_input_store_window(void *cluster_input)
@@ -79,30 +80,31 @@ void cluster_input_store_window(void *cluster_input)
     store_window_if_due(cluster_input, false);
 }
 
-void cluster_input_store_window_at_stop(struct kap_cluster_input *o)
+void cluster_input_store_window_at_stop(struct kap_cluster_input *input)
 {
-    store_window_if_due(o, true);
+    store_window_if_due(input, true);
 }
 
-/* Loads the stored window and its position. Returns NULL if there is no readable one with a position after `after_ns`.
- * The caller owns the result. */
-static struct kap_dedup_window *load_window(struct kap_cluster_input *o, int64_t after_ns, int64_t *ret_position_ns)
+/* Loads the stored window and its position. Returns NULL if there is no readable one with a position after
+ * `after_position`. The caller owns the result. */
+static struct kap_dedup_window *load_window(struct kap_cluster_input *input, kap_position after_position,
+                                            kap_position *ret_position)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_error err;
     bool is_other_format;
-    const char *dir = o->opts.data_dir;
-    enum kap_status st = o->opts.log ? kap_checkpoint_read(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT, &encoded,
-                                                           &is_other_format, &err)
-                                     : KAP_ENOTFOUND;
+    const char *dir = input->opts.data_dir;
+    enum kap_status st = input->opts.log ? kap_checkpoint_read(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT, &encoded,
+                                                               &is_other_format, &err)
+                                         : KAP_ENOTFOUND;
     if (st == KAP_OK && is_other_format) {
         kap_buf_reset(&encoded);
         st = kap_checkpoint_read(dir, WINDOW_NAME, KAP_DEDUP_WINDOW_FORMAT_1, &encoded, &is_other_format, &err);
     }
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_WARN, "cluster", "cannot read the hashes of recent points", kap_kv_s("err", err.msg));
-    if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, WINDOW_NAME, ret_position_ns) ||
-        *ret_position_ns <= after_ns)
+    if (st != KAP_OK || is_other_format || !kap_checkpoint_position(dir, WINDOW_NAME, ret_position) ||
+        *ret_position <= after_position)
         return NULL;
     return kap_dedup_window_read(kap_buf_str(&encoded));
 }
@@ -110,36 +112,36 @@ static struct kap_dedup_window *load_window(struct kap_cluster_input *o, int64_t
 /* Returns true if an older release may have logged only some measurements, as it did with task-redundancy. It recorded
  * that as a gap, and stored no window. The states of tasks contain the other points too, so other members must not
  * resubmit those. */
-static bool may_have_logged_partly(struct kap_cluster_input *o, const struct kap_input_log_stats *log,
-                                   int64_t window_ns)
+static bool may_have_logged_partly(struct kap_cluster_input *input, const struct kap_input_log_stats *log,
+                                   kap_position window_position)
 {
-    const int64_t redundancy = o->opts.task_redundancy;
-    kap_lock(&o->lock);
-    const int64_t members = (int64_t)o->nmembers + 1;
-    kap_unlock(&o->lock);
-    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > window_ns &&
+    const int64_t redundancy = input->opts.task_redundancy;
+    kap_lock(&input->lock);
+    const int64_t members = (int64_t)input->nmembers + 1;
+    kap_unlock(&input->lock);
+    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > window_position &&
            log->was_complete_after_ns != INT64_MAX;
 }
 
-void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_ns)
+void cluster_input_restore_window(struct kap_cluster_input *input, kap_position position)
 {
-    const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
-                                                       : (struct kap_input_log_stats){ 0 };
-    const int64_t last_ns = KAP_MIN(log.last_ns, position_ns);
-    int64_t since_ns;
-    struct kap_dedup_window *window = load_window(o, last_ns - KAP_DEDUP_WINDOW_NS, &since_ns);
+    const struct kap_input_log_stats log = input->opts.log ? kap_input_log_stats(input->opts.log)
+                                                           : (struct kap_input_log_stats){ 0 };
+    const kap_position last_position = KAP_MIN(log.last_ns, position);
+    kap_position start_position;
+    struct kap_dedup_window *window = load_window(input, last_position - KAP_DEDUP_WINDOW_NS, &start_position);
     if (!window) {
-        since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_DEDUP_WINDOW_NS, log.first_ns - 1) : position_ns;
-        window = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, since_ns);
+        start_position = log.first_ns ? KAP_MAX(last_position - KAP_DEDUP_WINDOW_NS, log.first_ns - 1) : position;
+        window = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, start_position);
     }
-    cluster_input_read_log(o, since_ns, position_ns, add_logged_points, window);
-    if (may_have_logged_partly(o, &log, since_ns))
+    cluster_input_read_log(input, start_position, position, add_logged_points, window);
+    if (may_have_logged_partly(input, &log, start_position))
         kap_dedup_window_note_gap(window, log.was_complete_after_ns);
-    kap_lock(&o->window_lock);
-    kap_dedup_window_free(o->window);
-    o->window = window;
+    kap_lock(&input->window_lock);
+    kap_dedup_window_free(input->window);
+    input->window = window;
     /* A process that was killed has not logged its last points, so a margin is added. */
-    o->restored_until_ns = last_ns ? KAP_MIN(last_ns + CLUSTER_INPUT_SPREAD_NS, position_ns) : position_ns;
-    o->applied_ns = KAP_MAX(o->applied_ns, last_ns);
-    kap_unlock(&o->window_lock);
+    input->restored_position = last_position ? KAP_MIN(last_position + CLUSTER_INPUT_SPREAD_NS, position) : position;
+    input->applied_position = KAP_MAX(input->applied_position, last_position);
+    kap_unlock(&input->window_lock);
 }

@@ -175,18 +175,19 @@ static void drop_oldest_block(struct kap_dedup_window *k)
             free_slot(p, (size_t)(s - p->v));
     }
     memmove(k->blocks, k->blocks + 1, --k->nblocks * sizeof *k->blocks);
-    k->head.since_ns = KAP_MAX(k->head.since_ns, old->latest_ns);
+    k->head.start_position = KAP_MAX(k->head.start_position, old->latest_position);
     free_block(old);
 }
 
 /* --- Creation and properties --- */
 
-struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns)
+struct kap_dedup_window *kap_dedup_window_new(size_t max_points, kap_position start_position)
 {
     struct kap_dedup_window *k = KAP_NEW(struct kap_dedup_window);
-    k->head = (struct head){
-        .max_blocks = max_points / BLOCK_RECORDS + 1, .next = 1, .since_ns = since_ns, .forgotten_ns = INT64_MIN
-    };
+    k->head = (struct head){ .max_blocks = max_points / BLOCK_RECORDS + 1,
+                             .next = 1,
+                             .start_position = start_position,
+                             .forgotten_ns = INT64_MIN };
     return k;
 }
 
@@ -203,14 +204,14 @@ void kap_dedup_window_free(struct kap_dedup_window *k)
     kap_free(k);
 }
 
-int64_t kap_dedup_window_since(const struct kap_dedup_window *k)
+kap_position kap_dedup_window_since(const struct kap_dedup_window *k)
 {
-    return k->head.since_ns;
+    return k->head.start_position;
 }
 
-void kap_dedup_window_note_gap(struct kap_dedup_window *k, int64_t position_ns)
+void kap_dedup_window_note_gap(struct kap_dedup_window *k, kap_position position)
 {
-    k->head.since_ns = KAP_MAX(k->head.since_ns, position_ns);
+    k->head.start_position = KAP_MAX(k->head.start_position, position);
 }
 
 size_t kap_dedup_window_bytes(const struct kap_dedup_window *k)
@@ -230,18 +231,18 @@ static struct time_range include_time(struct time_range t, int64_t time_ns)
     return (struct time_range){ KAP_MIN(t.min_ns, time_ns), KAP_MAX(t.max_ns, time_ns) };
 }
 
-void kap_dedup_window_forget_before(struct kap_dedup_window *k, int64_t position_ns)
+void kap_dedup_window_forget_before(struct kap_dedup_window *k, kap_position position)
 {
-    while (k->nblocks && k->blocks[0]->latest_ns < position_ns)
+    while (k->nblocks && k->blocks[0]->latest_position < position)
         drop_oldest_block(k);
 }
 
 /* Makes space for a new block, and drops the blocks that have expired by that position. */
-static void drop_old_blocks(struct kap_dedup_window *k, int64_t position_ns)
+static void drop_old_blocks(struct kap_dedup_window *k, kap_position position)
 {
     while (k->nblocks && k->nblocks >= k->head.max_blocks)
         drop_oldest_block(k);
-    kap_dedup_window_forget_before(k, position_ns - KAP_DEDUP_WINDOW_NS);
+    kap_dedup_window_forget_before(k, position - KAP_DEDUP_WINDOW_NS);
 }
 
 struct record_block *dedup_window_add_block(struct kap_dedup_window *k)
@@ -255,25 +256,25 @@ struct record_block *dedup_window_add_block(struct kap_dedup_window *k)
 }
 
 /* Returns the block that has space for the next record, and begins a new one if the last is full. */
-static struct record_block *get_open_block(struct kap_dedup_window *k, int64_t position_ns)
+static struct record_block *get_open_block(struct kap_dedup_window *k, kap_position position)
 {
     struct record_block *last = k->nblocks ? k->blocks[k->nblocks - 1] : NULL;
     if (!last || last->n == BLOCK_RECORDS) {
-        drop_old_blocks(k, position_ns);
+        drop_old_blocks(k, position);
         last = dedup_window_add_block(k);
         last->first = k->head.next;
         last->times = NO_TIMES;
         last->n = last->indexed = 0;
     }
-    last->latest_ns = position_ns;
+    last->latest_position = position;
     return last;
 }
 
 static void append_records(struct kap_dedup_window *k, const struct kap_dedup_key *points, size_t n,
-                           int64_t position_ns)
+                           kap_position position)
 {
     while (n > 0) {
-        struct record_block *last = get_open_block(k, position_ns);
+        struct record_block *last = get_open_block(k, position);
         const uint32_t some = (uint32_t)KAP_MIN(n, (size_t)(BLOCK_RECORDS - last->n));
         struct time_range times = last->times;
         for (uint32_t i = 0; i < some; i++) {
@@ -327,31 +328,31 @@ struct kap_dedup_record kap_dedup_window_find(struct kap_dedup_window *k, const 
         return (struct kap_dedup_record){ 0 };
     const struct record_block *block = k->blocks[(number - oldest) / BLOCK_RECORDS];
     const struct note *note = find_note(block, (uint16_t)(number - block->first));
-    return note ? (struct kap_dedup_record){ number, note->position_ns, note->count, note->has_own_key }
+    return note ? (struct kap_dedup_record){ number, note->position, note->count, note->has_own_key }
                 : (struct kap_dedup_record){ number, .count = 1 };
 }
 
 size_t kap_dedup_window_put_newest(struct kap_dedup_window *k, const struct kap_dedup_key *points, size_t n,
-                                   int64_t position_ns)
+                                   kap_position position)
 {
     size_t done = 0;
     for (size_t newest = POINTS_PER_CHUNK; done < n && newest == POINTS_PER_CHUNK; done += newest) {
         const size_t some = KAP_MIN(n - done, (size_t)POINTS_PER_CHUNK);
         kap_newest_times_reserve(&k->newest_times, some, (uint32_t)dedup_window_get_oldest_number(k));
         newest = kap_newest_times_advance(&k->newest_times, points + done, some, k->head.next);
-        append_records(k, points + done, newest, position_ns);
+        append_records(k, points + done, newest, position);
     }
     return done;
 }
 
 void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key *p, struct kap_dedup_record record)
 {
-    if (kap_dedup_window_put_newest(k, p, 1, record.position_ns) == 0)
-        append_records(k, p, 1, record.position_ns);
+    if (kap_dedup_window_put_newest(k, p, 1, record.position) == 0)
+        append_records(k, p, 1, record.position);
     if (record.count == 1 && !record.has_own_key)
         return;
     struct record_block *last = k->blocks[k->nblocks - 1];
     KAP_GROW(last->notes, last->notes_cap, last->nnotes + 1);
-    last->notes[last->nnotes++] = (struct note){ record.position_ns, record.count, (uint16_t)(last->n - 1),
+    last->notes[last->nnotes++] = (struct note){ record.position, record.count, (uint16_t)(last->n - 1),
                                                  record.has_own_key };
 }

@@ -10,6 +10,7 @@
 #ifndef KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 #define KAP_CLUSTER_INPUT_DEDUP_WINDOW_H
 
+#include "base/daemon/position.h"
 #include "base/time/duration.h"
 #include "cluster/input/hashes.h"
 
@@ -22,15 +23,15 @@ enum { KAP_DEDUP_WINDOW_POINTS = 4 << 20 };
 struct kap_dedup_window;
 
 /* Creates an empty window for about `max_points` records. The caller will add all points after the position
- * `since_ns`. */
-struct kap_dedup_window *kap_dedup_window_new(size_t max_points, int64_t since_ns);
+ * `start_position`. */
+struct kap_dedup_window *kap_dedup_window_new(size_t max_points, kap_position start_position);
 void kap_dedup_window_free(struct kap_dedup_window *k); /* Accepts NULL. */
 
 /* --- Removing the copies from an entry --- */
 
 /* Describes the entry that a batch of points comes from. */
 struct kap_dedup_window_entry {
-    int64_t position_ns;
+    kap_position position;
     /* One marker for each point, or NULL if all are the default. A marker is removed together with its point. */
     struct kap_dedup_marker *markers;
     /* The version of the hash with which the points are recorded. */
@@ -71,7 +72,7 @@ struct kap_dedup_record {
     /* Consecutive number of the record, from 1. */
     uint64_t number;
     /* Position of the record. A lookup returns 0 here if `count` is 1 and `has_own_key` is false. */
-    int64_t position_ns;
+    kap_position position;
     /* How often the point has been counted. */
     uint32_t count;
     /* The point was counted under a key from kap_hash_make_own_key(). */
@@ -85,16 +86,16 @@ void kap_dedup_window_put(struct kap_dedup_window *k, const struct kap_dedup_key
 /* The fast path of kap_dedup_window_put(): records points with the count 1 as long as each is later than all others of
  * its series and field set. Returns how many it has recorded. */
 size_t kap_dedup_window_put_newest(struct kap_dedup_window *k, const struct kap_dedup_key *points, size_t n,
-                                   int64_t position_ns);
+                                   kap_position position);
 /* Returns the number that the next record will get. */
 uint64_t kap_dedup_window_get_next_number(const struct kap_dedup_window *k);
 /* Drops the records from before a position. Records are dropped in blocks, so some may stay. */
-void kap_dedup_window_forget_before(struct kap_dedup_window *k, int64_t position_ns);
+void kap_dedup_window_forget_before(struct kap_dedup_window *k, kap_position position);
 
 /* Returns the position after which the window has all points. */
-int64_t kap_dedup_window_since(const struct kap_dedup_window *k);
+kap_position kap_dedup_window_since(const struct kap_dedup_window *k);
 /* Records that the window may lack points up to this position. */
-void kap_dedup_window_note_gap(struct kap_dedup_window *k, int64_t position_ns);
+void kap_dedup_window_note_gap(struct kap_dedup_window *k, kap_position position);
 /* Returns the approximate memory use of the window. */
 size_t kap_dedup_window_bytes(const struct kap_dedup_window *k);
 

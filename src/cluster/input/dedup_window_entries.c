@@ -118,7 +118,7 @@ static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t 
         return;
     const struct kap_dedup_key *point = &hash_chunk(p, p->entry->version)[i];
     const struct kap_dedup_marker m = get_marker(p, i);
-    struct kap_dedup_record record = { .position_ns = p->entry->position_ns,
+    struct kap_dedup_record record = { .position = p->entry->position,
                                        .count = m.earlier + 1,
                                        .has_own_key = kap_dedup_marker_has_own_key(&m) };
     if (record.has_own_key) {
@@ -146,7 +146,7 @@ static void add_chunk(struct kap_dedup_window *k, struct batch_chunk *p)
     const struct kap_dedup_key *points = hash_chunk(p, p->entry->version);
     for (size_t i = 0, plain = count_plain(p); i < p->n; i++) {
         if (i < plain) {
-            const size_t newest = kap_dedup_window_put_newest(k, points + i, plain - i, p->entry->position_ns);
+            const size_t newest = kap_dedup_window_put_newest(k, points + i, plain - i, p->entry->position);
             keep_points(p, i, newest);
             i += newest;
         }
@@ -164,7 +164,7 @@ void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, 
         return;
     k->versions.end[e->version] = k->head.next;
     if (e->version == KAP_HASH_CURRENT)
-        k->versions.current_ns = e->position_ns;
+        k->versions.current_position = e->position;
 }
 
 void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_batch *b,

@@ -28,7 +28,7 @@ struct time_range {
  * the hash from kap_hash_make_own_key(). */
 struct note {
     /* Position of the entry that added the record. */
-    int64_t position_ns;
+    kap_position position;
     /* How often the point has been counted. */
     uint32_t count;
     /* The index of the record in its block, and `has_own_key` of struct kap_dedup_record. */
@@ -40,7 +40,7 @@ struct record_block {
     /* Number of the block's first record. */
     uint64_t first;
     /* Position of the block's last record. */
-    int64_t latest_ns;
+    kap_position latest_position;
     /* Range of the times of the block's points. */
     struct time_range times;
     /* Number of records in the block. */
@@ -74,7 +74,7 @@ struct head {
     /* Number that the next record will get. */
     uint64_t next;
     /* The window has all points after this position. */
-    int64_t since_ns;
+    kap_position start_position;
     /* Always INT64_MIN. A member of protocol version 5 would estimate whether points up to this time are copies. */
     int64_t forgotten_ns;
     /* Number of blocks, and size and capacity of the table of newest times. They are set only in the encoded window. */
@@ -85,7 +85,7 @@ struct head {
 struct versions {
     uint64_t
         end[KAP_HASH_VERSIONS]; /* For each version, the number after that of the last record that was added with it. */
-    int64_t current_ns;         /* Position of the latest record with the current version. */
+    kap_position current_position; /* Position of the latest record with the current version. */
 };
 
 struct kap_dedup_window {

@@ -27,46 +27,47 @@ static struct kap_dedup_marker choose_marker(const struct cluster_input_origin *
 
 /* Returns the earliest position at which the cluster can have counted the original of this point. An equal point that
  * was counted before is a different one, so this point is not its copy. */
-static int64_t find_earliest_original(struct kap_cluster_input *o, const struct cluster_input_origin *from,
-                                      const struct kap_dedup_marker *m)
+static kap_position find_earliest_original(struct kap_cluster_input *input, const struct cluster_input_origin *from,
+                                           const struct kap_dedup_marker *m)
 {
     if (from->loop)
         return from->loop->cause_ns;
-    return m->kind == KAP_DEDUP_MARKER_TIMELESS ? cluster_input_read_clock(o) - CLUSTER_INPUT_SPREAD_NS
-                                                : o->restored_until_ns;
+    return m->kind == KAP_DEDUP_MARKER_TIMELESS ? cluster_input_read_clock(input) - CLUSTER_INPUT_SPREAD_NS
+                                                : input->restored_position;
 }
 
 /* Makes the numbers of the points continue from the cluster's counts, where the earlier points cannot be their
  * originals. A process or loopback node that started after those points would otherwise use numbers that are too low,
  * and its points would look like copies. */
-static void continue_counts(struct kap_cluster_input *o, const struct cluster_input_origin *from,
+static void continue_counts(struct kap_cluster_input *input, const struct cluster_input_origin *from,
                             struct kap_dedup_write *t)
 {
-    kap_lock(&o->window_lock);
-    for (size_t i = 0; i < t->n && o->window && cluster_input_is_in_sync(o); i++) {
-        const struct kap_dedup_record latest = kap_dedup_window_find(o->window, &t->keys[i]);
-        if (latest.count && latest.position_ns < find_earliest_original(o, from, &t->markers[i]))
+    kap_lock(&input->window_lock);
+    for (size_t i = 0; i < t->n && input->window && cluster_input_is_in_sync(input); i++) {
+        const struct kap_dedup_record latest = kap_dedup_window_find(input->window, &t->keys[i]);
+        if (latest.count && latest.position < find_earliest_original(input, from, &t->markers[i]))
             t->markers[i].earlier = latest.count;
     }
-    kap_unlock(&o->window_lock);
+    kap_unlock(&input->window_lock);
 }
 
 /* Returns true if this member has already received one of the points. */
-static bool find_repeats(struct kap_cluster_input *o, const struct kap_dedup_write *t)
+static bool find_repeats(struct kap_cluster_input *input, const struct kap_dedup_write *t)
 {
-    kap_lock(&o->lock);
-    const bool has_repeats = kap_arrivals_find_repeats(&o->arrivals, t);
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    const bool has_repeats = kap_arrivals_find_repeats(&input->arrivals, t);
+    kap_unlock(&input->lock);
     return has_repeats;
 }
 
-void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_make_dedup_write(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                     const struct cluster_input_origin *from, struct cluster_input_dedup_write *ret)
 {
     *ret = (struct cluster_input_dedup_write){ .messages = from->messages };
     if (b->n == 0 || from->is_subscription)
         return;
-    const enum kap_equal_points rule = cluster_input_get_database(o, cluster_input_get_database_name(b)).equal_points;
+    const enum kap_equal_points rule =
+        cluster_input_get_database(input, cluster_input_get_database_name(b)).equal_points;
     /* If the client has given up, its repetition of this write may have arrived already, so the points count only
      * once. */
     ret->counts_once = rule == KAP_EQUAL_POINTS_ONCE || (from->has_client_left && from->has_client_left(from->ctx));
@@ -86,20 +87,21 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct ka
     }
     /* Kafka messages do not continue from the cluster's counts: those that an earlier process has read may be read
      * again, and must then be copies. */
-    if ((!from->loop && !from->messages && find_repeats(o, t)) || has_own_keys)
-        continue_counts(o, from, t);
+    if ((!from->loop && !from->messages && find_repeats(input, t)) || has_own_keys)
+        continue_counts(input, from, t);
     /* A kapacitorLoopback node that is opened again may replay its points. Separate keys for each opening restart its
      * numbers, so these points are copies. */
     for (size_t i = 0; from->loop && i < b->n; i++)
         t->keys[i].hash ^= from->loop->instance;
 }
 
-void cluster_input_number_dedup_write(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup)
+void cluster_input_number_dedup_write(struct kap_cluster_input *input, struct cluster_input_dedup_write *dedup)
 {
     struct kap_dedup_write *t = &dedup->points;
-    if (o->arrivals.table)
-        kap_dedup_window_forget_before(o->arrivals.table, o->window_since_ns);
-    kap_arrivals_number_points(&o->arrivals, t, KAP_MAX(cluster_input_read_clock(o), (int64_t)o->applied_ns));
+    if (input->arrivals.table)
+        kap_dedup_window_forget_before(input->arrivals.table, input->window_start);
+    kap_arrivals_number_points(&input->arrivals, t,
+                               KAP_MAX(cluster_input_read_clock(input), (int64_t)input->applied_position));
     for (size_t i = 0; dedup->counts_once && i < t->n; i++)
         if (t->markers[i].kind == KAP_DEDUP_MARKER_WRITTEN)
             t->markers[i].earlier = 0;

@@ -61,8 +61,8 @@ struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t diges
 void cluster_input_encode_entry(const struct cluster_input_entry *entry, int64_t wall_ns, struct kap_buf *out)
 {
     if (entry->kind == CLUSTER_INPUT_ENTRY_TASK_CHANGE) {
-        assert(entry->run_ns > 0);
-        cluster_input_put_head(out, CHANGE_FLAG, &(struct kap_write){ .now_ns = entry->run_ns });
+        assert(entry->run_id > 0);
+        cluster_input_put_head(out, CHANGE_FLAG, &(struct kap_write){ .now_ns = entry->run_id });
     } else if (entry->kind == CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD) {
         cluster_input_put_head(out, CHANGE_FLAG,
                                &(struct kap_write){ .now_ns = (int64_t)kap_random_system_seed() | INT64_MIN });
@@ -84,7 +84,7 @@ struct cluster_input_entry cluster_input_decode_entry(struct kap_str bytes)
     if (!cluster_input_read_write(bytes, &head))
         return unknown;
     if (bytes.p[0] == CHANGE_FLAG && head.now_ns > 0)
-        return (struct cluster_input_entry){ CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_ns = head.now_ns };
+        return (struct cluster_input_entry){ CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_id = head.now_ns };
     if (bytes.p[0] == CHANGE_FLAG && head.now_ns < 0)
         return (struct cluster_input_entry){ CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD, .failed_sources = head.body };
     const int kind = bytes.p[0] == CONTROL_FLAG && head.rp.n == 1 ? head.rp.p[0] - '0' : -1;

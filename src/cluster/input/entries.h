@@ -3,6 +3,7 @@
 #ifndef KAP_CLUSTER_INPUT_ENTRIES_H
 #define KAP_CLUSTER_INPUT_ENTRIES_H
 
+#include "base/daemon/position.h"
 #include "base/containers/buf.h"
 #include "stream/engine/control_entries.h"
 
@@ -23,7 +24,7 @@ enum cluster_input_entry_kind {
 struct cluster_input_entry {
     enum cluster_input_entry_kind kind;
     /* The next run of the task that changes. It is positive. */
-    int64_t run_ns;
+    kap_run_id run_id;
     /* The sideload sources that could not be read, and so keep their old values. */
     struct kap_str failed_sources;
     struct kap_control_entry control;

@@ -27,25 +27,25 @@
 /* After this time a leader continues without a response, as no other member is in sync. */
 #define LEADER_WAIT_NS (2 * KAP_S)
 
-static bool is_leader(struct kap_cluster_input *o)
+static bool is_leader(struct kap_cluster_input *input)
 {
     kap_uuid view[KAP_MEMBERS_MAX];
-    return cluster_input_copy_view(o, view) > 0 && strcmp(view[0], o->opts.self) == 0;
+    return cluster_input_copy_view(input, view) > 0 && strcmp(view[0], input->opts.self) == 0;
 }
 
-bool kap_cluster_input_is_leading(struct kap_cluster_input *o)
+bool kap_cluster_input_is_leading(struct kap_cluster_input *input)
 {
-    return !o->has_members || (cluster_input_is_in_sync(o) && is_leader(o));
+    return !input->has_members || (cluster_input_is_in_sync(input) && is_leader(input));
 }
 
 /* Requests the missed input until a member responds. Returns false if this member has left the view again or is
  * stopping, or if it leads and no member is in sync. */
-static bool await_response(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
+static bool await_response(struct kap_cluster_input *input, kap_position position, struct cluster_input_response *ret)
 {
-    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LEADER_WAIT_NS;
-    while (!cluster_input_request_input(o, position_ns, ret))
-        if ((is_leader(o) && kap_clock_mono(o->opts.clock) > until_ns) || o->epoch != o->merge.epoch ||
-            !cluster_input_pause(o, REQUEST_RETRY_NS))
+    const int64_t until_ns = kap_clock_mono(input->opts.clock) + LEADER_WAIT_NS;
+    while (!cluster_input_request_input(input, position, ret))
+        if ((is_leader(input) && kap_clock_mono(input->opts.clock) > until_ns) || input->epoch != input->merge.epoch ||
+            !cluster_input_pause(input, REQUEST_RETRY_NS))
             return false;
     return true;
 }
@@ -53,9 +53,9 @@ static bool await_response(struct kap_cluster_input *o, int64_t position_ns, str
 /* Returns the time of a missed entry. An input log has only positions, and records a gap where they differ from the
  * times of the entries. Before the end of that gap, the time is estimated from that difference at the last entry that
  * the responding member had applied. */
-static int64_t get_missed_time(const struct cluster_input_response *r, int64_t position_ns)
+static int64_t get_missed_time(const struct cluster_input_response *r, kap_position position)
 {
-    return position_ns > r->complete_after_ns ? position_ns : position_ns - (r->position_ns - r->clock_ns);
+    return position > r->complete_after ? position : position - (r->position - r->clock_ns);
 }
 
 static void end_exchange(struct cluster_input_merge *m)
@@ -66,68 +66,69 @@ static void end_exchange(struct cluster_input_merge *m)
 
 /* Applies the missed entries that precede the entry `first`. Those older than the own window are skipped, as copies
  * among them could not be recognised. */
-static void apply_missed_entries(struct kap_cluster_input *o, struct cluster_input_response *r,
+static void apply_missed_entries(struct kap_cluster_input *input, struct cluster_input_response *r,
                                  const struct kap_entry_time *first)
 {
-    const int64_t since_ns = kap_dedup_window_since(o->window);
-    int64_t position_ns;
-    for (struct kap_str bytes; cluster_input_next_entry(r, first->position_ns - 1, &position_ns, &bytes);)
-        if (position_ns > since_ns)
-            cluster_input_apply_entry(
-                o, bytes, kap_str_hash(bytes),
-                &(struct kap_entry_time){ position_ns, KAP_MIN(get_missed_time(r, position_ns), first->clock_ns),
-                                          first->ahead_ns });
+    const kap_position start_position = kap_dedup_window_since(input->window);
+    kap_position position;
+    for (struct kap_str bytes; cluster_input_next_entry(r, first->position_ns - 1, &position, &bytes);)
+        if (position > start_position)
+            cluster_input_apply_entry(input, bytes, kap_str_hash(bytes),
+                                      &(struct kap_entry_time){ position,
+                                                                KAP_MIN(get_missed_time(r, position), first->clock_ns),
+                                                                first->ahead_ns });
 }
 
 /* Records whether the input log continues without a gap. That is possible only if this member has just started: it has
  * had no entries of another view, so it logs the missed points at their original positions. */
-static void continue_input_log(struct kap_cluster_input *o, const struct cluster_input_response *r,
+static void continue_input_log(struct kap_cluster_input *input, const struct cluster_input_response *r,
                                const struct kap_entry_time *first)
 {
-    o->has_entries = true;
-    if (!o->opts.log)
+    input->has_entries = true;
+    if (!input->opts.log)
         return;
-    if (o->merge.view_window && first->position_ns == o->first_ns && r->complete_after_ns <= o->applied_ns)
-        kap_input_log_resume(o->opts.log);
+    if (input->merge.view_window && first->position_ns == input->first_position &&
+        r->complete_after <= input->applied_position)
+        kap_input_log_resume(input->opts.log);
     else
-        kap_input_log_note_gap(o->opts.log, first->position_ns);
+        kap_input_log_note_gap(input->opts.log, first->position_ns);
 }
 
 /* A merge also begins again if the log passes the position of the fetched window without an entry there. The member
  * that sent the window then had entries which the next leader lacks. Their points will arrive again, and that window
  * would take them for copies. */
-bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next_ns)
+bool cluster_input_needs_merge(const struct cluster_input_merge *m, kap_position position)
 {
-    return m->is_due || (m->view_window && next_ns > m->view_window_ns);
+    return m->is_due || (m->view_window && position > m->view_window_position);
 }
 
-void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_entry_time *first)
+void cluster_input_begin_merge(struct kap_cluster_input *input, const struct kap_entry_time *first)
 {
     struct cluster_input_response response = { 0 };
-    struct cluster_input_merge *m = &o->merge;
+    struct cluster_input_merge *m = &input->merge;
     m->is_due = false;
-    o->merges++;
+    input->merges++;
     kap_dedup_window_free(KAP_STEAL(m->view_window));
-    m->view_window = o->window && await_response(o, first->position_ns, &response)
+    m->view_window = input->window && await_response(input, first->position_ns, &response)
                          ? kap_dedup_window_read(response.window)
                          : NULL;
-    m->view_window_ns = response.position_ns;
-    m->common_until_ns = response.common_until_ns;
-    continue_input_log(o, &response, first);
-    if (m->view_window && o->opts.log)
-        kap_input_log_forget_bookmarks(o->opts.log);
+    m->view_window_position = response.position;
+    m->common_position = response.common_position;
+    continue_input_log(input, &response, first);
+    if (m->view_window && input->opts.log)
+        kap_input_log_forget_bookmarks(input->opts.log);
     if (m->view_window) {
-        kap_transfer_stop_replicas(o->state_transfer);
-        m->exchange = (struct kap_dedup_window_exchange){ .from = m->view_window, .to = o->window };
-        apply_missed_entries(o, &response, first);
+        kap_transfer_stop_replicas(input->state_transfer);
+        m->exchange = (struct kap_dedup_window_exchange){ .from = m->view_window, .to = input->window };
+        apply_missed_entries(input, &response, first);
         end_exchange(m);
     } else {
-        o->gaps++;
-        cluster_input_end_resubmission(o);
-        m->is_abandoned = o->epoch != m->epoch;
+        input->gaps++;
+        cluster_input_end_resubmission(input);
+        m->is_abandoned = input->epoch != m->epoch;
         if (!m->is_abandoned)
             kap_log(KAP_LOG_WARN, "cluster", "tasks may have missed points: no other member has all of them");
-        cluster_input_end_merge(o);
+        cluster_input_end_merge(input);
     }
     cluster_input_response_done(&response);
 }
@@ -171,16 +172,16 @@ static void remove_failed_scrapes(struct kap_line_batch *b)
 }
 
 /* Resubmits those points of an entry of the input log that the view lacks. */
-static bool resubmit_missing(void *cluster_input, int64_t position_ns, struct kap_line_batch *b)
+static bool resubmit_missing(void *cluster_input, kap_position position, struct kap_line_batch *b)
 {
-    struct kap_cluster_input *o = cluster_input;
+    struct kap_cluster_input *input = cluster_input;
     remove_failed_scrapes(b);
-    kap_lock(&o->window_lock);
-    KAP_AUTO_FREE struct kap_dedup_marker *markers = kap_dedup_window_keep_missing(&o->merge.exchange, b);
-    kap_unlock(&o->window_lock);
+    kap_lock(&input->window_lock);
+    KAP_AUTO_FREE struct kap_dedup_marker *markers = kap_dedup_window_keep_missing(&input->merge.exchange, b);
+    kap_unlock(&input->window_lock);
     if (b->n > 0) {
-        o->merge.pending_resubmissions++;
-        cluster_input_resubmit(o, b, KAP_STEAL(markers), on_resubmitted);
+        input->merge.pending_resubmissions++;
+        cluster_input_resubmit(input, b, KAP_STEAL(markers), on_resubmitted);
     }
     return true;
 }
@@ -193,40 +194,40 @@ void cluster_input_free_former_windows(struct cluster_input_merge *m)
 
 /* Resubmits the points that the view lacks, and then replaces this member's window with that of the view (steps 4 and
  * 5). No other thread uses the window while this member is not in sync. */
-static void switch_to_view_window(struct kap_cluster_input *o)
+static void switch_to_view_window(struct kap_cluster_input *input)
 {
-    struct cluster_input_merge *m = &o->merge;
+    struct cluster_input_merge *m = &input->merge;
     if (m->nformer == CLUSTER_INPUT_FORMER_MAX)
         cluster_input_free_former_windows(m);
-    m->exchange = (struct kap_dedup_window_exchange){ .from = o->window, .to = m->view_window };
-    cluster_input_read_log(o, KAP_MAX(m->common_until_ns, kap_dedup_window_since(m->view_window)), INT64_MAX,
-                           resubmit_missing, o);
+    m->exchange = (struct kap_dedup_window_exchange){ .from = input->window, .to = m->view_window };
+    cluster_input_read_log(input, KAP_MAX(m->common_position, kap_dedup_window_since(m->view_window)), INT64_MAX,
+                           resubmit_missing, input);
     end_exchange(m);
-    cluster_input_end_resubmission(o);
-    kap_lock(&o->window_lock);
-    m->former_windows[m->nformer++] = o->window;
-    o->window = KAP_STEAL(m->view_window);
-    kap_unlock(&o->window_lock);
+    cluster_input_end_resubmission(input);
+    kap_lock(&input->window_lock);
+    m->former_windows[m->nformer++] = input->window;
+    input->window = KAP_STEAL(m->view_window);
+    kap_unlock(&input->window_lock);
 }
 
-void cluster_input_continue_merge(struct kap_cluster_input *o)
+void cluster_input_continue_merge(struct kap_cluster_input *input)
 {
-    struct cluster_input_merge *m = &o->merge;
+    struct cluster_input_merge *m = &input->merge;
     if (m->is_due)
         return;
-    if (m->view_window && o->applied_ns >= m->view_window_ns)
-        switch_to_view_window(o);
+    if (m->view_window && input->applied_position >= m->view_window_position)
+        switch_to_view_window(input);
     if (m->nformer == 0 || m->view_window || m->pending_resubmissions > 0)
         return;
     cluster_input_free_former_windows(m);
-    cluster_input_end_merge(o);
+    cluster_input_end_merge(input);
 }
 
-void cluster_input_end_merge(struct kap_cluster_input *o)
+void cluster_input_end_merge(struct kap_cluster_input *input)
 {
-    kap_dedup_window_free(KAP_STEAL(o->merge.view_window));
-    o->merge.is_due = false;
-    o->merged_ns = o->applied_ns;
-    o->synced_epoch = o->merge.epoch;
-    kap_transfer_on_in_sync(o->state_transfer);
+    kap_dedup_window_free(KAP_STEAL(input->merge.view_window));
+    input->merge.is_due = false;
+    input->merged_position = input->applied_position;
+    input->synced_epoch = input->merge.epoch;
+    kap_transfer_on_in_sync(input->state_transfer);
 }

@@ -25,7 +25,7 @@ enum { KIND_MERGE = 0 };
 
 /* The last common position, the position that the responder must have reached, and the last position that is wanted. */
 struct request {
-    int64_t common_until_ns, position_ns, until_ns;
+    kap_position common_position, position, until_position;
 };
 
 /* --- Responding to a request --- */
@@ -40,8 +40,8 @@ struct entries {
     /* The database and policy of `last`. */
     const struct kap_source *source;
     /* The position of `last`. */
-    int64_t last_ns;
-    /* The entries after `last_ns` are left out, as the response has reached ENTRIES_BYTES. */
+    kap_position last_position;
+    /* The entries after `last_position` are left out, as the response has reached ENTRIES_BYTES. */
     bool is_cut;
 };
 
@@ -49,7 +49,7 @@ struct entries {
 static void end_entry(struct entries *e)
 {
     if (e->last.n > 0) {
-        kap_add_i64(&e->all, e->last_ns);
+        kap_add_i64(&e->all, e->last_position);
         kap_add_str(&e->all, kap_buf_str(&e->last));
     }
     kap_buf_reset(&e->last);
@@ -57,17 +57,17 @@ static void end_entry(struct entries *e)
 }
 
 /* Adds a batch from the input log. Returns false when the response is full. */
-static bool add_points(void *entries, int64_t position_ns, struct kap_line_batch *b)
+static bool add_points(void *entries, kap_position position, struct kap_line_batch *b)
 {
     struct entries *e = entries;
     const struct kap_source *source = b->points[0].series->family->source;
     /* An input log that was converted from an old journal may have several writes at one position. */
-    if (position_ns != e->last_ns || source != e->source) {
+    if (position != e->last_position || source != e->source) {
         end_entry(e);
         e->is_cut = e->all.n >= ENTRIES_BYTES;
         if (e->is_cut)
             return false;
-        e->last_ns = position_ns;
+        e->last_position = position;
         e->source = source;
         cluster_input_put_source(&e->last, 0, source);
     }
@@ -80,25 +80,25 @@ static bool read_request(struct kap_str bytes, struct request *ret)
     struct kap_reader in = { .in = bytes };
     const uint64_t kind = kap_get_u64(&in, "kind");
     (void)kap_get_byte(&in, "needs_all");
-    ret->common_until_ns = kap_get_i64(&in, "apart");
-    ret->position_ns = kap_get_i64(&in, "position");
-    ret->until_ns = kap_get_i64(&in, "until");
+    ret->common_position = kap_get_i64(&in, "apart");
+    ret->position = kap_get_i64(&in, "position");
+    ret->until_position = kap_get_i64(&in, "until");
     const uint64_t format = kap_get_u64(&in, "format");
     return !in.bad && kind == KIND_MERGE && format >= KAP_DEDUP_WINDOW_FORMAT;
 }
 
 /* Checks that this member can serve the request, and sets the positions and the time of the response. Returns
  * KAP_ETIMEOUT if this member lags and the requester is to try again. The caller holds `window_lock`. */
-static enum kap_status check_request(struct kap_cluster_input *o, struct kap_str from, const struct request *r,
+static enum kap_status check_request(struct kap_cluster_input *input, struct kap_str from, const struct request *r,
                                      struct cluster_input_response *ret, struct kap_error *err)
 {
     struct cluster_input_member member;
-    if (!o->window || !cluster_input_is_in_sync(o) || !cluster_input_find_member(o, from, &member))
+    if (!input->window || !cluster_input_is_in_sync(input) || !cluster_input_find_member(input, from, &member))
         return kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
-    *ret = (struct cluster_input_response){ .position_ns = o->applied_ns,
-                                            .clock_ns = o->clock_ns,
-                                            .common_until_ns = KAP_MIN(r->common_until_ns, member.common_until_ns) };
-    if (ret->position_ns < r->position_ns)
+    *ret = (struct cluster_input_response){ .position = input->applied_position,
+                                            .clock_ns = input->clock_ns,
+                                            .common_position = KAP_MIN(r->common_position, member.common_position) };
+    if (ret->position < r->position)
         return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
     return KAP_OK;
 }
@@ -106,29 +106,30 @@ static enum kap_status check_request(struct kap_cluster_input *o, struct kap_str
 enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct kap_str to, struct kap_str request,
                                                   struct kap_buf *out, struct kap_error *err)
 {
-    struct kap_cluster_input *o = cluster_input;
+    struct kap_cluster_input *input = cluster_input;
     KAP_AUTO_BUF struct kap_buf window = { 0 };
     struct request r;
     struct cluster_input_response response = { 0 };
     if (!read_request(request, &r))
         return kap_fail(err, KAP_EINVAL, "the request for input cannot be read");
-    kap_lock(&o->window_lock);
-    const enum kap_status st = check_request(o, to, &r, &response, err);
+    kap_lock(&input->window_lock);
+    const enum kap_status st = check_request(input, to, &r, &response, err);
     if (st == KAP_OK)
-        kap_dedup_window_write(o->window, &window);
-    kap_unlock(&o->window_lock);
+        kap_dedup_window_write(input->window, &window);
+    kap_unlock(&input->window_lock);
     KAP_TRY(st);
     struct entries e = { 0 };
-    const int64_t after_ns = KAP_MAX(response.common_until_ns, response.position_ns - MISSED_NS);
-    cluster_input_read_log(o, after_ns, KAP_MIN(r.until_ns, response.position_ns), add_points, &e);
+    const kap_position after_position = KAP_MAX(response.common_position, response.position - MISSED_NS);
+    cluster_input_read_log(input, after_position, KAP_MIN(r.until_position, response.position), add_points, &e);
     end_entry(&e);
-    const int64_t logged_after_ns = o->opts.log && !e.is_cut ? kap_input_log_stats(o->opts.log).complete_after_ns
-                                                             : INT64_MAX;
-    kap_add_i64(out, response.position_ns);
+    const kap_position logged_after = input->opts.log && !e.is_cut
+                                          ? kap_input_log_stats(input->opts.log).complete_after_ns
+                                          : INT64_MAX;
+    kap_add_i64(out, response.position);
     kap_add_i64(out, response.clock_ns);
-    kap_add_i64(out, response.common_until_ns);
+    kap_add_i64(out, response.common_position);
     kap_buf_addc(out, true);
-    kap_add_i64(out, KAP_MAX(logged_after_ns, after_ns));
+    kap_add_i64(out, KAP_MAX(logged_after, after_position));
     kap_add_str(out, kap_buf_str(&window));
     kap_buf_add(out, kap_buf_str(&e.all));
     kap_buf_done(&e.all);
@@ -140,52 +141,53 @@ enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct ka
 
 /* Sends the request to one member, and decodes its response into `ret`. Fails if that member does not share this
  * member's replicated log (is not in its view), or is not connected. */
-static enum kap_status request_from_member(struct kap_cluster_input *o, const char *id, const struct request *r,
+static enum kap_status request_from_member(struct kap_cluster_input *input, const char *id, const struct request *r,
                                            struct cluster_input_response *ret)
 {
     KAP_AUTO_BUF struct kap_buf request = { 0 };
     struct cluster_input_member member;
     struct kap_error err;
-    if (!cluster_input_find_member(o, kap_str(id), &member) || !cluster_input_is_linked(o, id))
+    if (!cluster_input_find_member(input, kap_str(id), &member) || !cluster_input_is_linked(input, id))
         return KAP_ESTATE;
     kap_add_u64(&request, KIND_MERGE);
     kap_buf_addc(&request, true);
-    kap_add_i64(&request, member.common_until_ns);
-    kap_add_i64(&request, r->position_ns);
-    kap_add_i64(&request, r->until_ns);
+    kap_add_i64(&request, member.common_position);
+    kap_add_i64(&request, r->position);
+    kap_add_i64(&request, r->until_position);
     kap_add_u64(&request, KAP_DEDUP_WINDOW_FORMAT);
     kap_buf_reset(&ret->bytes);
-    KAP_TRY(kap_transfer_fetch_input(o->state_transfer, id, r->position_ns, kap_buf_str(&request), &ret->bytes, &err));
+    KAP_TRY(kap_transfer_fetch_input(input->state_transfer, id, r->position, kap_buf_str(&request), &ret->bytes, &err));
     struct kap_reader in = { .in = kap_buf_str(&ret->bytes) };
-    ret->position_ns = kap_get_i64(&in, "position");
+    ret->position = kap_get_i64(&in, "position");
     ret->clock_ns = kap_get_i64(&in, "time");
-    ret->common_until_ns = kap_get_i64(&in, "position");
+    ret->common_position = kap_get_i64(&in, "position");
     (void)kap_get_byte(&in, "has_all");
-    ret->complete_after_ns = kap_get_i64(&in, "position");
+    ret->complete_after = kap_get_i64(&in, "position");
     ret->window = kap_get_bytes(&in, "points");
     ret->entries = in;
     return in.bad ? KAP_EIO : KAP_OK;
 }
 
 /* The leader is asked first, as it is ahead of the others. */
-bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret)
+bool cluster_input_request_input(struct kap_cluster_input *input, kap_position position,
+                                 struct cluster_input_response *ret)
 {
-    const struct request r = { .position_ns = position_ns, .until_ns = INT64_MAX };
+    const struct request r = { .position = position, .until_position = INT64_MAX };
     kap_uuid view[KAP_MEMBERS_MAX];
-    for (size_t i = 0, n = cluster_input_copy_view(o, view); i < n; i++)
-        if (request_from_member(o, view[i], &r, ret) == KAP_OK)
+    for (size_t i = 0, n = cluster_input_copy_view(input, view); i < n; i++)
+        if (request_from_member(input, view[i], &r, ret) == KAP_OK)
             return true;
     cluster_input_response_done(ret);
     return false;
 }
 
-bool cluster_input_next_entry(struct cluster_input_response *r, int64_t until_ns, int64_t *ret_position_ns,
+bool cluster_input_next_entry(struct cluster_input_response *r, kap_position until_position, kap_position *ret_position,
                               struct kap_str *ret)
 {
     struct kap_reader in = r->entries;
-    *ret_position_ns = kap_get_i64(&in, "position");
+    *ret_position = kap_get_i64(&in, "position");
     *ret = kap_get_bytes(&in, "entry");
-    if (in.bad || *ret_position_ns > until_ns)
+    if (in.bad || *ret_position > until_position)
         return false;
     r->entries = in;
     return true;

@@ -15,39 +15,39 @@
 
 /* Returns true if responses are to be stored. That ends with a stop, as the input log is closed soon afterwards, while
  * the control loop still runs. The caller holds `lock`. */
-static bool can_store_responses(const struct kap_cluster_input *o)
+static bool can_store_responses(const struct kap_cluster_input *input)
 {
-    return o->opts.log && o->opts.stores_responses && !o->is_stopping;
+    return input->opts.log && input->opts.stores_responses && !input->is_stopping;
 }
 
-void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns)
+void cluster_input_store_responses_from(struct kap_cluster_input *input, kap_position position)
 {
-    kap_lock(&o->lock);
-    if (can_store_responses(o))
-        kap_input_log_note_responses_from(o->opts.log, position_ns);
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    if (can_store_responses(input))
+        kap_input_log_note_responses_from(input->opts.log, position);
+    kap_unlock(&input->lock);
 }
 
 void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code)
 {
-    struct kap_cluster_input *o = cluster_input;
-    kap_lock(&o->lock);
-    if (can_store_responses(o))
-        kap_input_log_add_response(o->opts.log, key, code);
-    kap_unlock(&o->lock);
+    struct kap_cluster_input *input = cluster_input;
+    kap_lock(&input->lock);
+    if (can_store_responses(input))
+        kap_input_log_add_response(input->opts.log, key, code);
+    kap_unlock(&input->lock);
 }
 
-void cluster_input_load_responses(struct kap_cluster_input *o)
+void cluster_input_load_responses(struct kap_cluster_input *input)
 {
     struct kap_peer other;
-    if (!o->opts.log || !o->opts.stores_responses || kap_peers_list(o->opts.peers, &other, 1) == 0)
+    if (!input->opts.log || !input->opts.stores_responses || kap_peers_list(input->opts.peers, &other, 1) == 0)
         return;
     /* Only half of the table of responses is filled. The rest is for those that arrive until the tasks have read
      * these. */
-    const struct kap_logged_responses all = kap_input_log_read_responses(o->opts.log, KAP_RESPONSE_NS,
+    const struct kap_logged_responses all = kap_input_log_read_responses(input->opts.log, KAP_RESPONSE_NS,
                                                                          KAP_RESPONSES_MAX / 2);
     for (size_t i = 0; i < all.n; i++)
-        kap_replog_load_response(o->replog, all.v[i].key, all.v[i].code);
-    o->responses_from_ns = all.from_ns;
+        kap_replog_load_response(input->replog, all.v[i].key, all.v[i].code);
+    input->responses_from = all.from_ns;
     kap_free(all.v);
 }

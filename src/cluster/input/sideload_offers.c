@@ -10,7 +10,7 @@
 
 /* Fills in this member's offer, whose values are allocated in `arena`. `is_caller` means that this member asks
  * itself. */
-static void make_offer(const struct kap_cluster_input *o, const Kap__Rpc__SideloadQuery *query, bool is_caller,
+static void make_offer(const struct kap_cluster_input *input, const Kap__Rpc__SideloadQuery *query, bool is_caller,
                        struct kap_arena *arena, Kap__Rpc__SideloadOffer *ret)
 {
     const struct kap_str location = kap_pb_str(query->location), folder = kap_sideload_find_folder(location);
@@ -22,7 +22,7 @@ static void make_offer(const struct kap_cluster_input *o, const Kap__Rpc__Sidelo
     /* If the caller has the values that are in use, our files make no difference, and need not be read. */
     if (!is_caller && !(used && kap_sideload_source_get_hash(used) == query->files_hash)) {
         struct kap_error err;
-        (void)kap_sideload_source_new(o->opts.services, location, &files, &err);
+        (void)kap_sideload_source_new(input->opts.services, location, &files, &err);
         ret->files_hash = kap_sideload_source_get_hash(files);
         kap_sideload_note_files(folder, ret->files_hash);
     }
@@ -50,9 +50,9 @@ static enum kap_status serve_offer(void *cluster_input, struct kap_str from, con
     return KAP_OK;
 }
 
-void kap_cluster_input_serve_sideload_offers(struct kap_cluster_input *o)
+void kap_cluster_input_serve_sideload_offers(struct kap_cluster_input *input)
 {
-    kap_peers_serve(o->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD_OFFER, serve_offer, o);
+    kap_peers_serve(input->opts.peers, KAP__RPC__PEER_CALL__KIND__SIDELOAD_OFFER, serve_offer, input);
 }
 
 /* The offers of the members that have responded, and that of this member. Their values are in `arena`. */
@@ -64,7 +64,7 @@ struct offers {
     uint64_t leader_hash;
 };
 
-static void collect_offers(struct kap_cluster_input *o, const char *leader, Kap__Rpc__SideloadQuery *query,
+static void collect_offers(struct kap_cluster_input *input, const char *leader, Kap__Rpc__SideloadQuery *query,
                            struct offers *all)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -72,13 +72,13 @@ static void collect_offers(struct kap_cluster_input *o, const char *leader, Kap_
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__SIDELOAD_OFFER;
     call.sideload_query = query;
-    const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
+    const size_t n = kap_peers_list(input->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
         requests[i] = peers[i].is_alive && peers[i].is_linked
-                          ? kap_peers_begin(o->opts.peers, peers[i].id, &call, KAP_SIDELOAD_READ_NS)
+                          ? kap_peers_begin(input->opts.peers, peers[i].id, &call, KAP_SIDELOAD_READ_NS)
                           : NULL;
-    make_offer(o, query, true, all->arena, &all->v[all->n++]);
-    if (strcmp(o->opts.self, leader) == 0)
+    make_offer(input, query, true, all->arena, &all->v[all->n++]);
+    if (strcmp(input->opts.self, leader) == 0)
         all->leader_hash = all->v[0].values_hash;
     for (size_t i = 0; i < n; i++) {
         Kap__Rpc__PeerAnswer *response;
@@ -119,10 +119,10 @@ static bool is_preferred(const struct offers *all, const Kap__Rpc__SideloadOffer
     return votes_a != votes_b ? votes_a > votes_b : a->values_hash > b->values_hash;
 }
 
-bool kap_cluster_input_choose_sideload(struct kap_cluster_input *o, const char *leader, struct kap_str task,
+bool kap_cluster_input_choose_sideload(struct kap_cluster_input *input, const char *leader, struct kap_str task,
                                        struct kap_str location, struct kap_sideload_source **source)
 {
-    if (!kap_cluster_input_has_members(o))
+    if (!kap_cluster_input_has_members(input))
         return false;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     Kap__Rpc__SideloadQuery query = KAP__RPC__SIDELOAD_QUERY__INIT;
@@ -130,7 +130,7 @@ bool kap_cluster_input_choose_sideload(struct kap_cluster_input *o, const char *
     query.location = kap_pb(location);
     query.files_hash = kap_sideload_source_get_hash(*source);
     struct offers all = { .arena = arena };
-    collect_offers(o, leader, &query, &all);
+    collect_offers(input, leader, &query, &all);
     const Kap__Rpc__SideloadOffer *best = all.v;
     bool are_files_equal = true, is_replica_behind = false;
     for (const Kap__Rpc__SideloadOffer *offer = all.v + 1; offer < all.v + all.n; offer++) {
@@ -145,7 +145,7 @@ bool kap_cluster_input_choose_sideload(struct kap_cluster_input *o, const char *
     struct kap_sideload_source *chosen;
     struct kap_error err;
     if (best->values_hash != query.files_hash &&
-        kap_sideload_source_decode(o->opts.services, location, kap_pb_str(best->values), &chosen, &err) == KAP_OK) {
+        kap_sideload_source_decode(input->opts.services, location, kap_pb_str(best->values), &chosen, &err) == KAP_OK) {
         kap_log(KAP_LOG_WARN, "cluster",
                 "the files of sideload differ between the members, so the task gets the cluster's values",
                 kap_kv_n("task", task), kap_kv_n("source", location));

@@ -12,11 +12,11 @@
 struct kap_cluster_input;
 
 /* Makes this member respond to requests for offers. Call it before the cluster starts. */
-void kap_cluster_input_serve_sideload_offers(struct kap_cluster_input *o);
+void kap_cluster_input_serve_sideload_offers(struct kap_cluster_input *input);
 /* Implements kap_services.choose_sideload, on any thread but the control loop. `leader` is the ID of the leader, or
  * empty. Returns true if the cluster needs a reload, because all members have new files that the running replicas of
  * the task do not use yet. */
-bool kap_cluster_input_choose_sideload(struct kap_cluster_input *o, const char *leader, struct kap_str task,
+bool kap_cluster_input_choose_sideload(struct kap_cluster_input *input, const char *leader, struct kap_str task,
                                        struct kap_str location, struct kap_sideload_source **source);
 
 #endif

@@ -75,7 +75,8 @@ static enum kap_status await_member(struct kap_peer_request *request, struct kap
 
 /* Makes this member and all reachable ones read their sources in parallel, and returns the first failure. Members that
  * are away need no reload, as their tasks start again when they return, and get their values then. */
-static enum kap_status read_on_all_members(struct kap_cluster_input *o, struct kap_buf *failures, struct kap_error *err)
+static enum kap_status read_on_all_members(struct kap_cluster_input *input, struct kap_buf *failures,
+                                           struct kap_error *err)
 {
     kap_uuid members[KAP_MEMBERS_MAX];
     struct kap_peer_request *requests[KAP_MEMBERS_MAX];
@@ -83,10 +84,10 @@ static enum kap_status read_on_all_members(struct kap_cluster_input *o, struct k
     KAP_AUTO_BUF struct kap_buf hashes = { 0 };
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__SIDELOAD;
-    const size_t n = kap_peers_list_reachable(o->opts.peers, members, KAP_COUNT(members));
+    const size_t n = kap_peers_list_reachable(input->opts.peers, members, KAP_COUNT(members));
     for (size_t i = 0; i < n; i++)
-        requests[i] = kap_peers_begin(o->opts.peers, members[i], &call, KAP_SIDELOAD_READ_NS + KAP_SILENCE_NS);
-    kap_sideload_read_sources(o->opts.services, failures);
+        requests[i] = kap_peers_begin(input->opts.peers, members[i], &call, KAP_SIDELOAD_READ_NS + KAP_SILENCE_NS);
+    kap_sideload_read_sources(input->opts.services, failures);
     kap_sideload_each_folder(add_hash, &hashes);
     enum kap_status st = kap_sideload_check_failures(kap_buf_str(failures), err);
     for (size_t i = 0; i < n; i++)
@@ -109,17 +110,17 @@ static void on_commit_result(void *commit, enum kap_status status, const char *w
     sem_post(&c->has_result);
 }
 
-enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err)
+enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *input, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf failures = { 0 };
-    const enum kap_status st = read_on_all_members(o, &failures, err);
-    if (!kap_cluster_input_has_members(o)) {
+    const enum kap_status st = read_on_all_members(input, &failures, err);
+    if (!kap_cluster_input_has_members(input)) {
         kap_sideload_apply_sources(0, kap_buf_str(&failures));
         return st;
     }
     struct commit c = { .status = KAP_OK };
     sem_init(&c.has_result, 0, 0);
-    cluster_input_propose_reload(o, kap_buf_str(&failures), on_commit_result, &c);
+    cluster_input_propose_reload(input, kap_buf_str(&failures), on_commit_result, &c);
     kap_sem_wait(&c.has_result);
     sem_destroy(&c.has_result);
     return c.status == KAP_OK ? st : kap_fail(err, KAP_ETIMEOUT, "the cluster has not confirmed the reload: try again");

@@ -35,7 +35,7 @@ struct cluster_input_trailer cluster_input_read_trailer(struct kap_str bytes)
                                            kap_le64_at(fixed + 12) };
 }
 
-void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input_write *w)
+void cluster_input_add_trailer(struct kap_cluster_input *input, struct cluster_input_write *w)
 {
     if (w->points == 0)
         return;
@@ -47,35 +47,35 @@ void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input
         kap_add_str(&w->bytes, kap_buf_str(&w->bookmark));
     kap_buf_add(&w->bytes, markers);
     kap_add_le32(&w->bytes, (uint32_t)(w->bytes.n - begin) | (w->bookmark.n ? HAS_BOOKMARK : 0));
-    kap_add_le64(&w->bytes, o->process_id);
+    kap_add_le64(&w->bytes, input->process_id);
     kap_add_le64(&w->bytes, w->identity ? w->identity : w->proposal.digest);
     w->proposal.bytes = kap_buf_str(&w->bytes);
-    w->proposal.digest ^= w->markers.has_unique ? kap_random_u64(&o->random)
-                                                : kap_str_hash(markers) ^ (is_shared ? 0 : o->process_id);
-    TAILQ_INSERT_TAIL(&o->proposed, w, link);
+    w->proposal.digest ^= w->markers.has_unique ? kap_random_u64(&input->random)
+                                                : kap_str_hash(markers) ^ (is_shared ? 0 : input->process_id);
+    TAILQ_INSERT_TAIL(&input->proposed, w, link);
 }
 
-bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w)
+bool cluster_input_remove_trailer(struct kap_cluster_input *input, struct cluster_input_write *w)
 {
     const size_t size = cluster_input_read_trailer(w->proposal.bytes).size;
     if (size == 0)
         return false;
     w->bytes.p[0] &= ~(CLUSTER_INPUT_TRAILER | CLUSTER_INPUT_RESENT);
     w->proposal.bytes.n = w->bytes.n -= size;
-    TAILQ_REMOVE(&o->proposed, w, link);
+    TAILQ_REMOVE(&input->proposed, w, link);
     return true;
 }
 
-void cluster_input_flag_resent(struct kap_cluster_input *o)
+void cluster_input_flag_resent(struct kap_cluster_input *input)
 {
-    for (struct cluster_input_write *w = TAILQ_FIRST(&o->proposed); w; w = TAILQ_NEXT(w, link))
+    for (struct cluster_input_write *w = TAILQ_FIRST(&input->proposed); w; w = TAILQ_NEXT(w, link))
         w->bytes.p[0] |= CLUSTER_INPUT_RESENT;
 }
 
-void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e)
+void cluster_input_note_entry(struct kap_cluster_input *input, const struct kap_replog_entry *e)
 {
-    struct cluster_input_write *w = cluster_input_read_trailer(e->bytes).sender == o->process_id
-                                        ? TAILQ_FIRST(&o->proposed)
+    struct cluster_input_write *w = cluster_input_read_trailer(e->bytes).sender == input->process_id
+                                        ? TAILQ_FIRST(&input->proposed)
                                         : NULL;
     while (w && w->proposal.digest != e->digest)
         w = TAILQ_NEXT(w, link);

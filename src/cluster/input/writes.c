@@ -54,12 +54,12 @@ static void write_free(struct cluster_input_write *w)
 
 /* Closes and frees the keys and markers of a client's write. The numbers of its points are released unless the write
  * was committed and the client still waits, as the client will otherwise repeat it. */
-static void close_dedup_write(struct kap_cluster_input *o, struct kap_dedup_write *t, bool is_committed)
+static void close_dedup_write(struct kap_cluster_input *input, struct kap_dedup_write *t, bool is_committed)
 {
     const bool is_confirmed = is_committed && !(t->has_client_left && t->has_client_left(t->ctx));
-    kap_lock(&o->lock);
-    kap_arrivals_close_write(&o->arrivals, t, is_confirmed);
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    kap_arrivals_close_write(&input->arrivals, t, is_confirmed);
+    kap_unlock(&input->lock);
     kap_dedup_write_done(t);
 }
 
@@ -71,179 +71,179 @@ static void unlist_client(struct cluster_input_client *c)
     c->is_listed = false;
 }
 
-bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done_ctx)
+bool kap_cluster_input_cancel_wait(struct kap_cluster_input *input, const void *done_ctx)
 {
-    kap_lock(&o->lock);
-    struct cluster_input_client *c = LIST_FIRST(&o->clients);
+    kap_lock(&input->lock);
+    struct cluster_input_client *c = LIST_FIRST(&input->clients);
     while (c && c->ctx != done_ctx)
         c = LIST_NEXT(c, link);
     const bool waited = c != NULL;
     if (waited) {
         unlist_client(c);
         c->is_cancelled = true;
-        kap_arrivals_close_write(&o->arrivals, &c->dedup.points, false);
+        kap_arrivals_close_write(&input->arrivals, &c->dedup.points, false);
     }
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     return waited;
 }
 
 /* Reports the result to a client whose writes have all completed, and frees it. */
-static void complete_client(struct kap_cluster_input *o, struct cluster_input_client *c)
+static void complete_client(struct kap_cluster_input *input, struct cluster_input_client *c)
 {
-    kap_lock(&o->lock);
+    kap_lock(&input->lock);
     unlist_client(c);
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     const bool is_confirmed = !c->is_refused && !c->is_cancelled;
-    o->refused += !is_confirmed;
-    close_dedup_write(o, &c->dedup.points, is_confirmed);
+    input->refused += !is_confirmed;
+    close_dedup_write(input, &c->dedup.points, is_confirmed);
     if (!c->is_cancelled)
         c->done(c->ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
     kap_free(c);
 }
 
-void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed)
+void cluster_input_complete_write(struct kap_cluster_input *input, struct cluster_input_write *w, bool is_committed)
 {
     struct cluster_input_client *c = w->client;
     if (w->bytes.n == 0)
-        o->is_tick_pending = false;
-    kap_lock(&o->lock);
-    o->write_bytes -= w->bytes.n;
-    o->looped_completed += w->proposal.is_looped;
-    pthread_cond_broadcast(&o->write_completed);
-    kap_unlock(&o->lock);
+        input->is_tick_pending = false;
+    kap_lock(&input->lock);
+    input->write_bytes -= w->bytes.n;
+    input->looped_completed += w->proposal.is_looped;
+    pthread_cond_broadcast(&input->write_completed);
+    kap_unlock(&input->lock);
     write_free(w);
     if (c && !is_committed)
         c->is_refused = true;
     if (c && --c->pending_writes == 0)
-        complete_client(o, c);
+        complete_client(input, c);
 }
 
 void cluster_input_propose_all(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    kap_lock(&o->lock);
-    struct cluster_input_write *w = KAP_STEAL(o->writes);
-    const bool refuses_all = o->refuses_all_writes;
-    o->is_posted = false;
-    kap_unlock(&o->lock);
+    struct kap_cluster_input *input = cluster_input;
+    kap_lock(&input->lock);
+    struct cluster_input_write *w = KAP_STEAL(input->writes);
+    const bool refuses_all = input->refuses_all_writes;
+    input->is_posted = false;
+    kap_unlock(&input->lock);
     for (struct cluster_input_write *next; w; w = next) {
         next = w->next;
         if (refuses_all) {
-            cluster_input_complete_write(o, w, false);
+            cluster_input_complete_write(input, w, false);
             continue;
         }
         w->proposal.bytes = kap_buf_str(&w->bytes);
         if (!w->proposal.digest)
             w->proposal.digest = w->bytes.n ? kap_str_hash(w->proposal.bytes) : kap_random_system_seed();
-        o->sent += w->bytes.n > 0;
-        cluster_input_add_trailer(o, w);
-        kap_replog_propose(o->replog, &w->proposal);
+        input->sent += w->bytes.n > 0;
+        cluster_input_add_trailer(input, w);
+        kap_replog_propose(input->replog, &w->proposal);
     }
     if (!refuses_all)
-        kap_replog_driver_schedule_run(o->opts.replog_driver);
+        kap_replog_driver_schedule_run(input->opts.replog_driver);
 }
 
 /* Makes the control loop propose the queued writes. The caller holds `lock`. */
-static void post_writes(struct kap_cluster_input *o)
+static void post_writes(struct kap_cluster_input *input)
 {
-    if (!o->writes || o->is_posted)
+    if (!input->writes || input->is_posted)
         return;
-    kap_loop_post(o->opts.loop, cluster_input_propose_all, o);
-    o->is_posted = true;
+    kap_loop_post(input->opts.loop, cluster_input_propose_all, input);
+    input->is_posted = true;
 }
 
 static void post_gathered_writes(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    kap_lock(&o->lock);
-    post_writes(o);
-    kap_unlock(&o->lock);
+    struct kap_cluster_input *input = cluster_input;
+    kap_lock(&input->lock);
+    post_writes(input);
+    kap_unlock(&input->lock);
 }
 
 /* Queues a write for the control loop, and takes ownership of it. The caller holds `lock`.
  *
  * The clients' writes of one burst (base/threads/wakeups.h) are proposed together, so that they share their messages,
  * their acknowledgements and their commit. */
-static void add_write(struct kap_cluster_input *o, struct cluster_input_write *w)
+static void add_write(struct kap_cluster_input *input, struct cluster_input_write *w)
 {
-    assert(kap_lock_is_held(&o->lock));
+    assert(kap_lock_is_held(&input->lock));
     w->next = NULL;
-    *(o->writes ? &o->last_write->next : &o->writes) = w;
-    o->last_write = w;
-    o->write_bytes += w->bytes.n;
-    const bool may_wait = w->client && w->points && o->write_bytes < GATHERED_BYTES;
-    if (!may_wait || !kap_wakeups_defer(post_gathered_writes, o))
-        post_writes(o);
+    *(input->writes ? &input->last_write->next : &input->writes) = w;
+    input->last_write = w;
+    input->write_bytes += w->bytes.n;
+    const bool may_wait = w->client && w->points && input->write_bytes < GATHERED_BYTES;
+    if (!may_wait || !kap_wakeups_defer(post_gathered_writes, input))
+        post_writes(input);
 }
 
 /* Queues a committed write again, or refuses it. Its entry was skipped here, and the view that committed it may have
  * had no other member, so its points may be lost. A client with a time limit repeats a refused write. The sender of a
  * subscription, a datagram or a scrape does not, so this member does. */
-void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w)
+void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *input, struct cluster_input_write *w)
 {
-    kap_lock(&o->lock);
-    const bool repeats = w->proposal.points && !w->proposal.timeout_ns && !o->is_stopping;
+    kap_lock(&input->lock);
+    const bool repeats = w->proposal.points && !w->proposal.timeout_ns && !input->is_stopping;
     if (repeats) {
         w->is_repeated = true;
         w->proposal.digest = 0;
-        o->write_bytes -= w->bytes.n;
-        add_write(o, w);
+        input->write_bytes -= w->bytes.n;
+        add_write(input, w);
     }
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     if (!repeats)
-        cluster_input_complete_write(o, w, false);
+        cluster_input_complete_write(input, w, false);
 }
 
 void cluster_input_propose_tick(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    if (atomic_exchange(&o->is_tick_pending, true))
+    struct kap_cluster_input *input = cluster_input;
+    if (atomic_exchange(&input->is_tick_pending, true))
         return;
-    kap_lock(&o->lock);
-    if (!o->is_stopping)
-        add_write(o, KAP_NEW(struct cluster_input_write));
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    if (!input->is_stopping)
+        add_write(input, KAP_NEW(struct cluster_input_write));
+    kap_unlock(&input->lock);
 }
 
 /* Returns a new write with an entry that has no points. */
-static struct cluster_input_write *make_write(const struct kap_cluster_input *o, struct cluster_input_entry entry,
+static struct cluster_input_write *make_write(const struct kap_cluster_input *input, struct cluster_input_entry entry,
                                               int64_t timeout_ns)
 {
     struct cluster_input_write *w = KAP_NEW(struct cluster_input_write);
     w->proposal.timeout_ns = timeout_ns;
-    cluster_input_encode_entry(&entry, kap_clock_wall(o->opts.clock), &w->bytes);
+    cluster_input_encode_entry(&entry, kap_clock_wall(input->opts.clock), &w->bytes);
     return w;
 }
 
-void cluster_input_propose_change(void *cluster_input, int64_t run_ns)
+void cluster_input_propose_change(void *cluster_input, kap_run_id run_id)
 {
-    struct kap_cluster_input *o = cluster_input;
-    const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_ns = run_ns };
-    kap_lock(&o->lock);
-    add_write(o, make_write(o, entry, COMMIT_TIMEOUT_NS));
-    kap_unlock(&o->lock);
+    struct kap_cluster_input *input = cluster_input;
+    const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_id = run_id };
+    kap_lock(&input->lock);
+    add_write(input, make_write(input, entry, COMMIT_TIMEOUT_NS));
+    kap_unlock(&input->lock);
 }
 
-void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
+void cluster_input_propose_reload(struct kap_cluster_input *input, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx)
 {
     const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD, .failed_sources = failures };
-    struct cluster_input_write *w = make_write(o, entry, COMMIT_TIMEOUT_NS);
+    struct cluster_input_write *w = make_write(input, entry, COMMIT_TIMEOUT_NS);
     w->client = KAP_NEW(struct cluster_input_client);
     *w->client = (struct cluster_input_client){ .done = done, .ctx = ctx, .pending_writes = 1 };
-    kap_lock(&o->lock);
-    add_write(o, w);
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    add_write(input, w);
+    kap_unlock(&input->lock);
 }
 
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control)
 {
-    struct kap_cluster_input *o = cluster_input;
+    struct kap_cluster_input *input = cluster_input;
     const struct cluster_input_entry entry = { CLUSTER_INPUT_ENTRY_CONTROL, .control = control };
-    kap_lock(&o->lock);
-    if (!o->is_stopping)
-        add_write(o, make_write(o, entry, CONTROL_TIMEOUT_NS));
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    if (!input->is_stopping)
+        add_write(input, make_write(input, entry, CONTROL_TIMEOUT_NS));
+    kap_unlock(&input->lock);
 }
 
 /* --- Writes of parsed points --- */
@@ -275,10 +275,10 @@ struct refusal {
 
 /* Numbers the points of a batch, and distributes their markers over its list of writes, which begins with `w`. The
  * caller holds `lock`. */
-static void add_markers(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup,
+static void add_markers(struct kap_cluster_input *input, struct cluster_input_dedup_write *dedup,
                         struct cluster_input_write *w)
 {
-    cluster_input_number_dedup_write(o, dedup);
+    cluster_input_number_dedup_write(input, dedup);
     for (const struct kap_dedup_marker *markers = dedup->points.markers; markers && w;
          markers += w->points, w = w->next)
         kap_dedup_markers_append(&w->markers, markers, w->points);
@@ -287,7 +287,7 @@ static void add_markers(struct kap_cluster_input *o, struct cluster_input_dedup_
 
 /* Splits a batch into writes with the options `how`, and queues all or none of them. Takes ownership of the arrays of
  * `dedup`. `done` gets the result later, unless a refusal is returned. */
-static struct refusal queue_points(struct kap_cluster_input *o, const struct kap_line_batch *b,
+static struct refusal queue_points(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                    const struct cluster_input_dedup_write *dedup, const struct kap_replog_write *how,
                                    kap_write_result_fn done, void *ctx)
 {
@@ -315,22 +315,22 @@ static struct refusal queue_points(struct kap_cluster_input *o, const struct kap
         if (w->bytes.n > POINT_BYTES)
             refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
     }
-    kap_lock(&o->lock);
-    if (refusal.status == KAP_OK && o->refuses_all_writes)
+    kap_lock(&input->lock);
+    if (refusal.status == KAP_OK && input->refuses_all_writes)
         refusal = (struct refusal){ KAP_ESTATE, "this member is stopping: try another one" };
     if (refusal.status == KAP_OK)
-        add_markers(o, &c->dedup, first);
+        add_markers(input, &c->dedup, first);
     c->is_listed = refusal.status == KAP_OK && how->timeout_ns;
     if (c->is_listed)
-        LIST_INSERT_HEAD(&o->clients, c, link);
+        LIST_INSERT_HEAD(&input->clients, c, link);
     for (struct cluster_input_write *next; first; first = next) {
         next = first->next;
         if (refusal.status != KAP_OK)
             write_free(first);
         else
-            add_write(o, first);
+            add_write(input, first);
     }
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     if (refusal.status != KAP_OK) {
         kap_dedup_write_done(&c->dedup.points);
         kap_free(c);
@@ -345,37 +345,38 @@ static void ignore_result(void *ctx, enum kap_status status, const char *why)
 /* Returns true if a subscription's write is acknowledged before its commit, as it is unless many writes are pending.
  * InfluxDB never repeats such a write, so it has no use for the commit. While it waited, its writes would pile up, and
  * its writers would then send them in no order. */
-static bool is_acknowledged_early(struct kap_cluster_input *o, const struct kap_line_batch *b)
+static bool is_acknowledged_early(struct kap_cluster_input *input, const struct kap_line_batch *b)
 {
-    kap_lock(&o->lock);
-    const bool is_early = o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
-    kap_unlock(&o->lock);
+    kap_lock(&input->lock);
+    const bool is_early = input->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
+    kap_unlock(&input->lock);
     return is_early;
 }
 
-const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database)
+const char *kap_cluster_input_get_refusal(struct kap_cluster_input *input, struct kap_str database)
 {
-    return o->is_refusing_clients && cluster_input_is_forwarded(o, database) ? REMOVED : NULL;
+    return input->is_refusing_clients && cluster_input_is_forwarded(input, database) ? REMOVED : NULL;
 }
 
-void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool is_subscription,
+void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
                                   kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx)
 {
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = cluster_input_get_database_name(b);
-    const char *why = is_subscription ? NULL : kap_cluster_input_get_refusal(o, db);
-    const struct kap_replog_write how = { .is_load_balanced = !is_subscription && cluster_input_is_forwarded(o, db),
+    const char *why = is_subscription ? NULL : kap_cluster_input_get_refusal(input, db);
+    const struct kap_replog_write how = { .is_load_balanced = !is_subscription && cluster_input_is_forwarded(input, db),
                                           .timeout_ns = is_subscription ? 0 : COMMIT_TIMEOUT_NS };
-    const bool is_early = is_subscription && is_acknowledged_early(o, b);
+    const bool is_early = is_subscription && is_acknowledged_early(input, b);
     struct cluster_input_dedup_write dedup;
     if (!why)
-        cluster_input_make_dedup_write(o, b,
+        cluster_input_make_dedup_write(input, b,
                                        &(struct cluster_input_origin){ .is_subscription = is_subscription,
                                                                        .has_client_left = has_client_left,
                                                                        .ctx = done_ctx },
                                        &dedup);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
-                                       : queue_points(o, b, &dedup, &how, is_early ? ignore_result : done, done_ctx);
+                                       : queue_points(input, b, &dedup, &how, is_early ? ignore_result : done,
+                                                      done_ctx);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -388,7 +389,7 @@ static bool has_reader_left(void *ctx)
     return false;
 }
 
-void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
+void kap_cluster_input_send_messages(struct kap_cluster_input *input, struct kap_input *in,
                                      const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx)
 {
@@ -396,37 +397,37 @@ void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_inp
     const struct kap_replog_write how = { .timeout_ns = COMMIT_TIMEOUT_NS };
     struct cluster_input_dedup_write dedup;
     cluster_input_make_dedup_write(
-        o, b, &(struct cluster_input_origin){ .has_client_left = has_reader_left, .messages = messages }, &dedup);
-    const struct refusal refusal = queue_points(o, b, &dedup, &how, done, done_ctx);
+        input, b, &(struct cluster_input_origin){ .has_client_left = has_reader_left, .messages = messages }, &dedup);
+    const struct refusal refusal = queue_points(input, b, &dedup, &how, done, done_ctx);
     if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }
 
-void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_resubmit(struct kap_cluster_input *input, const struct kap_line_batch *b,
                             struct kap_dedup_marker *markers, kap_write_result_fn done)
 {
     const struct cluster_input_dedup_write dedup = { .points.markers = markers };
-    const struct refusal refusal = queue_points(o, b, &dedup, &(struct kap_replog_write){ .is_resubmitted = true },
-                                                done, o);
+    const struct refusal refusal = queue_points(input, b, &dedup, &(struct kap_replog_write){ .is_resubmitted = true },
+                                                done, input);
     if (refusal.status != KAP_OK)
-        done(o, refusal.status, refusal.why);
+        done(input, refusal.status, refusal.why);
 }
 
 /* Proposes the last resubmitted points, and lets the newer writes follow. Runs on the control loop. */
 static void release_writes(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    if (o->is_closed)
+    struct kap_cluster_input *input = cluster_input;
+    if (input->is_closed)
         return;
-    cluster_input_propose_all(o);
-    kap_replog_end_resubmission(o->replog);
-    kap_replog_driver_schedule_run(o->opts.replog_driver);
+    cluster_input_propose_all(input);
+    kap_replog_end_resubmission(input->replog);
+    kap_replog_driver_schedule_run(input->opts.replog_driver);
 }
 
-void cluster_input_end_resubmission(struct kap_cluster_input *o)
+void cluster_input_end_resubmission(struct kap_cluster_input *input)
 {
-    kap_loop_post(o->opts.loop, release_writes, o);
+    kap_loop_post(input->opts.loop, release_writes, input);
 }
 
 /* --- Writes of line protocol --- */
@@ -435,10 +436,10 @@ void cluster_input_end_resubmission(struct kap_cluster_input *o)
  * properties and enough space, so lines that arrive while the loop is busy share an entry. The caller holds `lock`.
  *
  * `is_of_side` means that the lines report a failed scrape, and are refused if this member leaves its view. */
-static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
+static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input *input, const struct kap_write *w,
                                                        bool is_of_side)
 {
-    struct cluster_input_write *last = o->writes ? o->last_write : NULL;
+    struct cluster_input_write *last = input->writes ? input->last_write : NULL;
     struct kap_write last_head;
     if (last && !last->client && !last->is_repeated && !last->proposal.timeout_ns &&
         last->bytes.n + w->body.n < ENTRY_BYTES && cluster_input_read_write(kap_buf_str(&last->bytes), &last_head) &&
@@ -447,18 +448,18 @@ static struct cluster_input_write *get_write_for_lines(struct kap_cluster_input 
         kap_str_eq(last_head.rp, w->rp))
         return last;
     struct kap_write head = *w;
-    head.now_ns = kap_clock_wall(o->opts.clock);
+    head.now_ns = kap_clock_wall(input->opts.clock);
     last = KAP_NEW(struct cluster_input_write);
     last->proposal.is_looped = w->loop != NULL;
     last->proposal.is_bound_to_view = is_of_side;
-    o->looped += w->loop != NULL;
+    input->looped += w->loop != NULL;
     cluster_input_put_head(&last->bytes, w->is_own ? CLUSTER_INPUT_OWN : 0, &head);
-    add_write(o, last);
+    add_write(input, last);
     return last;
 }
 
 /* Parses the lines unless that is done, and computes their dedup keys and markers. Returns the number of points. */
-static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const struct kap_write *w,
+static size_t make_dedup_write_for_lines(struct kap_cluster_input *input, const struct kap_write *w,
                                          struct cluster_input_dedup_write *ret)
 {
     static const struct kap_line_batch no_points;
@@ -468,10 +469,10 @@ static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const stru
     size_t n;
     lines.is_ordered = true;
     if (!in)
-        (void)kap_engine_parse(o->opts.engine, &lines, &in, &n, &err);
+        (void)kap_engine_parse(input->opts.engine, &lines, &in, &n, &err);
     const struct kap_line_batch *b = in ? kap_input_points(in) : &no_points;
     cluster_input_make_dedup_write(
-        o, b, &(struct cluster_input_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
+        input, b, &(struct cluster_input_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
     n = b->n;
     if (!w->parsed)
         kap_input_free(in);
@@ -481,54 +482,54 @@ static size_t make_dedup_write_for_lines(struct kap_cluster_input *o, const stru
 /* Returns true if this member has joined a view after `wall_ns`. A scrape that began while the member was cut off may
  * time out after the join, and its failure is then not reported. A join that seems to be in the future is ignored, as
  * the clock was set back. */
-static bool has_joined_since(const struct kap_cluster_input *o, int64_t wall_ns)
+static bool has_joined_since(const struct kap_cluster_input *input, int64_t wall_ns)
 {
-    const int64_t joined_ns = o->joined_ns;
-    return wall_ns < joined_ns && joined_ns <= kap_clock_wall(o->opts.clock);
+    const int64_t joined_ns = input->joined_ns;
+    return wall_ns < joined_ns && joined_ns <= kap_clock_wall(input->opts.clock);
 }
 
-enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
+enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *input, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err)
 {
     if (w->body.n > POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
     const struct kap_line_batch *scrape = w->is_scraped && w->parsed ? kap_input_points(w->parsed) : NULL;
     const bool has_failed = scrape && cluster_input_is_failed_scrape(scrape, 0);
-    if (has_failed && has_joined_since(o, scrape->points[0].time_ns))
+    if (has_failed && has_joined_since(input, scrape->points[0].time_ns))
         return KAP_OK;
     struct cluster_input_dedup_write dedup;
-    const size_t points = make_dedup_write_for_lines(o, w, &dedup);
-    kap_lock(&o->lock);
-    while (may_wait && o->write_bytes >= LINES_BYTES && !o->refuses_all_writes)
-        kap_cond_wait(&o->write_completed, &o->lock);
-    const bool is_accepted = o->write_bytes < LINES_BYTES && !o->refuses_all_writes;
-    const char *why_not = o->refuses_all_writes ? "the server is stopping"
-                                                : "too many points are waiting for the other members";
+    const size_t points = make_dedup_write_for_lines(input, w, &dedup);
+    kap_lock(&input->lock);
+    while (may_wait && input->write_bytes >= LINES_BYTES && !input->refuses_all_writes)
+        kap_cond_wait(&input->write_completed, &input->lock);
+    const bool is_accepted = input->write_bytes < LINES_BYTES && !input->refuses_all_writes;
+    const char *why_not = input->refuses_all_writes ? "the server is stopping"
+                                                    : "too many points are waiting for the other members";
     if (is_accepted) {
-        struct cluster_input_write *to = get_write_for_lines(o, w, has_failed);
-        cluster_input_number_dedup_write(o, &dedup);
+        struct cluster_input_write *to = get_write_for_lines(input, w, has_failed);
+        cluster_input_number_dedup_write(input, &dedup);
         kap_dedup_markers_append(&to->markers, dedup.points.markers, points);
         to->points += points;
         to->proposal.points += w->is_own || has_failed ? 0 : (uint32_t)points;
         kap_buf_add(&to->bytes, w->body);
         kap_buf_addc(&to->bytes, '\n');
-        o->write_bytes += w->body.n + 1;
+        input->write_bytes += w->body.n + 1;
     }
-    kap_unlock(&o->lock);
+    kap_unlock(&input->lock);
     kap_dedup_write_done(&dedup.points);
     return is_accepted ? KAP_OK : kap_fail(err, KAP_ELIMIT, "%s", why_not);
 }
 
 bool cluster_input_await_looped(void *cluster_input)
 {
-    struct kap_cluster_input *o = cluster_input;
-    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LOOPED_WAIT_NS;
-    kap_lock(&o->lock);
-    const uint64_t looped = o->looped;
-    for (int64_t left_ns = LOOPED_WAIT_NS; o->looped_completed < looped && left_ns > 0;
-         left_ns = until_ns - kap_clock_mono(o->opts.clock))
-        (void)kap_cond_wait_for(&o->write_completed, &o->lock, left_ns);
-    const bool have_completed = o->looped_completed >= looped;
-    kap_unlock(&o->lock);
+    struct kap_cluster_input *input = cluster_input;
+    const int64_t until_ns = kap_clock_mono(input->opts.clock) + LOOPED_WAIT_NS;
+    kap_lock(&input->lock);
+    const uint64_t looped = input->looped;
+    for (int64_t left_ns = LOOPED_WAIT_NS; input->looped_completed < looped && left_ns > 0;
+         left_ns = until_ns - kap_clock_mono(input->opts.clock))
+        (void)kap_cond_wait_for(&input->write_completed, &input->lock, left_ns);
+    const bool have_completed = input->looped_completed >= looped;
+    kap_unlock(&input->lock);
     return have_completed;
 }

@@ -28,19 +28,19 @@ typedef bool (*kap_has_client_left_fn)(void *ctx);
 /* Makes the sideload nodes of all members read their sources again, and waits for that. Returns KAP_EIO if a source or
  * a member has failed; the other sources are reloaded nevertheless. Returns KAP_ETIMEOUT if the cluster has not
  * confirmed the reload. */
-enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *o, struct kap_error *err);
+enum kap_status kap_cluster_input_reload_sideloads(struct kap_cluster_input *input, struct kap_error *err);
 
 /* Returns false if this server has no other members, in which case points go straight to the engine. */
-bool kap_cluster_input_has_members(struct kap_cluster_input *o);
+bool kap_cluster_input_has_members(struct kap_cluster_input *input);
 /* Returns why the clients of that database have to use another member, as a string constant, or NULL if this member
  * accepts them. */
-const char *kap_cluster_input_get_refusal(struct kap_cluster_input *o, struct kap_str database);
+const char *kap_cluster_input_get_refusal(struct kap_cluster_input *input, struct kap_str database);
 /* Proposes the points of a client, and reports the result to `done`. Both callbacks get `done_ctx`. Takes ownership of
  * `in`, which must have at least one point, and must have been parsed with kap_write.is_ordered.
  *
  * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
  * acknowledged before the commit. */
-void kap_cluster_input_send_input(struct kap_cluster_input *o, struct kap_input *in, bool is_subscription,
+void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
                                   kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx);
 
 /* Describes the Kafka messages from which a write was made. */
@@ -52,25 +52,25 @@ struct kap_cluster_input_messages {
     uint64_t identity;
 };
 /* Like kap_cluster_input_send_input(), for points from Kafka. Points that another member has read too count once. */
-void kap_cluster_input_send_messages(struct kap_cluster_input *o, struct kap_input *in,
+void kap_cluster_input_send_messages(struct kap_cluster_input *input, struct kap_input *in,
                                      const struct kap_cluster_input_messages *messages, kap_write_result_fn done,
                                      void *done_ctx);
 /* Returns true if this server has no other members, or if it leads the replicated log and has all input of the members
  * that share that log. */
-bool kap_cluster_input_is_leading(struct kap_cluster_input *o);
+bool kap_cluster_input_is_leading(struct kap_cluster_input *input);
 
 /* Cancels the wait of the client with that `done_ctx`. Returns true if its `done` was still to be called; it then never
  * is. The write may be committed nevertheless, and its repetition counts once. Writes of subscriptions cannot be
  * cancelled. */
-bool kap_cluster_input_cancel_wait(struct kap_cluster_input *o, const void *done_ctx);
+bool kap_cluster_input_cancel_wait(struct kap_cluster_input *input, const void *done_ctx);
 /* Proposes line protocol with times in nanoseconds, whose sender gets no response. If too many bytes are pending, it
  * blocks with `may_wait`, and otherwise returns KAP_ELIMIT. It also returns KAP_ELIMIT for a body that is too large,
  * and when the server stops. */
-enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *o, const struct kap_write *w, bool may_wait,
+enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *input, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err);
 /* Returns how many points of that database this member has left out since the server started, as copies of points that
  * the cluster had already. */
-uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *o, struct kap_str database);
+uint64_t kap_cluster_input_get_copies(struct kap_cluster_input *input, struct kap_str database);
 
 /* How often equal points in a database count. */
 enum kap_equal_points {
@@ -96,10 +96,10 @@ struct kap_database_settings {
 
 typedef void (*kap_database_fn)(void *ctx, struct kap_str database, struct kap_database_settings settings);
 /* Calls `fn` for each database whose settings differ from the defaults, in the byte order of their names. */
-void kap_cluster_input_each_database(struct kap_cluster_input *o, kap_database_fn fn, void *ctx);
+void kap_cluster_input_each_database(struct kap_cluster_input *input, kap_database_fn fn, void *ctx);
 /* Changes the settings of a database in the whole cluster. A setting whose pointer is NULL is not changed. Returns
  * KAP_ENOTFOUND if the call only turns off forwarding, and that is off already. */
-enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *o, struct kap_str database,
+enum kap_status kap_cluster_input_set_database(struct kap_cluster_input *input, struct kap_str database,
                                                const bool *forwards, const enum kap_equal_points *equal_points,
                                                struct kap_error *err);
 

@@ -20,26 +20,27 @@
 /* Returns true if this member has all input of the members with which it shares a replicated log (its view). This does
  * not require another member to be reachable. At the end of a partition, the other side's changes arrive before its
  * members count as alive. A replica must keep its state then, as it is decided only later which side gives it up. */
-bool kap_transfer_has_all_input(struct kap_transfer *h)
+bool kap_transfer_has_all_input(struct kap_transfer *transfer)
 {
-    return h->opts.feed.is_in_sync(h->opts.feed.ctx, KAP_STR(""));
+    return transfer->opts.feed.is_in_sync(transfer->opts.feed.ctx, KAP_STR(""));
 }
 
-bool kap_transfer_is_in_sync(struct kap_transfer *h)
+bool kap_transfer_is_in_sync(struct kap_transfer *transfer)
 {
-    return transfer_reaches_other_member(h) && kap_transfer_has_all_input(h);
+    return transfer_reaches_other_member(transfer) && kap_transfer_has_all_input(transfer);
 }
 
 /* Waits up to `for_ns` for the entry of the change. Returns true if it has arrived, or cannot arrive because this
  * member has missed input and waits for its tasks to stop. */
-static bool await_entry(struct kap_transfer *h, int64_t for_ns)
+static bool await_entry(struct kap_transfer *transfer, int64_t for_ns)
 {
-    const int64_t until_ns = transfer_now(h) + for_ns;
-    kap_lock(&h->lock);
-    while (!h->is_change_due && !h->has_missed_input && !h->is_stopping && transfer_now(h) < until_ns)
-        transfer_wait(h, until_ns - transfer_now(h));
-    const bool is_due = h->is_change_due || h->has_missed_input;
-    kap_unlock(&h->lock);
+    const int64_t until_ns = transfer_now(transfer) + for_ns;
+    kap_lock(&transfer->lock);
+    while (!transfer->is_change_due && !transfer->has_missed_input && !transfer->is_stopping &&
+           transfer_now(transfer) < until_ns)
+        transfer_wait(transfer, until_ns - transfer_now(transfer));
+    const bool is_due = transfer->is_change_due || transfer->has_missed_input;
+    kap_unlock(&transfer->lock);
     return is_due;
 }
 
@@ -47,79 +48,81 @@ static bool await_entry(struct kap_transfer *h, int64_t for_ns)
  *
  * The log does not accept an equal entry again, so a member that is late must not wait for one. Several entries may
  * have passed, as when each member has loaded the same changed file. */
-static bool was_change_applied(const struct kap_transfer *h, int64_t run_ns)
+static bool was_change_applied(const struct kap_transfer *transfer, kap_run_id run_id)
 {
     for (size_t i = 0; i < TRANSFER_CHANGES; i++)
-        if (h->applied_runs_ns[i] == run_ns)
+        if (transfer->applied_run_ids[i] == run_id)
             return true;
     return false;
 }
 
 /* Sets the run whose entry is awaited. The value 0 ends the change, and lets the input continue. */
-static void set_awaited_run(struct kap_transfer *h, int64_t run_ns)
+static void set_awaited_run(struct kap_transfer *transfer, kap_run_id run_id)
 {
-    kap_lock(&h->lock);
-    h->awaited_run_ns = run_ns;
-    h->is_change_due = run_ns && was_change_applied(h, run_ns);
-    pthread_cond_broadcast(&h->wakeup);
-    kap_unlock(&h->lock);
+    kap_lock(&transfer->lock);
+    transfer->awaited_run_id = run_id;
+    transfer->is_change_due = run_id && was_change_applied(transfer, run_id);
+    pthread_cond_broadcast(&transfer->wakeup);
+    kap_unlock(&transfer->lock);
 }
 
 /* Returns true if the view has a member to which there is no connection. Such a member gets the entries through a third
  * one, and cannot be asked whether it is ready. */
-static bool has_unreached_member(struct kap_transfer *h)
+static bool has_unreached_member(struct kap_transfer *transfer)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
-    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    const size_t n = kap_peers_list(transfer->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
-        if (!peers[i].is_linked && h->opts.feed.is_in_sync(h->opts.feed.ctx, kap_str(peers[i].id)))
+        if (!peers[i].is_linked && transfer->opts.feed.is_in_sync(transfer->opts.feed.ctx, kap_str(peers[i].id)))
             return true;
     return false;
 }
 
-void kap_transfer_await_change(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns)
+void kap_transfer_await_change(struct kap_transfer *transfer, struct kap_str task, kap_run_id run_id,
+                               kap_run_id next_run_id)
 {
-    const int64_t until_ns = transfer_now(h) + RUN_END_WAIT_NS;
+    const int64_t until_ns = transfer_now(transfer) + RUN_END_WAIT_NS;
     kap_uuid member;
-    if (!kap_transfer_is_in_sync(h))
+    if (!kap_transfer_is_in_sync(transfer))
         return;
-    set_awaited_run(h, next_run_ns);
-    while ((has_unreached_member(h) || transfer_find_replica(h, task, run_ns, STATUS_TIMEOUT_NS, member)) &&
-           transfer_now(h) < until_ns)
-        if (await_entry(h, 10 * KAP_MS))
+    set_awaited_run(transfer, next_run_id);
+    while (
+        (has_unreached_member(transfer) || transfer_find_replica(transfer, task, run_id, STATUS_TIMEOUT_NS, member)) &&
+        transfer_now(transfer) < until_ns)
+        if (await_entry(transfer, 10 * KAP_MS))
             return;
-    h->opts.feed.propose_change(h->opts.feed.ctx, next_run_ns);
-    (void)await_entry(h, ENTRY_WAIT_NS);
+    transfer->opts.feed.propose_change(transfer->opts.feed.ctx, next_run_id);
+    (void)await_entry(transfer, ENTRY_WAIT_NS);
 }
 
-void kap_transfer_apply_change_entry(struct kap_transfer *h, int64_t run_ns)
+void kap_transfer_apply_change_entry(struct kap_transfer *transfer, kap_run_id run_id)
 {
-    const int64_t until_ns = transfer_now(h) + RUN_END_WAIT_NS;
-    kap_lock(&h->lock);
-    h->applied_runs_ns[h->nchanges++ % TRANSFER_CHANGES] = run_ns;
-    if (h->awaited_run_ns == run_ns) {
-        h->is_change_due = true;
-        pthread_cond_broadcast(&h->wakeup);
+    const int64_t until_ns = transfer_now(transfer) + RUN_END_WAIT_NS;
+    kap_lock(&transfer->lock);
+    transfer->applied_run_ids[transfer->nchanges++ % TRANSFER_CHANGES] = run_id;
+    if (transfer->awaited_run_id == run_id) {
+        transfer->is_change_due = true;
+        pthread_cond_broadcast(&transfer->wakeup);
     }
-    while (h->awaited_run_ns == run_ns && !h->is_stopping && transfer_now(h) < until_ns)
-        transfer_wait(h, until_ns - transfer_now(h));
-    kap_unlock(&h->lock);
+    while (transfer->awaited_run_id == run_id && !transfer->is_stopping && transfer_now(transfer) < until_ns)
+        transfer_wait(transfer, until_ns - transfer_now(transfer));
+    kap_unlock(&transfer->lock);
 }
 
-void kap_transfer_end_change(struct kap_transfer *h)
+void kap_transfer_end_change(struct kap_transfer *transfer)
 {
-    set_awaited_run(h, 0);
+    set_awaited_run(transfer, 0);
 }
 
-bool kap_transfer_await_run_end(struct kap_transfer *h, struct kap_str task, int64_t run_ns)
+bool kap_transfer_await_run_end(struct kap_transfer *transfer, struct kap_str task, kap_run_id run_id)
 {
     kap_uuid member;
-    const int64_t until_ns = transfer_now(h) + RUN_END_WAIT_NS;
-    if (!transfer_reaches_other_member(h))
+    const int64_t until_ns = transfer_now(transfer) + RUN_END_WAIT_NS;
+    if (!transfer_reaches_other_member(transfer))
         return false;
-    while (transfer_find_replica(h, task, run_ns, STATUS_TIMEOUT_NS, member) && transfer_now(h) < until_ns &&
-           transfer_sleep(h, 10 * KAP_MS))
+    while (transfer_find_replica(transfer, task, run_id, STATUS_TIMEOUT_NS, member) &&
+           transfer_now(transfer) < until_ns && transfer_sleep(transfer, 10 * KAP_MS))
         continue;
-    (void)transfer_sleep(h, ACCEPTED_NS);
+    (void)transfer_sleep(transfer, ACCEPTED_NS);
     return true;
 }

@@ -54,7 +54,7 @@ struct kap_transfer {
     /* The input position (not a clock time) up to which the previous process had input. After a restart, the member
      * with the highest one starts the tasks. It is INT64_MAX until it is known, and 0 if there was no input or once the
      * tasks of the restart have started. */
-    _Atomic int64_t state_ns;
+    _Atomic kap_position restart_position;
     pthread_t thread;
     /* The thread was started, and has not been joined. */
     bool is_running;
@@ -76,11 +76,11 @@ struct kap_transfer {
      * has not happened. */
     int64_t refuses_until_ns;
     /* A ring with the runs of the latest change entries. `nchanges` counts all such entries. */
-    int64_t applied_runs_ns[TRANSFER_CHANGES];
+    kap_run_id applied_run_ids[TRANSFER_CHANGES];
     size_t nchanges;
     /* The next run of the task that waits for the entry of its change, or 0 if no task does. */
-    int64_t awaited_run_ns;
-    /* The entry for `awaited_run_ns` has arrived, and the input waits until the task has stopped. */
+    kap_run_id awaited_run_id;
+    /* The entry for `awaited_run_id` has arrived, and the input waits until the task has stopped. */
     bool is_change_due;
     /* This member has missed input. kap_transfer_stop_replicas() waits until the thread has stopped the affected
      * tasks. */
@@ -92,18 +92,19 @@ struct kap_transfer {
 };
 
 /* Returns the monotonic time. */
-static inline int64_t transfer_now(const struct kap_transfer *h)
+static inline int64_t transfer_now(const struct kap_transfer *transfer)
 {
-    return kap_clock_mono(h->opts.clock);
+    return kap_clock_mono(transfer->opts.clock);
 }
 
 /* Waits up to a second until the entry at that position was passed to the engine. Returns false if it was not. */
-bool transfer_await_position(struct kap_transfer *h, int64_t position_ns);
+bool transfer_await_position(struct kap_transfer *transfer, kap_position position);
 
-bool transfer_reaches_other_member(struct kap_transfer *h); /* Returns true if another member is alive and connected. */
+bool transfer_reaches_other_member(
+    struct kap_transfer *transfer); /* Returns true if another member is alive and connected. */
 /* Waits up to `ns` for a broadcast of `wakeup`. The caller holds the lock. */
-void transfer_wait(struct kap_transfer *h, int64_t ns);
+void transfer_wait(struct kap_transfer *transfer, int64_t ns);
 /* Sleeps for `ns`, or until the state transfer is stopped. Returns false if it is stopped. */
-bool transfer_sleep(struct kap_transfer *h, int64_t ns);
+bool transfer_sleep(struct kap_transfer *transfer, int64_t ns);
 
 #endif

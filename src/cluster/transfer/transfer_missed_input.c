@@ -30,108 +30,110 @@
 /* --- Across a restart --- */
 
 /* Writes a small checkpoint file for the next process. A failure is only logged. */
-static void write_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_str bytes)
+static void write_stop_note(struct kap_transfer *transfer, struct kap_str name, struct kap_str bytes)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    if (kap_checkpoint_write(h->opts.data_dir, name, 0, bytes, 0, &temporary, &err) != KAP_OK ||
-        kap_checkpoint_commit(h->opts.data_dir, name, temporary, &err) != KAP_OK)
+    if (kap_checkpoint_write(transfer->opts.data_dir, name, 0, bytes, 0, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_commit(transfer->opts.data_dir, name, temporary, &err) != KAP_OK)
         kap_log(KAP_LOG_WARN, "cluster", "cannot note that this member has stopped", kap_kv_s("err", err.msg));
 }
 
-void kap_transfer_record_stop(struct kap_transfer *h)
+void kap_transfer_record_stop(struct kap_transfer *transfer)
 {
-    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
+    const kap_position position = transfer->opts.feed.position(transfer->opts.feed.ctx);
     struct kap_peer other;
-    if (kap_peers_list(h->opts.peers, &other, 1) == 0)
+    if (kap_peers_list(transfer->opts.peers, &other, 1) == 0)
         return;
-    write_stop_note(h, STOP_POSITION_NAME, kap_strn((const char *)&position_ns, sizeof position_ns));
-    if (transfer_reaches_other_member(h))
-        write_stop_note(h, OTHERS_CONTINUED_NAME, KAP_STR("1"));
+    write_stop_note(transfer, STOP_POSITION_NAME, kap_strn((const char *)&position, sizeof position));
+    if (transfer_reaches_other_member(transfer))
+        write_stop_note(transfer, OTHERS_CONTINUED_NAME, KAP_STR("1"));
 }
 
 /* Reads a file of write_stop_note(), and returns false if there is none. The file is deleted, so that it is not taken
  * for current after a crash. */
-static bool consume_stop_note(struct kap_transfer *h, struct kap_str name, struct kap_buf *ret)
+static bool consume_stop_note(struct kap_transfer *transfer, struct kap_str name, struct kap_buf *ret)
 {
     struct kap_error err;
     bool changed;
     kap_buf_reset(ret);
-    const bool is_there = kap_checkpoint_read(h->opts.data_dir, name, 0, ret, &changed, &err) == KAP_OK;
+    const bool is_there = kap_checkpoint_read(transfer->opts.data_dir, name, 0, ret, &changed, &err) == KAP_OK;
     if (is_there)
-        kap_checkpoint_remove(h->opts.data_dir, name);
+        kap_checkpoint_remove(transfer->opts.data_dir, name);
     return is_there;
 }
 
 /* Returns by how much the input log counts as older because it has a gap after the checkpoint of a waiting task. A
  * restart of all members looks like a gap in each log, so a later gap must weigh more than an earlier one. */
-static int64_t compute_gap_penalty(struct kap_transfer *h)
+static int64_t compute_gap_penalty(struct kap_transfer *transfer)
 {
-    const struct kap_input_log_stats log = kap_input_log_stats(h->opts.log);
-    const int64_t span_ns = kap_input_log_unsaved_span(h->opts.checkpoint_interval_ns);
-    const int64_t end_ns = KAP_MIN(log.was_complete_after_ns, log.last_ns), age_ns = log.last_ns - end_ns;
-    for (const struct waiting_task *s = h->waiting_tasks; s && age_ns < span_ns; s = s->next)
-        if (KAP_MAX(kap_tasks_saved_position(h->tasks, kap_str(s->id)), s->state_since_ns) < end_ns)
+    const struct kap_input_log_stats log = kap_input_log_stats(transfer->opts.log);
+    const int64_t span_ns = kap_input_log_unsaved_span(transfer->opts.checkpoint_interval_ns);
+    const kap_position end_position = KAP_MIN(log.was_complete_after_ns, log.last_ns);
+    const int64_t age_ns = log.last_ns - end_position;
+    for (const struct waiting_task *s = transfer->waiting_tasks; s && age_ns < span_ns; s = s->next)
+        if (KAP_MAX(kap_tasks_saved_position(transfer->tasks, kap_str(s->id)), s->state_since_ns) < end_position)
             return (span_ns - age_ns) / (span_ns / GAP_NS);
     return 0;
 }
 
-int64_t kap_transfer_logged_position(const struct kap_transfer *h)
+kap_position kap_transfer_logged_position(const struct kap_transfer *transfer)
 {
-    return h->opts.log ? kap_input_log_stats(h->opts.log).last_ns - h->gap_penalty_ns : 0;
+    return transfer->opts.log ? kap_input_log_stats(transfer->opts.log).last_ns - transfer->gap_penalty_ns : 0;
 }
 
-void transfer_plan_restart(struct kap_transfer *h)
+void transfer_plan_restart(struct kap_transfer *transfer)
 {
-    const struct kap_transfer_options *o = &h->opts;
+    const struct kap_transfer_options *o = &transfer->opts;
     KAP_AUTO_BUF struct kap_buf note = { 0 };
-    int64_t stopped_ns = 0;
-    h->others_continued = consume_stop_note(h, OTHERS_CONTINUED_NAME, &note);
-    if (consume_stop_note(h, STOP_POSITION_NAME, &note) && note.n >= sizeof stopped_ns)
-        memcpy(&stopped_ns, note.p, sizeof stopped_ns);
-    h->gap_penalty_ns = o->log && !stopped_ns ? compute_gap_penalty(h) : 0;
-    atomic_store(&h->state_ns, h->waiting_tasks ? KAP_MAX(stopped_ns, kap_transfer_logged_position(h)) : 0);
-    struct kap_recovery *recovery = h->waiting_tasks
+    kap_position stop_position = 0;
+    transfer->others_continued = consume_stop_note(transfer, OTHERS_CONTINUED_NAME, &note);
+    if (consume_stop_note(transfer, STOP_POSITION_NAME, &note) && note.n >= sizeof stop_position)
+        memcpy(&stop_position, note.p, sizeof stop_position);
+    transfer->gap_penalty_ns = o->log && !stop_position ? compute_gap_penalty(transfer) : 0;
+    atomic_store(&transfer->restart_position,
+                 transfer->waiting_tasks ? KAP_MAX(stop_position, kap_transfer_logged_position(transfer)) : 0);
+    struct kap_recovery *recovery = transfer->waiting_tasks
                                         ? kap_input_log_plan_restart(o->log, o->checkpoint_interval_ns, false)
                                         : NULL;
-    for (struct waiting_task *s = h->waiting_tasks; s; s = s->next) {
+    for (struct waiting_task *s = transfer->waiting_tasks; s; s = s->next) {
         s->is_restart = s->has_recovery = true;
         s->recovery = kap_recovery_ref(recovery);
-        s->outputs_known_ns = o->feed.loaded_responses(o->feed.ctx);
+        s->outputs_known_from = o->feed.loaded_responses(o->feed.ctx);
     }
     kap_recovery_unref(recovery);
 }
 
 /* --- After joining a view --- */
 
-enum kap_status kap_transfer_fetch_input(struct kap_transfer *h, const char *member, int64_t position_ns,
+enum kap_status kap_transfer_fetch_input(struct kap_transfer *transfer, const char *member, kap_position position,
                                          struct kap_str request, struct kap_buf *ret, struct kap_error *err)
 {
     assert(ret->n == 0);
     Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
-    piece.position_ns = position_ns;
+    piece.position_ns = position;
     piece.data = kap_pb(request);
     do
-        KAP_TRY(transfer_fetch_piece(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &piece, ret, err));
+        KAP_TRY(transfer_fetch_piece(transfer, member, KAP__RPC__PEER_CALL__KIND__INPUT, &piece, ret, err));
     while (ret->n < piece.size);
     return KAP_OK;
 }
 
-void kap_transfer_stop_replicas(struct kap_transfer *h)
+void kap_transfer_stop_replicas(struct kap_transfer *transfer)
 {
-    kap_lock(&h->lock);
-    h->has_missed_input = h->has_work = true;
-    pthread_cond_broadcast(&h->wakeup);
-    while (h->has_missed_input && !h->is_stopping)
-        kap_cond_wait(&h->wakeup, &h->lock);
-    kap_unlock(&h->lock);
+    kap_lock(&transfer->lock);
+    transfer->has_missed_input = transfer->has_work = true;
+    pthread_cond_broadcast(&transfer->wakeup);
+    while (transfer->has_missed_input && !transfer->is_stopping)
+        kap_cond_wait(&transfer->wakeup, &transfer->lock);
+    kap_unlock(&transfer->lock);
 }
 
-bool kap_transfer_has_waiting_tasks(struct kap_transfer *h)
+bool kap_transfer_has_waiting_tasks(struct kap_transfer *transfer)
 {
-    kap_lock(&h->lock);
-    const bool has_some = h->stats.waiting > 0;
-    kap_unlock(&h->lock);
+    kap_lock(&transfer->lock);
+    const bool has_some = transfer->stats.waiting > 0;
+    kap_unlock(&transfer->lock);
     return has_some;
 }
 
@@ -151,22 +153,22 @@ static void collect_running_task(void *ctx, const struct kap_task_input *in)
     r->v[r->n] = KAP_NEW(struct waiting_task);
     *r->v[r->n++] = (struct waiting_task){
         .id = kap_strndup(in->id.p, in->id.n),
-    }; /* `run_ns` stays 0, which matches any version of the task, as other members may have changed it meanwhile. */
+    }; /* `run_id` stays 0, which matches any version of the task, as other members may have changed it meanwhile. */
 }
 
 /* Stops the tasks that another member runs or starts too, and makes them await their state. That includes tasks that
  * are no longer placed here, as their outputs would be wrong after the gap. Either side may be in the middle of a
  * change of the task. */
-static void stop_replicated_tasks(struct kap_transfer *h)
+static void stop_replicated_tasks(struct kap_transfer *transfer)
 {
-    struct running_tasks r = { .tasks = h->tasks };
+    struct running_tasks r = { .tasks = transfer->tasks };
     size_t n = 0;
-    kap_tasks_each_enabled(h->tasks, collect_running_task, &r);
-    transfer_choose_sources(h, r.v, r.n);
+    kap_tasks_each_enabled(transfer->tasks, collect_running_task, &r);
+    transfer_choose_sources(transfer, r.v, r.n);
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
-            kap_tasks_request_state_again(h->tasks, kap_str(r.v[i]->id));
-            h->opts.on_state_discarded(h->opts.ctx, kap_str(r.v[i]->id));
+            kap_tasks_request_state_again(transfer->tasks, kap_str(r.v[i]->id));
+            transfer->opts.on_state_discarded(transfer->opts.ctx, kap_str(r.v[i]->id));
             n++;
         }
         transfer_waiting_task_free(r.v[i]);
@@ -178,20 +180,20 @@ static void stop_replicated_tasks(struct kap_transfer *h)
             kap_kv_i("tasks", (int64_t)n));
 }
 
-void transfer_handle_missed_input(struct kap_transfer *h)
+void transfer_handle_missed_input(struct kap_transfer *transfer)
 {
     size_t nwaiting;
-    kap_lock(&h->lock);
-    const bool has_missed_input = h->has_missed_input;
-    kap_unlock(&h->lock);
+    kap_lock(&transfer->lock);
+    const bool has_missed_input = transfer->has_missed_input;
+    kap_unlock(&transfer->lock);
     if (!has_missed_input)
         return;
-    stop_replicated_tasks(h);
-    transfer_adopt_new_tasks(h);
+    stop_replicated_tasks(transfer);
+    transfer_adopt_new_tasks(transfer);
     /* This begins to buffer the input of the stopped tasks. */
-    kap_free((void *)transfer_prepare_waiting_tasks(h, &nwaiting));
-    kap_lock(&h->lock);
-    h->has_missed_input = false;
-    pthread_cond_broadcast(&h->wakeup);
-    kap_unlock(&h->lock);
+    kap_free((void *)transfer_prepare_waiting_tasks(transfer, &nwaiting));
+    kap_lock(&transfer->lock);
+    transfer->has_missed_input = false;
+    pthread_cond_broadcast(&transfer->wakeup);
+    kap_unlock(&transfer->lock);
 }

@@ -35,11 +35,11 @@ void transfer_session_free(struct transfer_session *t)
     kap_free(t);
 }
 
-void transfer_expire_sessions(struct kap_transfer *h, bool all)
+void transfer_expire_sessions(struct kap_transfer *transfer, bool all)
 {
-    const int64_t now = transfer_now(h);
-    kap_lock(&h->lock);
-    struct transfer_session **const lists[] = { &h->outgoing, &h->incoming };
+    const int64_t now = transfer_now(transfer);
+    kap_lock(&transfer->lock);
+    struct transfer_session **const lists[] = { &transfer->outgoing, &transfer->incoming };
     for (size_t i = 0; i < KAP_COUNT(lists); i++) {
         for (struct transfer_session **at = lists[i]; *at;) {
             struct transfer_session *t = *at;
@@ -53,26 +53,26 @@ void transfer_expire_sessions(struct kap_transfer *h, bool all)
             transfer_session_free(t);
         }
     }
-    kap_unlock(&h->lock);
+    kap_unlock(&transfer->lock);
 }
 
-void kap_transfer_end_sending(struct kap_transfer *h)
+void kap_transfer_end_sending(struct kap_transfer *transfer)
 {
     for (bool has_sessions = true; has_sessions;) {
-        transfer_expire_sessions(h, true);
-        kap_lock(&h->lock);
-        has_sessions = h->outgoing != NULL;
-        if (has_sessions && h->outgoing->is_growing)
-            kap_cond_wait(&h->wakeup, &h->lock);
-        kap_unlock(&h->lock);
+        transfer_expire_sessions(transfer, true);
+        kap_lock(&transfer->lock);
+        has_sessions = transfer->outgoing != NULL;
+        if (has_sessions && transfer->outgoing->is_growing)
+            kap_cond_wait(&transfer->wakeup, &transfer->lock);
+        kap_unlock(&transfer->lock);
     }
 }
 
 /* --- The status of replicas (WHO) --- */
 
-struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph)
+struct replica_report transfer_report_replica(struct kap_task_replica here, kap_run_id run_id, uint64_t graph)
 {
-    const bool same = (run_ns == 0 || here.run_ns == run_ns) &&
+    const bool same = (run_id == 0 || here.run_ns == run_id) &&
                       (graph == 0 || here.fingerprint == graph || here.is_starting);
     /* A replica that awaits its state is reported for any run, as its member keeps the checkpoint when the task
      * changes. */
@@ -81,12 +81,12 @@ struct replica_report transfer_report_replica(struct kap_task_replica here, int6
     /* One of the two members has not received a change of the task yet. Reporting the replica as starting keeps the
      * caller from starting with an older state meanwhile. */
     const bool has_state = here.status == KAP_TASK_PRESENT || here.is_starting;
-    return (struct replica_report){ .is_starting = has_state && run_ns && here.run_ns != run_ns };
+    return (struct replica_report){ .is_starting = has_state && run_id && here.run_ns != run_id };
 }
 
-static struct replica_report report_for_request(struct kap_transfer *h, const Kap__Rpc__TaskAsk *request)
+static struct replica_report report_for_request(struct kap_transfer *transfer, const Kap__Rpc__TaskAsk *request)
 {
-    return transfer_report_replica(kap_tasks_get_replica(h->tasks, kap_pb_str(request->id)), request->run_ns,
+    return transfer_report_replica(kap_tasks_get_replica(transfer->tasks, kap_pb_str(request->id)), request->run_ns,
                                    request->graph);
 }
 
@@ -94,15 +94,15 @@ static enum kap_status handle_status_request(void *ctx, struct kap_str from, con
                                              struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                              struct kap_error *err)
 {
-    struct kap_transfer *h = ctx;
-    response->state_ns = atomic_load(&h->state_ns);
-    response->in_step = h->opts.feed.is_in_sync(h->opts.feed.ctx, from);
-    response->running_since_ns = h->opts.feed.first_position(h->opts.feed.ctx);
+    struct kap_transfer *transfer = ctx;
+    response->state_ns = atomic_load(&transfer->restart_position);
+    response->in_step = transfer->opts.feed.is_in_sync(transfer->opts.feed.ctx, from);
+    response->running_since_ns = transfer->opts.feed.first_position(transfer->opts.feed.ctx);
     response->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
     for (size_t i = 0; i < call->n_tasks; i++) {
         const Kap__Rpc__TaskAsk *request = call->tasks[i];
-        const struct replica_report report = h->tasks ? report_for_request(h, request)
-                                                      : (struct replica_report){ KAP_TASK_AWAITING_STATE };
+        const struct replica_report report = transfer->tasks ? report_for_request(transfer, request)
+                                                             : (struct replica_report){ KAP_TASK_AWAITING_STATE };
         Kap__Rpc__TaskTell *reported = KAP_ARENA_NEW(arena, Kap__Rpc__TaskTell);
         *reported = (Kap__Rpc__TaskTell)KAP__RPC__TASK_TELL__INIT;
         reported->id = request->id;
@@ -111,9 +111,9 @@ static enum kap_status handle_status_request(void *ctx, struct kap_str from, con
         reported->starts = report.is_starting;
         /* The position is read from a file. Only a caller that awaits the task needs it, and such a caller names the
          * graph. */
-        if (h->tasks &&
+        if (transfer->tasks &&
             (report.status == KAP_TASK_AWAITING_STATE || (report.status == KAP_TASK_ABSENT && request->graph)))
-            reported->saved_ns = kap_tasks_saved_position(h->tasks, kap_pb_str(request->id));
+            reported->saved_ns = kap_tasks_saved_position(transfer->tasks, kap_pb_str(request->id));
         response->tasks[response->n_tasks++] = reported;
     }
     return KAP_OK;
@@ -155,7 +155,7 @@ struct transfer_session *transfer_session_new(struct transfer_session **list, ui
 
 /* The context of the thread that adds the pieces to an outgoing session. */
 struct producer {
-    struct kap_transfer *h;
+    struct kap_transfer *transfer;
     struct transfer_session *session;
     /* The receiver has asked for the keys of the backfilled points too. */
     bool wants_keys;
@@ -166,10 +166,10 @@ struct producer {
  *
  * Returns false if one of them is still being copied because its task lags. Further jobs would only pile up behind that
  * one. */
-static bool abandon_states(struct kap_transfer *h, struct kap_str peer)
+static bool abandon_states(struct kap_transfer *transfer, struct kap_str peer)
 {
     bool have_ended = true;
-    for (struct transfer_session *t = h->outgoing; t; t = t->next) {
+    for (struct transfer_session *t = transfer->outgoing; t; t = t->next) {
         if (!t->id[0] || !kap_str_is(peer, t->peer))
             continue;
         t->until_ns = 0;
@@ -180,20 +180,21 @@ static bool abandon_states(struct kap_transfer *h, struct kap_str peer)
 
 /* Begins an outgoing session for the task `id`, or for missed input if that is "". The caller must end it with
  * end_pieces(). Returns NULL, and sets `err`, if this member is too busy. */
-static struct transfer_session *begin_session(struct kap_transfer *h, struct kap_str to, struct kap_str id,
+static struct transfer_session *begin_session(struct kap_transfer *transfer, struct kap_str to, struct kap_str id,
                                               struct kap_error *err)
 {
-    kap_lock(&h->lock);
-    const bool lags = id.n > 0 && !abandon_states(h, to);
-    struct transfer_session *t = lags ? NULL : transfer_session_new(&h->outgoing, ++h->last_session, to, id);
+    kap_lock(&transfer->lock);
+    const bool lags = id.n > 0 && !abandon_states(transfer, to);
+    struct transfer_session *t = lags ? NULL
+                                      : transfer_session_new(&transfer->outgoing, ++transfer->last_session, to, id);
     if (t) {
-        t->until_ns = transfer_now(h) + TRANSFER_SESSION_NS;
+        t->until_ns = transfer_now(transfer) + TRANSFER_SESSION_NS;
         t->is_growing = true;
     }
-    kap_unlock(&h->lock);
+    kap_unlock(&transfer->lock);
     if (lags)
         /* The failure is delayed, as the caller logs each one and asks again at once. */
-        (void)transfer_sleep(h, KAP_S);
+        (void)transfer_sleep(transfer, KAP_S);
     if (!t)
         (void)kap_fail(err, KAP_ELIMIT,
                        lags ? "a task of that member lags behind its input"
@@ -208,18 +209,18 @@ static bool add_pieces(void *producer, struct kap_str bytes)
     struct transfer_session *t = g->session;
     bool is_wanted = true;
     for (size_t at = 0, n; at < bytes.n && is_wanted; at += n) {
-        kap_lock(&g->h->lock);
+        kap_lock(&g->transfer->lock);
         if (t->nsent == t->npieces || t->pieces[t->npieces - 1].n == TRANSFER_PIECE_BYTES) {
             KAP_GROW(t->pieces, t->pieces_cap, t->npieces + 1);
             t->pieces[t->npieces++] = (struct kap_buf){ 0 };
-            pthread_cond_broadcast(&g->h->wakeup);
+            pthread_cond_broadcast(&g->transfer->wakeup);
         }
         struct kap_buf *piece = &t->pieces[t->npieces - 1];
         n = KAP_MIN(bytes.n - at, TRANSFER_PIECE_BYTES - piece->n);
         kap_buf_addn(piece, bytes.p + at, n);
         t->size += n;
         is_wanted = t->until_ns != 0;
-        kap_unlock(&g->h->lock);
+        kap_unlock(&g->transfer->lock);
     }
     return is_wanted;
 }
@@ -227,18 +228,18 @@ static bool add_pieces(void *producer, struct kap_str bytes)
 /* Marks the session as complete, with that status. Another thread may free it afterwards. */
 static void end_pieces(const struct producer *g, enum kap_status status)
 {
-    kap_lock(&g->h->lock);
+    kap_lock(&g->transfer->lock);
     g->session->status = status;
     g->session->is_growing = false;
-    pthread_cond_broadcast(&g->h->wakeup);
-    kap_unlock(&g->h->lock);
+    pthread_cond_broadcast(&g->transfer->wakeup);
+    kap_unlock(&g->transfer->lock);
 }
 
 /* Fails unless this member is in sync and the other one is in its view, as positions mean the same only within a
  * view. */
-static enum kap_status check_in_sync(struct kap_transfer *h, struct kap_str with, struct kap_error *err)
+static enum kap_status check_in_sync(struct kap_transfer *transfer, struct kap_str with, struct kap_error *err)
 {
-    return h->opts.feed.is_in_sync(h->opts.feed.ctx, with)
+    return transfer->opts.feed.is_in_sync(transfer->opts.feed.ctx, with)
                ? KAP_OK
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
@@ -248,7 +249,7 @@ static enum kap_status check_in_sync(struct kap_transfer *h, struct kap_str with
 static size_t add_backfilled_keys(struct producer *g)
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
-    struct kap_point_set *read = kap_engine_get_backfilled(g->h->opts.engine, kap_str(g->session->id));
+    struct kap_point_set *read = kap_engine_get_backfilled(g->transfer->opts.engine, kap_str(g->session->id));
     if (read)
         kap_point_set_write(read, &keys);
     kap_point_set_unref(read);
@@ -260,25 +261,25 @@ static size_t add_backfilled_keys(struct producer *g)
  * use to the receiver. */
 static enum kap_status copy_state(struct producer *g, struct transfer_state_info *info, struct kap_error *err)
 {
-    struct kap_transfer *h = g->h;
+    struct kap_transfer *transfer = g->transfer;
     const struct kap_str id = kap_str(g->session->id);
     const struct kap_save_sink sink = {
         .part = add_pieces, .ctx = g, .ret_position_ns = &info->queried_ns, .ret_at = &info->at
     };
-    const int64_t merged_ns = h->opts.feed.merged_position(h->opts.feed.ctx);
+    const kap_position merged_position = transfer->opts.feed.merged_position(transfer->opts.feed.ctx);
     /* The worker may not have been sent the latest entries, as it has no task for them. The state covers them
      * nevertheless. */
-    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
-    KAP_TRY(kap_engine_export_parts(h->opts.engine, id, sink, err));
-    info->at.position_ns = KAP_MAX(info->at.position_ns, position_ns);
+    const kap_position position = transfer->opts.feed.position(transfer->opts.feed.ctx);
+    KAP_TRY(kap_engine_export_parts(transfer->opts.engine, id, sink, err));
+    info->at.position_ns = KAP_MAX(info->at.position_ns, position);
     /* The next outputs of the task come from the other member, and must not overtake those made here. */
-    if (!h->opts.await_events(h->opts.ctx) || !h->opts.feed.await_looped(h->opts.feed.ctx))
+    if (!transfer->opts.await_events(transfer->opts.ctx) || !transfer->opts.feed.await_looped(transfer->opts.feed.ctx))
         return kap_fail(err, KAP_ETIMEOUT, "the leader has not confirmed the alerts and looped points of this member");
-    KAP_TRY(check_in_sync(h, kap_str(g->session->peer), err));
-    if (h->opts.feed.merged_position(h->opts.feed.ctx) != merged_ns)
+    KAP_TRY(check_in_sync(transfer, kap_str(g->session->peer), err));
+    if (transfer->opts.feed.merged_position(transfer->opts.feed.ctx) != merged_position)
         return kap_fail(err, KAP_ESTATE, "this member has joined another view meanwhile");
     info->keys_bytes = g->wants_keys ? add_backfilled_keys(g) : 0;
-    h->opts.on_state_sent(h->opts.ctx, id);
+    transfer->opts.on_state_sent(transfer->opts.ctx, id);
     return KAP_OK;
 }
 
@@ -290,30 +291,30 @@ static void run_copy(void *producer)
 
 /* Begins a session for the state of a task, and starts the job that copies it. Sets `*number` to the session's
  * number. */
-static enum kap_status begin_sending_state(struct kap_transfer *h, struct kap_str to,
+static enum kap_status begin_sending_state(struct kap_transfer *transfer, struct kap_str to,
                                            const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
     const struct kap_str id = kap_pb_str(request->task->id);
-    if (report_for_request(h, request->task).status < KAP_TASK_PRESENT)
+    if (report_for_request(transfer, request->task).status < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    struct transfer_session *t = begin_session(h, to, id, err);
+    struct transfer_session *t = begin_session(transfer, to, id, err);
     if (!t)
         return KAP_ELIMIT;
     *number = t->number;
     struct producer *g = KAP_NEW(struct producer);
-    *g = (struct producer){ h, t, request->wants_read };
+    *g = (struct producer){ transfer, t, request->wants_read };
     if (!kap_run_in_background("state copy", run_copy, g))
         run_copy(g);
     return KAP_OK;
 }
 
 /* Begins a session with the complete response to a request for missed input. Sets `*number` to the session's number. */
-static enum kap_status begin_sending_input(struct kap_transfer *h, struct kap_str to,
+static enum kap_status begin_sending_input(struct kap_transfer *transfer, struct kap_str to,
                                            const Kap__Rpc__TaskPiece *request, uint64_t *number, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf points = { 0 };
-    KAP_TRY(h->opts.feed.serve_input(h->opts.feed.ctx, to, kap_pb_str(request->data), &points, err));
-    struct producer g = { h, begin_session(h, to, KAP_STR(""), err) };
+    KAP_TRY(transfer->opts.feed.serve_input(transfer->opts.feed.ctx, to, kap_pb_str(request->data), &points, err));
+    struct producer g = { transfer, begin_session(transfer, to, KAP_STR(""), err) };
     if (!g.session)
         return KAP_ELIMIT;
     *number = g.session->number;
@@ -324,17 +325,17 @@ static enum kap_status begin_sending_input(struct kap_transfer *h, struct kap_st
 
 /* Waits until the session has a full piece or its last one, but not so long that the caller's RPC times out. Returns
  * NULL if the session is gone. The caller holds the lock, as for the next two functions. */
-static struct transfer_session *await_piece(struct kap_transfer *h, struct kap_str to, uint64_t number)
+static struct transfer_session *await_piece(struct kap_transfer *transfer, struct kap_str to, uint64_t number)
 {
-    for (const int64_t until_ns = transfer_now(h) + TRANSFER_CALL_NS / 2;;) {
-        struct transfer_session *t = transfer_session_find(h->outgoing, to, number);
-        const int64_t now_ns = transfer_now(h);
+    for (const int64_t until_ns = transfer_now(transfer) + TRANSFER_CALL_NS / 2;;) {
+        struct transfer_session *t = transfer_session_find(transfer->outgoing, to, number);
+        const int64_t now_ns = transfer_now(transfer);
         if (!t || !t->until_ns)
             return NULL;
         t->until_ns = now_ns + TRANSFER_SESSION_NS;
         if (!t->is_growing || t->npieces - t->nsent > 1 || now_ns >= until_ns)
             return t;
-        transfer_wait(h, until_ns - now_ns);
+        transfer_wait(transfer, until_ns - now_ns);
     }
 }
 
@@ -358,10 +359,10 @@ static void fill_piece(struct transfer_session *t, struct kap_arena *arena, Kap_
 
 /* Completes the response `piece`, which already has its session number and offset. The session is freed after its last
  * piece, or a failure. */
-static enum kap_status send_next_piece(struct kap_transfer *h, struct kap_str to, struct kap_arena *arena,
+static enum kap_status send_next_piece(struct kap_transfer *transfer, struct kap_str to, struct kap_arena *arena,
                                        Kap__Rpc__TaskPiece *piece, struct kap_error *err)
 {
-    struct transfer_session *t = await_piece(h, to, piece->transfer);
+    struct transfer_session *t = await_piece(transfer, to, piece->transfer);
     if (!t || piece->offset != t->sent_bytes)
         return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
     const enum kap_status st = t->status;
@@ -370,8 +371,8 @@ static enum kap_status send_next_piece(struct kap_transfer *h, struct kap_str to
     else
         *err = t->err;
     if (st != KAP_OK || t->sent_bytes == piece->size) {
-        h->stats.sent += st == KAP_OK && t->id[0];
-        transfer_session_unlink(&h->outgoing, t);
+        transfer->stats.sent += st == KAP_OK && t->id[0];
+        transfer_session_unlink(&transfer->outgoing, t);
         transfer_session_free(t);
     }
     return st;
@@ -383,32 +384,32 @@ static enum kap_status handle_piece_request(void *ctx, struct kap_str from, cons
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err)
 {
-    struct kap_transfer *h = ctx;
+    struct kap_transfer *transfer = ctx;
     const Kap__Rpc__TaskPiece *request = call->piece;
     const bool is_input = call->kind == KAP__RPC__PEER_CALL__KIND__INPUT;
-    if (!h->tasks || !request || !(request->task || is_input))
+    if (!transfer->tasks || !request || !(request->task || is_input))
         return kap_fail(err, KAP_EINVAL, "no task was named");
     uint64_t number = request->transfer;
     if (number == 0) {
-        KAP_TRY(check_in_sync(h, from, err));
-        if (!transfer_await_position(h, request->position_ns))
+        KAP_TRY(check_in_sync(transfer, from, err));
+        if (!transfer_await_position(transfer, request->position_ns))
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
-        KAP_TRY((is_input ? begin_sending_input : begin_sending_state)(h, from, request, &number, err));
+        KAP_TRY((is_input ? begin_sending_input : begin_sending_state)(transfer, from, request, &number, err));
     }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
     piece->transfer = number;
     piece->offset = request->offset;
     response->piece = piece;
-    kap_lock(&h->lock);
-    const enum kap_status st = send_next_piece(h, from, arena, piece, err);
-    kap_unlock(&h->lock);
+    kap_lock(&transfer->lock);
+    const enum kap_status st = send_next_piece(transfer, from, arena, piece, err);
+    kap_unlock(&transfer->lock);
     return st;
 }
 
-void transfer_register_handlers(struct kap_transfer *h)
+void transfer_register_handlers(struct kap_transfer *transfer)
 {
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, handle_status_request, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, handle_piece_request, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, handle_piece_request, h);
+    kap_peers_serve(transfer->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, handle_status_request, transfer);
+    kap_peers_serve(transfer->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, handle_piece_request, transfer);
+    kap_peers_serve(transfer->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, handle_piece_request, transfer);
 }

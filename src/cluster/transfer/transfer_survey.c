@@ -37,8 +37,8 @@ static void read_reports(const Kap__Rpc__PeerAnswer *response, struct waiting_ta
     }
 }
 
-bool transfer_request_status(struct kap_transfer *h, const char *member, struct waiting_task *const *tasks, size_t n,
-                             int64_t timeout_ns, struct replica_report *reports)
+bool transfer_request_status(struct kap_transfer *transfer, const char *member, struct waiting_task *const *tasks,
+                             size_t n, int64_t timeout_ns, struct replica_report *reports)
 {
     for (size_t from = 0; from < n; from += TASKS_PER_REQUEST) {
         const size_t some = KAP_MIN(n - from, (size_t)TASKS_PER_REQUEST);
@@ -47,7 +47,7 @@ bool transfer_request_status(struct kap_transfer *h, const char *member, struct 
             const struct waiting_task *s = tasks[from + i];
             items[i] = (Kap__Rpc__TaskAsk)KAP__RPC__TASK_ASK__INIT;
             items[i].id = kap_pb(kap_str(s->id));
-            items[i].run_ns = s->run_ns;
+            items[i].run_ns = s->run_id;
             items[i].graph = s->definition.fingerprint;
             refs[i] = &items[i];
             reports[from + i] = (struct replica_report){ 0 };
@@ -58,7 +58,7 @@ bool transfer_request_status(struct kap_transfer *h, const char *member, struct 
         call.kind = KAP__RPC__PEER_CALL__KIND__WHO;
         call.n_tasks = some;
         call.tasks = refs;
-        if (kap_peers_call(h->opts.peers, member, &call, timeout_ns, &response, &err) != KAP_OK)
+        if (kap_peers_call(transfer->opts.peers, member, &call, timeout_ns, &response, &err) != KAP_OK)
             return false;
         read_reports(response, tasks + from, some, reports + from);
         kap__rpc__peer_answer__free_unpacked(response, NULL);
@@ -67,17 +67,17 @@ bool transfer_request_status(struct kap_transfer *h, const char *member, struct 
 }
 
 /* Asks a live member about the tasks. The caller frees the reports. */
-static struct member_response ask_member(struct kap_transfer *h, const struct kap_peer *peer,
+static struct member_response ask_member(struct kap_transfer *transfer, const struct kap_peer *peer,
                                          struct waiting_task *const *tasks, size_t n)
 {
     struct member_response response = { .id = peer->id };
     if (!peer->is_linked)
         return response;
     KAP_AUTO_FREE struct replica_report *reports = KAP_ARRAY(struct replica_report, n);
-    if (transfer_request_status(h, peer->id, tasks, n, TRANSFER_STATUS_NS, reports))
+    if (transfer_request_status(transfer, peer->id, tasks, n, TRANSFER_STATUS_NS, reports))
         response.reports = KAP_STEAL(reports);
     else
-        response.is_silent = h->opts.feed.is_in_sync(h->opts.feed.ctx, kap_str(peer->id));
+        response.is_silent = transfer->opts.feed.is_in_sync(transfer->opts.feed.ctx, kap_str(peer->id));
     return response;
 }
 
@@ -106,20 +106,20 @@ static struct kap_state_candidate describe_candidate(const struct kap_placement 
                                          .is_placed = kap_placement_is_replica(placement, task, kap_str(member->id)),
                                          .is_first_replica = first && strcmp(first, member->id) == 0,
                                          .is_in_sync = report->is_in_sync,
-                                         .checkpoint_ns = report->saved_ns,
-                                         .restart_ns = report->state_ns };
+                                         .checkpoint_ns = report->saved_position,
+                                         .restart_ns = report->restart_position };
 }
 
 /* Extends the range of known outputs back to a member's start. A member has all responses since its process started, so
  * the one that has run longest knows the oldest requests. */
-static void note_known_outputs(struct waiting_task *s, int64_t running_since_ns)
+static void note_known_outputs(struct waiting_task *s, kap_position first_position)
 {
-    if (running_since_ns && (!s->outputs_known_ns || running_since_ns < s->outputs_known_ns))
-        s->outputs_known_ns = running_since_ns;
+    if (first_position && (!s->outputs_known_from || first_position < s->outputs_known_from))
+        s->outputs_known_from = first_position;
 }
 
 /* Chooses the source of one task's state, and stores the choice in the task. */
-static void choose_source(struct kap_transfer *h, const struct kap_placement *placement, struct waiting_task *s,
+static void choose_source(struct kap_transfer *transfer, const struct kap_placement *placement, struct waiting_task *s,
                           const struct kap_state_candidate *others, size_t nothers)
 {
     const struct kap_str id = kap_str(s->id);
@@ -130,16 +130,16 @@ static void choose_source(struct kap_transfer *h, const struct kap_placement *pl
                      (others[i].status == KAP_CANDIDATE_ABSENT && others[i].checkpoint_ns);
     const struct kap_state_survey survey = {
         .task = id,
-        .self = { .id = h->opts.self,
-                  .is_placed = kap_placement_is_replica(placement, id, kap_str(h->opts.self)),
-                  .checkpoint_ns = has_rival ? kap_tasks_saved_position(h->tasks, id) : 0,
-                  .restart_ns = atomic_load(&h->state_ns) },
+        .self = { .id = transfer->opts.self,
+                  .is_placed = kap_placement_is_replica(placement, id, kap_str(transfer->opts.self)),
+                  .checkpoint_ns = has_rival ? kap_tasks_saved_position(transfer->tasks, id) : 0,
+                  .restart_ns = atomic_load(&transfer->restart_position) },
         .others = others,
         .nothers = nothers,
         .wait = s->wait,
-        .now_ns = transfer_now(h),
-        .can_backfill = kap_tasks_is_backfill_enabled(h->tasks),
-        .have_others_continued = h->others_continued,
+        .now_ns = transfer_now(transfer),
+        .can_backfill = kap_tasks_is_backfill_enabled(transfer->tasks),
+        .have_others_continued = transfer->others_continued,
     };
     const struct kap_state_choice choice = kap_choose_state_source(&survey);
     s->source = choice.source;
@@ -150,27 +150,27 @@ static void choose_source(struct kap_transfer *h, const struct kap_placement *pl
         memcpy(s->donor, choice.donor->id, sizeof s->donor);
 }
 
-void transfer_choose_sources(struct kap_transfer *h, struct waiting_task *const *tasks, size_t n)
+void transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n)
 {
     if (n == 0)
         return;
     struct kap_peer peers[KAP_MEMBERS_MAX];
-    const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
-    const struct kap_placement placement = kap_cluster_get_placement(h->opts.cluster);
+    const size_t npeers = kap_peers_list(transfer->opts.peers, peers, KAP_COUNT(peers));
+    const struct kap_placement placement = kap_cluster_get_placement(transfer->opts.cluster);
     struct member_response members[KAP_MEMBERS_MAX];
     size_t nmembers = 0;
     for (size_t p = 0; p < npeers; p++)
         if (peers[p].is_alive)
-            members[nmembers++] = ask_member(h, &peers[p], tasks, n);
+            members[nmembers++] = ask_member(transfer, &peers[p], tasks, n);
     struct kap_state_candidate others[KAP_MEMBERS_MAX] = { 0 };
     for (size_t i = 0; i < n; i++) {
-        note_known_outputs(tasks[i], h->opts.feed.first_position(h->opts.feed.ctx));
+        note_known_outputs(tasks[i], transfer->opts.feed.first_position(transfer->opts.feed.ctx));
         for (size_t m = 0; m < nmembers; m++) {
             others[m] = describe_candidate(&placement, kap_str(tasks[i]->id), &members[m], i);
             if (others[m].is_in_sync)
-                note_known_outputs(tasks[i], members[m].reports[i].running_since_ns);
+                note_known_outputs(tasks[i], members[m].reports[i].first_position);
         }
-        choose_source(h, &placement, tasks[i], others, nmembers);
+        choose_source(transfer, &placement, tasks[i], others, nmembers);
     }
     for (size_t m = 0; m < nmembers; m++)
         kap_free(members[m].reports);

@@ -56,20 +56,20 @@ struct kap_replog_call {
 
 /* Restores, after a start, a response without data that the callback `on_response` (input.h) got before the restart.
  * `key` and `code` are the arguments of that callback. */
-void kap_replog_load_response(struct kap_replog *d, uint64_t key, int64_t code);
+void kap_replog_load_response(struct kap_replog *replog, uint64_t key, int64_t code);
 
 /* Begins a call. Its `on_decision` is called later, or already before this function returns. */
-void kap_replog_begin_call(struct kap_replog *d, struct kap_replog_call *call);
+void kap_replog_begin_call(struct kap_replog *replog, struct kap_replog_call *call);
 /* Reports that this member has made the call, and has got a response without data, whose code is in `call->response`.
  * `on_decision` is called once more, with the code that the log has. That may be another member's code if the call was
  * reassigned meanwhile. */
-void kap_replog_confirm_call(struct kap_replog *d, struct kap_replog_call *call);
+void kap_replog_confirm_call(struct kap_replog *replog, struct kap_replog_call *call);
 /* Releases a call with which this member has not reached the external system, after trying for `took_ns`. `on_decision`
  * is called once more: with another member's response, or without one if no member has taken the call. This member also
  * lets the others go first for its next calls, until it makes one or another member fails too. */
-void kap_replog_release_call(struct kap_replog *d, struct kap_replog_call *call, int64_t took_ns);
+void kap_replog_release_call(struct kap_replog *replog, struct kap_replog_call *call, int64_t took_ns);
 /* Ends a call, which may be undecided still. `was_made` means that this member has made it successfully, and the log
  * then moves the data out of `call->response`, unless it already has a response. */
-void kap_replog_end_call(struct kap_replog *d, struct kap_replog_call *call, bool was_made);
+void kap_replog_end_call(struct kap_replog *replog, struct kap_replog_call *call, bool was_made);
 
 #endif

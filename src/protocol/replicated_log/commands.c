@@ -38,102 +38,103 @@ static void drop_all(struct command_queue *q)
 }
 
 /* Drops this member's commands up to `number`, which the leader has executed, and notifies the driver. */
-static void finish_own_commands(struct kap_replog *d, uint64_t number)
+static void finish_own_commands(struct kap_replog *replog, uint64_t number)
 {
-    while (d->commands.own.first && d->commands.own.first->number <= number) {
-        if (d->commands.unsent == d->commands.own.first)
-            d->commands.unsent = d->commands.unsent->next;
-        drop_first(&d->commands.own);
+    while (replog->commands.own.first && replog->commands.own.first->number <= number) {
+        if (replog->commands.unsent == replog->commands.own.first)
+            replog->commands.unsent = replog->commands.unsent->next;
+        drop_first(&replog->commands.own);
     }
-    if (d->io.commands_executed)
-        d->io.commands_executed(d->io.ctx, number);
+    if (replog->io.commands_executed)
+        replog->io.commands_executed(replog->io.ctx, number);
 }
 
-uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command)
+uint64_t kap_replog_send_command(struct kap_replog *replog, struct kap_str command)
 {
-    if (d->commands.own.n >= COMMANDS_MAX)
+    if (replog->commands.own.n >= COMMANDS_MAX)
         return 0;
-    replog_enter_with_work(d);
-    const struct command *c = enqueue_command(&d->commands.own, d->process, ++d->commands.number, command);
-    if (!d->commands.unsent)
-        d->commands.unsent = c;
+    replog_enter_with_work(replog);
+    const struct command *c = enqueue_command(&replog->commands.own, replog->process, ++replog->commands.number,
+                                              command);
+    if (!replog->commands.unsent)
+        replog->commands.unsent = c;
     return c->number;
 }
 
 /* All waiting commands are sent again in a new view. Its leader may lack them, as it is another member or has stopped
  * leading in between. */
-void commands_tick(struct kap_replog *d)
+void commands_tick(struct kap_replog *replog)
 {
-    struct peer *leader = view_leader(d);
+    struct peer *leader = view_leader(replog);
     /* A member that no longer leads drops the received commands, as their senders repeat them to the next leader. */
-    if (d->view.role != ROLE_LEADER)
-        drop_all(&d->commands.received);
+    if (replog->view.role != ROLE_LEADER)
+        drop_all(&replog->commands.received);
     if (!leader)
         return;
-    if (d->commands.view != d->view.number)
-        d->commands.unsent = d->commands.own.first;
-    d->commands.view = d->view.number;
-    for (; d->commands.unsent; d->commands.unsent = d->commands.unsent->next) {
+    if (replog->commands.view != replog->view.number)
+        replog->commands.unsent = replog->commands.own.first;
+    replog->commands.view = replog->view.number;
+    for (; replog->commands.unsent; replog->commands.unsent = replog->commands.unsent->next) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
-        put_number(&b, d->commands.unsent->number);
-        put_number(&b, d->view.number);
-        kap_buf_addn(&b, d->commands.unsent->bytes, d->commands.unsent->n);
+        put_number(&b, replog->commands.unsent->number);
+        put_number(&b, replog->view.number);
+        kap_buf_addn(&b, replog->commands.unsent->bytes, replog->commands.unsent->n);
         link_add_part(leader, PART_COMMAND, kap_buf_str(&b));
     }
 }
 
-void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r)
+void commands_on_command(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const uint64_t number = get_number(r), view = get_number(r);
     /* Ignore a command that was sent before this member began to lead. Its sender repeats all commands, and this one
      * would overtake earlier ones. */
-    if (!r->bad && d->view.role == ROLE_LEADER && view >= d->view.leads_from)
-        (void)enqueue_command(&d->commands.received, from->contact.process, number, r->in);
+    if (!r->bad && replog->view.role == ROLE_LEADER && view >= replog->view.leads_from)
+        (void)enqueue_command(&replog->commands.received, from->contact.process, number, r->in);
 }
 
-void commands_on_executed(struct kap_replog *d, struct reader *r)
+void commands_on_executed(struct kap_replog *replog, struct reader *r)
 {
     const uint64_t number = get_number(r);
     if (!r->bad)
-        finish_own_commands(d, number);
+        finish_own_commands(replog, number);
 }
 
 /* Returns the next command for the leader to execute, its own before those of others, or NULL. */
-static const struct command *first_command(const struct kap_replog *d)
+static const struct command *first_command(const struct kap_replog *replog)
 {
-    return d->commands.own.first ? d->commands.own.first : d->commands.received.first;
+    return replog->commands.own.first ? replog->commands.own.first : replog->commands.received.first;
 }
 
-bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret)
+bool kap_replog_next_command(struct kap_replog *replog, struct kap_str *ret)
 {
     const struct command *c;
     /* Empty commands are markers of kap_replog_flush(), which are only confirmed. */
-    while ((c = first_command(d)) && c->n == 0 && d->view.role == ROLE_LEADER)
-        kap_replog_command_done(d);
-    if (!c || !kap_replog_may_decide(d))
+    while ((c = first_command(replog)) && c->n == 0 && replog->view.role == ROLE_LEADER)
+        kap_replog_command_done(replog);
+    if (!c || !kap_replog_may_decide(replog))
         return false;
     *ret = kap_strn(c->bytes, c->n);
     return true;
 }
 
-void kap_replog_command_done(struct kap_replog *d)
+void kap_replog_command_done(struct kap_replog *replog)
 {
-    if (d->commands.own.first) {
-        finish_own_commands(d, d->commands.own.first->number);
+    if (replog->commands.own.first) {
+        finish_own_commands(replog, replog->commands.own.first->number);
         return;
     }
-    const struct command *c = d->commands.received.first;
-    struct peer *from = peer_by_process(d, c->process);
+    const struct command *c = replog->commands.received.first;
+    struct peer *from = peer_by_process(replog, c->process);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, c->number);
     if (from)
         link_add_part(from, PART_EXECUTED, kap_buf_str(&b));
-    drop_first(&d->commands.received);
-    replog_enter_with_work(d);
+    drop_first(&replog->commands.received);
+    replog_enter_with_work(replog);
 }
 
-void commands_done(struct kap_replog *d)
+void commands_done(struct kap_replog *replog)
 {
-    drop_all(&d->commands.own);
-    drop_all(&d->commands.received);
+    drop_all(&replog->commands.own);
+    drop_all(&replog->commands.received);
 }

@@ -34,71 +34,74 @@
 #define LONGEST_DOUBT_NS (32 * KAP_MINUTE)
 enum { DOUBT_GROWTH = 4 };
 
-void kap_replog_set_impairments(struct kap_replog *d, unsigned impairments)
+void kap_replog_set_impairments(struct kap_replog *replog, unsigned impairments)
 {
-    d->health.driver_impairments = impairments;
+    replog->health.driver_impairments = impairments;
 }
 
-unsigned kap_replog_get_leader_impairments(struct kap_replog *d)
+unsigned kap_replog_get_leader_impairments(struct kap_replog *replog)
 {
-    const struct peer *leader = view_leader(d);
+    const struct peer *leader = view_leader(replog);
     return leader ? leader->contact.status.health.impairments : 0;
 }
 
-static bool is_prompt(const struct kap_replog *d)
+static bool is_prompt(const struct kap_replog *replog)
 {
-    return d->health.late_share < PROMPT_SHARE;
+    return replog->health.late_share < PROMPT_SHARE;
 }
 
-struct health_report health_make_report(const struct kap_replog *d)
+struct health_report health_make_report(const struct kap_replog *replog)
 {
-    const unsigned impairments = d->health.driver_impairments | (d->health.is_slow ? KAP_IMPAIRED_SPEED : 0);
-    const unsigned former = d->now - d->health.handed_over_at < d->health.doubt_ns ? d->health.former_impairments : 0;
+    const unsigned impairments = replog->health.driver_impairments | (replog->health.is_slow ? KAP_IMPAIRED_SPEED : 0);
+    const unsigned former = replog->now - replog->health.handed_over_at < replog->health.doubt_ns
+                                ? replog->health.former_impairments
+                                : 0;
     return (struct health_report){ .is_known = true,
                                    .impairments = impairments,
-                                   .risks = impairments | former | (is_prompt(d) ? 0 : KAP_IMPAIRED_SPEED) };
+                                   .risks = impairments | former | (is_prompt(replog) ? 0 : KAP_IMPAIRED_SPEED) };
 }
 
-bool health_is_peer_starved(const struct kap_replog *d, const struct peer *p)
+bool health_is_peer_starved(const struct kap_replog *replog, const struct peer *p)
 {
-    return (p->contact.status.health.impairments & KAP_IMPAIRED_SPEED) && is_prompt(d);
+    return (p->contact.status.health.impairments & KAP_IMPAIRED_SPEED) && is_prompt(replog);
 }
 
 /* Updates the moving average of the time in which this member was late. A single server has no regular ticks, and is
  * never slow. */
-static void measure_lateness(struct kap_replog *d)
+static void measure_lateness(struct kap_replog *replog)
 {
-    const int64_t passed_ns = KAP_MIN(d->now - d->ticked_at, (d->health.has_paused ? 2 : 1) * LONGEST_PAUSE_NS);
-    const double late = passed_ns > PUNCTUAL_NS && d->health.has_regular_ticks ? 1 : 0;
-    d->health.has_paused = d->health.has_regular_ticks && passed_ns >= KAP_SILENCE_NS;
-    d->health.has_regular_ticks = d->nlisted > 0;
-    if (is_prompt(d)) {
-        d->health.prompt_at = d->now;
-        d->health.late_since = d->ticked_at;
+    const int64_t passed_ns = KAP_MIN(replog->now - replog->ticked_at,
+                                      (replog->health.has_paused ? 2 : 1) * LONGEST_PAUSE_NS);
+    const double late = passed_ns > PUNCTUAL_NS && replog->health.has_regular_ticks ? 1 : 0;
+    replog->health.has_paused = replog->health.has_regular_ticks && passed_ns >= KAP_SILENCE_NS;
+    replog->health.has_regular_ticks = replog->nlisted > 0;
+    if (is_prompt(replog)) {
+        replog->health.prompt_at = replog->now;
+        replog->health.late_since = replog->ticked_at;
     }
-    d->health.late_share += (late - d->health.late_share) * (double)passed_ns / (double)AVERAGE_NS;
-    d->health.is_slow = d->health.late_share > SLOW_SHARE || (d->health.is_slow && !is_prompt(d));
+    replog->health.late_share += (late - replog->health.late_share) * (double)passed_ns / (double)AVERAGE_NS;
+    replog->health.is_slow = replog->health.late_share > SLOW_SHARE || (replog->health.is_slow && !is_prompt(replog));
 }
 
 /* Returns whether a follower could take the lead at once: it responds, stays, and is neither joining nor behind. If
  * this member is slow, the report must be from after it became late, as the whole machine may have paused. */
-static bool can_lead(const struct kap_replog *d, const struct peer *p)
+static bool can_lead(const struct kap_replog *replog, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
-    if (d->health.is_slow && p->contact.echoed_at < d->health.prompt_at)
+    if (replog->health.is_slow && p->contact.echoed_at < replog->health.prompt_at)
         return false;
-    return s->health.is_known && s->leader == d->process &&
-           peer_liveness(d, p) <= (d->health.is_slow ? KAP_QUIET : KAP_HEARD) && !s->is_ready_to_leave && !s->is_full &&
-           !s->is_resubmitting && !p->join.admission_index;
+    return s->health.is_known && s->leader == replog->process &&
+           peer_liveness(replog, p) <= (replog->health.is_slow ? KAP_QUIET : KAP_HEARD) && !s->is_ready_to_leave &&
+           !s->is_full && !s->is_resubmitting && !p->join.admission_index;
 }
 
-const struct peer *health_find_successor(struct kap_replog *d)
+const struct peer *health_find_successor(struct kap_replog *replog)
 {
     const struct peer *best = NULL;
-    unsigned least = health_make_report(d).impairments;
-    for (size_t i = 1; i < d->view.n && least && d->view.role == ROLE_LEADER; i++) {
-        const struct peer *p = peer_by_process(d, d->view.members[i].process);
-        if (p && can_lead(d, p) && p->contact.status.health.risks < least) {
+    unsigned least = health_make_report(replog).impairments;
+    for (size_t i = 1; i < replog->view.n && least && replog->view.role == ROLE_LEADER; i++) {
+        const struct peer *p = peer_by_process(replog, replog->view.members[i].process);
+        if (p && can_lead(replog, p) && p->contact.status.health.risks < least) {
             best = p;
             least = p->contact.status.health.risks;
         }
@@ -108,54 +111,55 @@ const struct peer *health_find_successor(struct kap_replog *d)
 
 /* Returns another member that leads and is prompt, or NULL. A starved member may have lost its place in that view, and
  * may read its messages many seconds late. */
-static const struct peer *find_prompt_leader(const struct kap_replog *d)
+static const struct peer *find_prompt_leader(const struct kap_replog *replog)
 {
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++) {
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++) {
         const struct status *s = &p->contact.status;
         if (p->is_listed && s->role == ROLE_LEADER && s->health.is_known && !(s->health.risks & KAP_IMPAIRED_SPEED) &&
-            d->now - p->contact.received_at < KAP_MOVE_NS && peer_liveness(d, p) != KAP_DOWN)
+            replog->now - p->contact.received_at < KAP_MOVE_NS && peer_liveness(replog, p) != KAP_DOWN)
             return p;
     }
     return NULL;
 }
 
 /* Decides whether this member turns its clients away, which would otherwise wait for it until their timeouts. */
-static void update_starvation(struct kap_replog *d)
+static void update_starvation(struct kap_replog *replog)
 {
-    const bool is_late = d->health.late_share > (d->health.is_starved ? SLOW_SHARE : STARVED_SHARE) &&
-                         d->now - d->health.late_since >= STARVED_NS;
-    const struct peer *leader = is_late ? find_prompt_leader(d) : NULL;
-    d->health.is_starved = leader != NULL;
-    d->health.is_needed &= d->health.is_slow;
-    if (!leader || leader->contact.status.data_seconds != d->health.leader_data_seconds)
-        d->health.sole_data_since = 0;
-    d->health.leader_data_seconds = leader ? leader->contact.status.data_seconds : 0;
+    const bool is_late = replog->health.late_share > (replog->health.is_starved ? SLOW_SHARE : STARVED_SHARE) &&
+                         replog->now - replog->health.late_since >= STARVED_NS;
+    const struct peer *leader = is_late ? find_prompt_leader(replog) : NULL;
+    replog->health.is_starved = leader != NULL;
+    replog->health.is_needed &= replog->health.is_slow;
+    if (!leader || leader->contact.status.data_seconds != replog->health.leader_data_seconds)
+        replog->health.sole_data_since = 0;
+    replog->health.leader_data_seconds = leader ? leader->contact.status.data_seconds : 0;
 }
 
-void kap_replog_note_refused_data(struct kap_replog *d)
+void kap_replog_note_refused_data(struct kap_replog *replog)
 {
-    replog_enter(d);
-    standing_back_note_data(d);
-    if (!d->health.is_starved)
+    replog_enter(replog);
+    standing_back_note_data(replog);
+    if (!replog->health.is_starved)
         return;
-    if (!d->health.sole_data_since)
-        d->health.sole_data_since = d->now;
-    d->health.is_needed |= d->now - d->health.sole_data_since >= SOLE_DATA_NS;
+    if (!replog->health.sole_data_since)
+        replog->health.sole_data_since = replog->now;
+    replog->health.is_needed |= replog->now - replog->health.sole_data_since >= SOLE_DATA_NS;
 }
 
-void health_tick(struct kap_replog *d)
+void health_tick(struct kap_replog *replog)
 {
-    measure_lateness(d);
-    update_starvation(d);
-    if (!health_find_successor(d))
-        d->health.healthier_since = 0;
-    else if (!d->health.healthier_since)
-        d->health.healthier_since = d->now;
+    measure_lateness(replog);
+    update_starvation(replog);
+    if (!health_find_successor(replog))
+        replog->health.healthier_since = 0;
+    else if (!replog->health.healthier_since)
+        replog->health.healthier_since = replog->now;
 }
 
-bool health_should_hand_over(const struct kap_replog *d)
+bool health_should_hand_over(const struct kap_replog *replog)
 {
-    return d->health.healthier_since && (d->health.is_slow || d->now - d->health.healthier_since >= HEALTHIER_NS);
+    return replog->health.healthier_since &&
+           (replog->health.is_slow || replog->now - replog->health.healthier_since >= HEALTHIER_NS);
 }
 
 static const char *describe_worst(unsigned impairments)
@@ -165,27 +169,30 @@ static const char *describe_worst(unsigned impairments)
     return impairments & KAP_IMPAIRED_SPEED ? "it is too slow" : "its disk does not respond";
 }
 
-void health_note_hand_over(struct kap_replog *d, const struct peer *successor)
+void health_note_hand_over(struct kap_replog *replog, const struct peer *successor)
 {
-    const bool is_repeated = d->health.doubt_ns && d->now - d->health.handed_over_at < 2 * LONGEST_DOUBT_NS;
-    d->health.doubt_ns = is_repeated ? KAP_MIN(DOUBT_GROWTH * d->health.doubt_ns, LONGEST_DOUBT_NS) : FIRST_DOUBT_NS;
-    d->health.handed_over_at = d->now;
-    d->health.former_impairments = health_make_report(d).impairments;
-    d->health.healthier_since = 0;
-    replog_send_notice(d, KAP_REPLOG_HANDS_OVER, kap_str(successor->id), describe_worst(d->health.former_impairments));
+    const bool is_repeated = replog->health.doubt_ns &&
+                             replog->now - replog->health.handed_over_at < 2 * LONGEST_DOUBT_NS;
+    replog->health.doubt_ns = is_repeated ? KAP_MIN(DOUBT_GROWTH * replog->health.doubt_ns, LONGEST_DOUBT_NS)
+                                          : FIRST_DOUBT_NS;
+    replog->health.handed_over_at = replog->now;
+    replog->health.former_impairments = health_make_report(replog).impairments;
+    replog->health.healthier_since = 0;
+    replog_send_notice(replog, KAP_REPLOG_HANDS_OVER, kap_str(successor->id),
+                       describe_worst(replog->health.former_impairments));
 }
 
-size_t kap_replog_list_unwell(const struct kap_replog *d, struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1])
+size_t kap_replog_list_unwell(const struct kap_replog *replog, struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1])
 {
     size_t n = 0;
-    if (d->standing_back.is_active)
-        ret[n++] = (struct kap_unwell_member){ d->config.self, KAP_MEMBER_STANDS_BACK };
-    else if (d->health.is_starved && !d->health.is_needed)
-        ret[n++] = (struct kap_unwell_member){ d->config.self, KAP_MEMBER_STARVED };
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++) {
-        if (standing_back_is_reported_by(d, p))
+    if (replog->standing_back.is_active)
+        ret[n++] = (struct kap_unwell_member){ replog->config.self, KAP_MEMBER_STANDS_BACK };
+    else if (replog->health.is_starved && !replog->health.is_needed)
+        ret[n++] = (struct kap_unwell_member){ replog->config.self, KAP_MEMBER_STARVED };
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++) {
+        if (standing_back_is_reported_by(replog, p))
             ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STANDS_BACK };
-        else if (p->is_listed && health_is_peer_starved(d, p) && peer_liveness(d, p) <= KAP_QUIET)
+        else if (p->is_listed && health_is_peer_starved(replog, p) && peer_liveness(replog, p) <= KAP_QUIET)
             ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STARVED };
     }
     return n;

@@ -24,20 +24,21 @@ enum kap_impairment {
 };
 
 /* Sets the impairments that the driver has found, as bits of enum kap_impairment. */
-void kap_replog_set_impairments(struct kap_replog *d, unsigned impairments);
+void kap_replog_set_impairments(struct kap_replog *replog, unsigned impairments);
 /* Returns the impairments that this member's leader reports, or 0 if this member is not a follower. */
-unsigned kap_replog_get_leader_impairments(struct kap_replog *d);
+unsigned kap_replog_get_leader_impairments(struct kap_replog *replog);
 
 /* Returns the beacon that the other members should get, which is borrowed until the next tick. It changes twice a
  * second while a member is in contact only by gossip, and is otherwise empty. */
-struct kap_str kap_replog_get_beacon(const struct kap_replog *d);
+struct kap_str kap_replog_get_beacon(const struct kap_replog *replog);
 /* Processes the beacon of another member. Beacons may be lost or repeated. An unreadable one is ignored. */
-void kap_replog_receive_beacon(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
+void kap_replog_receive_beacon(struct kap_replog *replog, struct kap_str member, struct kap_str bytes);
 /* Notes that the driver has refused data of a client because this member stands back or is starved. */
-void kap_replog_note_refused_data(struct kap_replog *d);
+void kap_replog_note_refused_data(struct kap_replog *replog);
 
 /* Writes the members whose condition is not KAP_MEMBER_WELL to `ret`, and returns their number. This member may be
  * among them. The IDs are borrowed until the next call that changes the log. */
-size_t kap_replog_list_unwell(const struct kap_replog *d, struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1]);
+size_t kap_replog_list_unwell(const struct kap_replog *replog,
+                              struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1]);
 
 #endif

@@ -117,44 +117,45 @@ struct kap_replog {
 };
 
 /* Returns whether an event with this data time is so old that a later recovery may have been forgotten already. */
-static inline bool is_beyond_memory(const struct kap_replog *d, int64_t time_ns)
+static inline bool is_beyond_memory(const struct kap_replog *replog, int64_t time_ns)
 {
-    return d->config.forget_ns > 0 && time_ns < kap_clock_wall(d->config.clock) - d->config.forget_ns;
+    return replog->config.forget_ns > 0 && time_ns < kap_clock_wall(replog->config.clock) - replog->config.forget_ns;
 }
 
 /* Returns whether a rule of the protocol is enabled. Only tests disable rules. */
-static inline bool has_rule(const struct kap_replog *d, enum kap_replog_rule rule)
+static inline bool has_rule(const struct kap_replog *replog, enum kap_replog_rule rule)
 {
-    return !(d->config.disabled_rules >> rule & 1);
+    return !(replog->config.disabled_rules >> rule & 1);
 }
 
 /* Returns how certain it is that the peer is alive or down (base/daemon/liveness.h). */
-static inline enum kap_liveness peer_liveness(const struct kap_replog *d, const struct peer *p)
+static inline enum kap_liveness peer_liveness(const struct kap_replog *replog, const struct peer *p)
 {
-    return kap_liveness_of(&p->failure, p->contact.received_at, d->now);
+    return kap_liveness_of(&p->failure, p->contact.received_at, replog->now);
 }
 
 /* On the leader: returns the last entry of our log that the peer has, or 0 if it does not follow this member. */
-static inline uint64_t peer_last_index(const struct kap_replog *d, const struct peer *p)
+static inline uint64_t peer_last_index(const struct kap_replog *replog, const struct peer *p)
 {
-    return p->contact.status.leader == d->process ? p->contact.status.last_index : 0;
+    return p->contact.status.leader == replog->process ? p->contact.status.last_index : 0;
 }
 
 /* --- replog.c: entry points --- */
 /* Passes a notice, such as a change of the leader, to the driver. `member` is the ID of the member concerned, and
  * `text` has the details. Both may be empty. */
-void replog_send_notice(struct kap_replog *d, enum kap_replog_notice_kind kind, struct kap_str member,
+void replog_send_notice(struct kap_replog *replog, enum kap_replog_notice_kind kind, struct kap_str member,
                         const char *text);
 /* Runs first in most entry points: updates `now`, and detects whether this process was suspended. */
-void replog_enter(struct kap_replog *d);
-void replog_enter_with_work(struct kap_replog *d); /* Does the same as replog_enter(), and makes a tick due at once. */
-/* Returns the only copy of a handler's name, which lives as long as `d` and can be compared by address. */
-const char *intern_handler(struct kap_replog *d, struct kap_str name);
+void replog_enter(struct kap_replog *replog);
+void replog_enter_with_work(
+    struct kap_replog *replog); /* Does the same as replog_enter(), and makes a tick due at once. */
+/* Returns the only copy of a handler's name, which lives as long as `replog` and can be compared by address. */
+const char *intern_handler(struct kap_replog *replog, struct kap_str name);
 /* Passes one received part to the file that handles it. */
-void replog_dispatch_part(struct kap_replog *d, struct peer *from, enum part part, struct kap_str bytes);
+void replog_dispatch_part(struct kap_replog *replog, struct peer *from, enum part part, struct kap_str bytes);
 
 /* --- invariants.c --- */
 /* Asserts that the state is consistent. It does nothing in release builds. */
-void replog_check_invariants(const struct kap_replog *d);
+void replog_check_invariants(const struct kap_replog *replog);
 
 #endif

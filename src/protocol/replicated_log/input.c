@@ -49,57 +49,59 @@ static struct kap_str digest_as_str(const uint64_t *digest)
 }
 
 /* Drops the older generation of digests, and begins a new one. */
-static void rotate_digests(struct kap_replog *d)
+static void rotate_digests(struct kap_replog *replog)
 {
-    kap_map_free(d->input.older_digests);
-    d->input.older_digests = d->input.newer_digests;
-    d->input.newer_digests = kap_map_new();
-    d->input.rotated_at = d->now;
+    kap_map_free(replog->input.older_digests);
+    replog->input.older_digests = replog->input.newer_digests;
+    replog->input.newer_digests = kap_map_new();
+    replog->input.rotated_at = replog->now;
 }
 
-static void forget_digests(struct kap_replog *d)
+static void forget_digests(struct kap_replog *replog)
 {
-    rotate_digests(d);
-    rotate_digests(d);
+    rotate_digests(replog);
+    rotate_digests(replog);
 }
 
-static bool is_in_log(struct kap_replog *d, uint64_t digest)
+static bool is_in_log(struct kap_replog *replog, uint64_t digest)
 {
-    return kap_map_get(d->input.newer_digests, digest_as_str(&digest)) ||
-           kap_map_get(d->input.older_digests, digest_as_str(&digest));
+    return kap_map_get(replog->input.newer_digests, digest_as_str(&digest)) ||
+           kap_map_get(replog->input.older_digests, digest_as_str(&digest));
 }
 
 /* Advances `unlogged` past those of this member's writes that the log has, and notes their index. */
-static void note_logged(struct kap_replog *d)
+static void note_logged(struct kap_replog *replog)
 {
-    for (; d->input.unlogged && is_in_log(d, d->input.unlogged->digest); d->input.unlogged = d->input.unlogged->next) {
-        d->input.unlogged->index = d->log.last;
-        if (d->input.unsent == d->input.unlogged)
-            d->input.unsent = d->input.unsent->next;
+    for (; replog->input.unlogged && is_in_log(replog, replog->input.unlogged->digest);
+         replog->input.unlogged = replog->input.unlogged->next) {
+        replog->input.unlogged->index = replog->log.last;
+        if (replog->input.unsent == replog->input.unlogged)
+            replog->input.unsent = replog->input.unsent->next;
     }
 }
 
-static void remember_digest(struct kap_replog *d, uint64_t digest)
+static void remember_digest(struct kap_replog *replog, uint64_t digest)
 {
-    if (kap_map_len(d->input.newer_digests) >= DIGESTS || d->now - d->input.rotated_at >= REMEMBERED_NS)
-        rotate_digests(d);
-    kap_map_put(d->input.newer_digests, digest_as_str(&digest), d);
-    note_logged(d);
+    if (kap_map_len(replog->input.newer_digests) >= DIGESTS || replog->now - replog->input.rotated_at >= REMEMBERED_NS)
+        rotate_digests(replog);
+    kap_map_put(replog->input.newer_digests, digest_as_str(&digest), replog);
+    note_logged(replog);
 }
 
 /* --- Reading and appending entries --- */
 
 /* Passes the latest entry to the driver, on the leader and on followers. */
-static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str bytes)
+static void read_entry(struct kap_replog *replog, uint64_t digest, struct kap_str bytes)
 {
-    const struct kap_replog_entry e = { bytes, d->input.position_ns, d->input.clock_ns, d->input.ahead_ns, digest };
-    if (d->view.role == ROLE_OUTSIDE || !d->input.reader.on_entry)
+    const struct kap_replog_entry e = { bytes, replog->input.position, replog->input.clock_ns, replog->input.ahead_ns,
+                                        digest };
+    if (replog->view.role == ROLE_OUTSIDE || !replog->input.reader.on_entry)
         return;
-    remember_digest(d, digest);
-    d->input.was_partitioned |= d->input.isolated_since && bytes.n;
+    remember_digest(replog, digest);
+    replog->input.was_partitioned |= replog->input.isolated_since && bytes.n;
     if (bytes.n)
-        d->input.latest_points_ns = e.position_ns;
-    d->input.reader.on_entry(d->input.reader.ctx, &e);
+        replog->input.points_position = e.position;
+    replog->input.reader.on_entry(replog->input.reader.ctx, &e);
 }
 
 /* Updates a follower's offset of the cluster's clock from `leader_ns`, the time at which the leader sent an entry.
@@ -107,122 +109,127 @@ static void read_entry(struct kap_replog *d, uint64_t digest, struct kap_str byt
  * The offset falls no faster than the leader can slew, unless the leader's clock itself went back. Otherwise an entry
  * that is read late, as after a suspension, would set the clock back here. The writes that have waited in our sockets,
  * in no order, would then seem older than those of the other members. */
-static void follow_clock(struct kap_replog *d, int64_t leader_ns)
+static void follow_clock(struct kap_replog *replog, int64_t leader_ns)
 {
-    const int64_t ahead_ns = leader_ns - d->now, before_ns = d->input.leader_ns;
+    const int64_t ahead_ns = leader_ns - replog->now, before_ns = replog->input.leader_ns;
     const bool has_advanced = before_ns && leader_ns >= before_ns;
-    d->input.ahead_ns = has_advanced ? KAP_MAX(ahead_ns, d->input.ahead_ns - (leader_ns - before_ns) / (SLEW - 1))
-                                     : ahead_ns;
-    d->input.leader_ns = leader_ns;
-    d->input.slewed_at = d->now;
+    replog->input.ahead_ns = has_advanced
+                                 ? KAP_MAX(ahead_ns, replog->input.ahead_ns - (leader_ns - before_ns) / (SLEW - 1))
+                                 : ahead_ns;
+    replog->input.leader_ns = leader_ns;
+    replog->input.slewed_at = replog->now;
 }
 
-void input_on_entry(struct kap_replog *d, struct reader *r)
+void input_on_entry(struct kap_replog *replog, struct reader *r)
 {
     const uint64_t digest = get_word(r), data_seconds = get_number(r);
-    const int64_t position_ns = (int64_t)get_word(r), clock_ns = (int64_t)get_word(r), now_ns = (int64_t)get_word(r);
+    const kap_position position = (int64_t)get_word(r);
+    const int64_t clock_ns = (int64_t)get_word(r), now_ns = (int64_t)get_word(r);
     if (r->bad)
         return;
-    d->input.position_ns = position_ns;
-    d->input.clock_ns = clock_ns;
-    follow_clock(d, now_ns);
-    if (data_seconds > d->input.data_seconds && r->in.n)
-        d->input.counted_at = d->now;
-    d->input.data_seconds = data_seconds;
-    read_entry(d, digest, r->in);
+    replog->input.position = position;
+    replog->input.clock_ns = clock_ns;
+    follow_clock(replog, now_ns);
+    if (data_seconds > replog->input.data_seconds && r->in.n)
+        replog->input.counted_at = replog->now;
+    replog->input.data_seconds = data_seconds;
+    read_entry(replog, digest, r->in);
 }
 
 /* Counts the second of the new entry in `data_seconds`, by which views are compared. That is the second in which the
  * write arrived, because the sides of a partition delay writes for different times. The count stands still while two
  * views are being compared. */
-static void count_data_second(struct kap_replog *d)
+static void count_data_second(struct kap_replog *replog)
 {
-    if (d->input.clock_ns / KAP_S != d->input.counted_second && !d->view.rival_since) {
-        d->input.data_seconds++;
-        d->input.counted_at = d->now;
-        d->input.counted_second = d->input.clock_ns / KAP_S;
-        d->input.counted_index = d->log.last + 1;
+    if (replog->input.clock_ns / KAP_S != replog->input.counted_second && !replog->view.rival_since) {
+        replog->input.data_seconds++;
+        replog->input.counted_at = replog->now;
+        replog->input.counted_second = replog->input.clock_ns / KAP_S;
+        replog->input.counted_index = replog->log.last + 1;
     }
 }
 
 /* On the leader: gives a write its position and time, appends it, and reads it here. `arrived_ns` is when the write
  * arrived, by the cluster's clock. */
-static void append_write(struct kap_replog *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes,
+static void append_write(struct kap_replog *replog, uint64_t digest, int64_t arrived_ns, struct kap_str bytes,
                          uint32_t points)
 {
-    const int64_t now_ns = d->now + d->input.ahead_ns;
-    const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
+    const int64_t now_ns = replog->now + replog->input.ahead_ns;
+    const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), replog->input.clock_ns);
     /* A position that is far in the future keeps advancing, a little slower than the clock, because positions also
      * measure spans of time. One that a joining member has only raised to the present waits for the clock. */
-    const bool is_ahead = d->input.position_ns - now_ns > KAP_POSITION_AHEAD_NS;
-    const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS) : 0;
-    d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
+    const bool is_ahead = replog->input.position - now_ns > KAP_POSITION_AHEAD_NS;
+    const int64_t passed_ns = is_ahead ? KAP_MIN(clock_ns - replog->input.clock_ns, CLOCK_JUMPS_NS) : 0;
+    replog->input.position = KAP_MAX(replog->input.position + 1 + passed_ns - passed_ns / SLEW, clock_ns);
     /* Normally the time equals the position. So no two entries have the same time, and crash recovery can derive the
      * times from the positions in the input log, the file in which the engine keeps recent points. */
-    d->input.clock_ns = d->input.position_ns - clock_ns <= KAP_POSITION_AHEAD_NS ? d->input.position_ns : clock_ns;
+    replog->input.clock_ns = replog->input.position - clock_ns <= KAP_POSITION_AHEAD_NS ? replog->input.position
+                                                                                        : clock_ns;
     if (points)
-        count_data_second(d);
-    weight_add(d, points, arrived_ns - d->input.ahead_ns);
-    struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
+        count_data_second(replog);
+    weight_add(replog, points, arrived_ns - replog->input.ahead_ns);
+    struct kap_buf *entry = log_begin_entry(replog, LOG_INPUT);
     if (entry) {
         put_word(entry, digest);
-        put_number(entry, d->input.data_seconds);
-        put_word(entry, (uint64_t)d->input.position_ns);
-        put_word(entry, (uint64_t)d->input.clock_ns);
+        put_number(entry, replog->input.data_seconds);
+        put_word(entry, (uint64_t)replog->input.position);
+        put_word(entry, (uint64_t)replog->input.clock_ns);
         put_word(entry, (uint64_t)now_ns);
         kap_buf_add(entry, bytes);
-        log_end_entry(d);
+        log_end_entry(replog);
     }
-    read_entry(d, digest, bytes);
+    read_entry(replog, digest, bytes);
 }
 
 /* Appends an entry without points. Unlike a tick, it keeps the time of the previous entry. */
-static void append_empty(struct kap_replog *d)
+static void append_empty(struct kap_replog *replog)
 {
-    append_write(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""), 0);
+    append_write(replog, kap_random_u64(&replog->random), replog->input.clock_ns, KAP_STR(""), 0);
 }
 
 /* --- The cluster's clock, on the leader --- */
 
 /* Returns how far the wall clock is ahead of the monotonic one. The median of the members' clocks replaces our wall
  * clock only if that is far off, as the median is too unsteady for timers. */
-static int64_t read_wall_ahead(const struct kap_replog *d)
+static int64_t read_wall_ahead(const struct kap_replog *replog)
 {
-    const int64_t own_ns = kap_clock_wall(d->config.clock);
-    const int64_t median_ns = d->input.reader.median_clock ? kap_clock_wall(d->input.reader.median_clock) : own_ns;
-    return (llabs(own_ns - median_ns) > CLOCK_JUMPS_NS ? median_ns : own_ns) - kap_clock_mono(d->config.clock);
+    const int64_t own_ns = kap_clock_wall(replog->config.clock);
+    const int64_t median_ns = replog->input.reader.median_clock ? kap_clock_wall(replog->input.reader.median_clock)
+                                                                : own_ns;
+    return (llabs(own_ns - median_ns) > CLOCK_JUMPS_NS ? median_ns : own_ns) - kap_clock_mono(replog->config.clock);
 }
 
 /* Returns whether a large forward jump of the wall clock is ignored for now. It applies only after it has lasted for
  * CLOCK_JUMPS_NS. Positions cannot go back, so a clock that is wrong for a moment would leave them in the future. */
-static bool should_defer_jump(struct kap_replog *d, int64_t ahead_ns)
+static bool should_defer_jump(struct kap_replog *replog, int64_t ahead_ns)
 {
-    const bool leaps = ahead_ns - KAP_MAX(d->input.ahead_ns, d->input.position_ns - d->now) > CLOCK_JUMPS_NS;
-    d->input.behind_since = !leaps ? 0 : d->input.behind_since ? d->input.behind_since : d->now;
-    return leaps && d->now - d->input.behind_since < CLOCK_JUMPS_NS;
+    const bool leaps = ahead_ns - KAP_MAX(replog->input.ahead_ns, replog->input.position - replog->now) >
+                       CLOCK_JUMPS_NS;
+    replog->input.behind_since = !leaps ? 0 : replog->input.behind_since ? replog->input.behind_since : replog->now;
+    return leaps && replog->now - replog->input.behind_since < CLOCK_JUMPS_NS;
 }
 
 /* Moves the cluster's clock toward the leader's wall clock. If that was set, the step applies at once, as on a single
  * server, unless should_defer_jump() delays it. The difference from a former leader's clock is slewed, as a jump would
  * shorten an interval of `deadman`. */
-static void adjust_clock(struct kap_replog *d)
+static void adjust_clock(struct kap_replog *replog)
 {
-    const int64_t wall_ahead_ns = read_wall_ahead(d), off_ns = wall_ahead_ns - d->input.ahead_ns;
-    const int64_t max_slew_ns = (d->now - d->input.slewed_at) / SLEW;
-    d->input.slewed_at = d->now;
-    if (should_defer_jump(d, wall_ahead_ns))
+    const int64_t wall_ahead_ns = read_wall_ahead(replog), off_ns = wall_ahead_ns - replog->input.ahead_ns;
+    const int64_t max_slew_ns = (replog->now - replog->input.slewed_at) / SLEW;
+    replog->input.slewed_at = replog->now;
+    if (should_defer_jump(replog, wall_ahead_ns))
         return;
-    const bool was_set = llabs(wall_ahead_ns - d->input.wall_ahead_ns) > KAP_SILENCE_NS;
-    d->input.wall_ahead_ns = wall_ahead_ns;
+    const bool was_set = llabs(wall_ahead_ns - replog->input.wall_ahead_ns) > KAP_SILENCE_NS;
+    replog->input.wall_ahead_ns = wall_ahead_ns;
     if (!was_set && llabs(off_ns) <= CLOCK_JUMPS_NS) {
-        d->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, max_slew_ns), -max_slew_ns);
+        replog->input.ahead_ns += KAP_MAX(KAP_MIN(off_ns, max_slew_ns), -max_slew_ns);
         return;
     }
     /* Followers recognize a step back only by comparing two entries (follow_clock()), so send one before the step. */
     if (off_ns < 0)
-        append_empty(d);
-    d->input.ahead_ns += off_ns;
-    d->input.clock_ns = d->now + d->input.ahead_ns;
+        append_empty(replog);
+    replog->input.ahead_ns += off_ns;
+    replog->input.clock_ns = replog->now + replog->input.ahead_ns;
 }
 
 /* --- When the leader may append writes --- */
@@ -230,129 +237,133 @@ static void adjust_clock(struct kap_replog *d)
 /* Returns whether a follower may have moved on to another leader: it has a later view, or has not responded since we
  * became isolated. After a cut, its messages may arrive here long before ours reach it, and before those of the next
  * leader arrive. If they ended our isolation, our tasks would run ahead without the writes of the others. */
-static bool may_have_left(const struct kap_replog *d, const struct peer *p)
+static bool may_have_left(const struct kap_replog *replog, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
-    const bool has_later_view = s->role != ROLE_OUTSIDE && s->leader != d->process &&
-                                s->view_number > d->view.leads_from;
-    return d->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < d->input.isolated_since);
+    const bool has_later_view = s->role != ROLE_OUTSIDE && s->leader != replog->process &&
+                                s->view_number > replog->view.leads_from;
+    return replog->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < replog->input.isolated_since);
 }
 
 /* Counts the members that are with this one and those that may be in another view, and updates `isolated_since` and
  * `is_minority`. A member that does not reach the others may have lost its network. Without their points its `deadman`
  * nodes would raise alerts, and afterwards its own points would arrive late and in no order. */
-static void count_members(struct kap_replog *d)
+static void count_members(struct kap_replog *replog)
 {
     size_t with_us = 1, unreachable = 0;
-    for (size_t i = 0; i < d->npeers; i++) {
-        struct peer *p = &d->peers[i];
-        const bool is_live = p->contact.process && d->now - p->contact.received_at < KAP_SILENCE_NS;
-        const bool is_with_us = is_live && view_has(d, p->contact.process) && !may_have_left(d, p);
+    for (size_t i = 0; i < replog->npeers; i++) {
+        struct peer *p = &replog->peers[i];
+        const bool is_live = p->contact.process && replog->now - p->contact.received_at < KAP_SILENCE_NS;
+        const bool is_with_us = is_live && view_has(replog, p->contact.process) && !may_have_left(replog, p);
         /* A peer that has not stated its role yet has just started. But if we are isolated, it may lead another
          * view. */
         const bool is_outside = p->contact.status.is_known ? p->contact.status.role == ROLE_OUTSIDE
-                                                           : !d->input.isolated_since;
-        const bool has_no_view = peer_liveness(d, p) == KAP_DOWN || p->contact.status.is_ready_to_leave ||
+                                                           : !replog->input.isolated_since;
+        const bool has_no_view = peer_liveness(replog, p) == KAP_DOWN || p->contact.status.is_ready_to_leave ||
                                  (is_live && is_outside);
         if (is_with_us || has_no_view)
-            p->input.accounted_for_at = d->now;
+            p->input.accounted_for_at = replog->now;
         with_us += is_with_us;
-        unreachable += p->is_listed && d->now - KAP_MAX(p->input.accounted_for_at, p->listed_at) < KAP_CUT_OFF_NS &&
-                       !is_with_us && !has_no_view;
+        unreachable += p->is_listed &&
+                       replog->now - KAP_MAX(p->input.accounted_for_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
+                       !has_no_view;
     }
     /* A leader that regains its majority waits a little for the rest. The member that completes the majority may have
      * just started or returned, while only the unreachable ones have the earlier points. */
     if (unreachable >= with_us)
-        d->input.expects_until = d->now + RECONNECT_NS;
+        replog->input.expects_until = replog->now + RECONNECT_NS;
     const bool lacks_points = unreachable >= with_us ||
-                              (unreachable && d->input.isolated_since && d->view.role == ROLE_LEADER &&
-                               d->now < d->input.expects_until);
-    const bool is_isolated = lacks_points && has_rule(d, KAP_REPLOG_LATE_DATA);
-    if (d->input.isolated_since && !is_isolated &&
-        (!d->input.first_data_at || d->now - d->input.first_data_at < RECONNECT_NS)) {
-        d->input.gathers_until = d->now + GATHER_NS;
-        d->input.yields_until = d->now + RESUBMIT_WAIT_NS;
+                              (unreachable && replog->input.isolated_since && replog->view.role == ROLE_LEADER &&
+                               replog->now < replog->input.expects_until);
+    const bool is_isolated = lacks_points && has_rule(replog, KAP_REPLOG_LATE_DATA);
+    if (replog->input.isolated_since && !is_isolated &&
+        (!replog->input.first_data_at || replog->now - replog->input.first_data_at < RECONNECT_NS)) {
+        replog->input.gathers_until = replog->now + GATHER_NS;
+        replog->input.yields_until = replog->now + RESUBMIT_WAIT_NS;
     }
-    d->input.isolated_since = !is_isolated ? 0 : d->input.isolated_since ? d->input.isolated_since : d->now;
+    replog->input.isolated_since = !is_isolated                   ? 0
+                                   : replog->input.isolated_since ? replog->input.isolated_since
+                                                                  : replog->now;
     /* Points from before a suspension do not show that the network works now. */
-    if (!is_isolated || d->now - d->ticked_at > KAP_SILENCE_NS)
-        d->input.first_data_at = 0;
-    d->input.is_minority = unreachable > with_us;
+    if (!is_isolated || replog->now - replog->ticked_at > KAP_SILENCE_NS)
+        replog->input.first_data_at = 0;
+    replog->input.is_minority = unreachable > with_us;
 }
 
 /* Returns whether a write shows that this member gets points from outside. A write that it will refuse does not. */
-static bool counts_as_data(const struct kap_replog *d, const struct kap_replog_write *w)
+static bool counts_as_data(const struct kap_replog *replog, const struct kap_replog_write *w)
 {
-    return w->points && !(w->is_load_balanced && d->input.is_minority);
+    return w->points && !(w->is_load_balanced && replog->input.is_minority);
 }
 
 /* Notes the first points that arrive during isolation. If the others stay unreachable although points arrive, they are
  * down or in another partition. */
-static void note_data(struct kap_replog *d)
+static void note_data(struct kap_replog *replog)
 {
-    if (d->input.isolated_since && !d->input.first_data_at)
-        d->input.first_data_at = d->now;
+    if (replog->input.isolated_since && !replog->input.first_data_at)
+        replog->input.first_data_at = replog->now;
 }
 
 /* The result of a query shows that the network works only if the cluster has had no recent writes. Otherwise those may
  * have stopped with the other members, and a `deadman` on them would raise an alert. */
-void input_note_rows(struct kap_replog *d)
+void input_note_rows(struct kap_replog *replog)
 {
-    if (!d->input.counted_at || d->now - d->input.counted_at > KAP_CUT_OFF_NS)
-        note_data(d);
-    weight_add(d, 1, d->now);
+    if (!replog->input.counted_at || replog->now - replog->input.counted_at > KAP_CUT_OFF_NS)
+        note_data(replog);
+    weight_add(replog, 1, replog->now);
 }
 
-static bool is_live_follower(const struct kap_replog *d, const struct peer *p)
+static bool is_live_follower(const struct kap_replog *replog, const struct peer *p)
 {
-    return view_has(d, p->contact.process) && d->now - p->contact.received_at < KAP_SILENCE_NS;
+    return view_has(replog, p->contact.process) && replog->now - p->contact.received_at < KAP_SILENCE_NS;
 }
 
 /* Returns whether the leader has to pause, because a link is congested or too many entries wait at a member. A member
  * that has been full for long is stuck, and is ignored as long as another one works. It may then lose entries. A
  * starved member is ignored too, as it would set the pace for all. */
-static bool is_any_full(const struct kap_replog *d)
+static bool is_any_full(const struct kap_replog *replog)
 {
-    int64_t latest_at = d->input.full_since;
+    int64_t latest_at = replog->input.full_since;
     bool some_work = !latest_at;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
-        if (!is_live_follower(d, p) || health_is_peer_starved(d, p))
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
+        if (!is_live_follower(replog, p) || health_is_peer_starved(replog, p))
             continue;
         if (p->link.unacked_bytes >= LINK_BYTES)
             return true;
         latest_at = KAP_MAX(latest_at, p->input.full_since);
         some_work |= !p->input.full_since;
     }
-    return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
+    return latest_at && (!some_work || replog->now - latest_at < KAP_TAKEOVER_NS);
 }
 
 /* Returns whether points began to arrive so long ago that running members would have been reached since. */
-static bool has_network(const struct kap_replog *d)
+static bool has_network(const struct kap_replog *replog)
 {
-    return d->input.first_data_at && d->now - d->input.first_data_at >= RECONNECT_NS;
+    return replog->input.first_data_at && replog->now - replog->input.first_data_at >= RECONNECT_NS;
 }
 
-static bool should_delay_writes(const struct kap_replog *d)
+static bool should_delay_writes(const struct kap_replog *replog)
 {
-    return d->input.isolated_since && !has_network(d);
+    return replog->input.isolated_since && !has_network(replog);
 }
 
 /* Returns whether a write from before the isolation is waiting. It is not delayed until further points arrive, as its
  * client may send none for a long time, and this member would have appended it at once if it had led then. The same
  * applies to points that tasks loop back. */
-static bool has_early_data(const struct kap_replog *d)
+static bool has_early_data(const struct kap_replog *replog)
 {
-    for (const struct kap_replog_write *w = d->input.unlogged; w && w->is_before_isolation; w = w->next)
-        if (counts_as_data(d, w) || w->is_looped)
+    for (const struct kap_replog_write *w = replog->input.unlogged; w && w->is_before_isolation; w = w->next)
+        if (counts_as_data(replog, w) || w->is_looped)
             return true;
     return false;
 }
 
-static bool may_append(const struct kap_replog *d)
+static bool may_append(const struct kap_replog *replog)
 {
-    return (!should_delay_writes(d) || has_early_data(d)) && !view_is_passing_lead(d) && !d->view.stronger_since &&
-           d->now >= KAP_MAX(d->input.gathers_until, d->passive_until) && !is_any_full(d);
+    return (!should_delay_writes(replog) || has_early_data(replog)) && !view_is_passing_lead(replog) &&
+           !replog->view.stronger_since && replog->now >= KAP_MAX(replog->input.gathers_until, replog->passive_until) &&
+           !is_any_full(replog);
 }
 
 /* --- The leader appends and commits writes --- */
@@ -370,7 +381,7 @@ void input_forget(struct peer *p)
         drop_received(p);
 }
 
-void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
+void input_on_write(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     const uint64_t view = get_number(r), digest = get_word(r);
     const int64_t arrived_ns = (int64_t)get_word(r);
@@ -378,9 +389,10 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
     /* Ignore a write that was sent before this member began to lead: its sender repeats all writes, and this one would
      * overtake earlier ones. Also ignore one from a member that has left the view. It may have waited in the network
      * while that member processed it, and is resubmitted when the member joins again. */
-    if (r->bad || d->view.role != ROLE_LEADER || view < d->view.leads_from || !view_has(d, from->contact.process))
+    if (r->bad || replog->view.role != ROLE_LEADER || view < replog->view.leads_from ||
+        !view_has(replog, from->contact.process))
         return;
-    const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
+    const size_t n = is_in_log(replog, digest) ? 0 : r->in.n;
     struct received_write *w = kap_alloc(sizeof *w + n);
     *w = (struct received_write){
         .digest = digest, .arrived_ns = arrived_ns, .points = points, .is_in_log = n < r->in.n, .n = n
@@ -389,69 +401,69 @@ void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r)
     *(from->input.first ? &from->input.last->next : &from->input.first) = w;
     from->input.last = w;
     if (points)
-        note_data(d);
+        note_data(replog);
 }
 
 /* Raises `data_seconds` when writes are committed that the silent half of the view lacks. `silent_index` is the last
  * entry of that half. If it begins its own view and gets no points, ours must be the stronger one. Otherwise the
  * clients' next writes would overtake the committed ones. */
-static void outweigh_silent_half(struct kap_replog *d, uint64_t silent_index)
+static void outweigh_silent_half(struct kap_replog *replog, uint64_t silent_index)
 {
-    if (silent_index >= d->input.counted_index && !d->view.rival_since) {
-        d->input.data_seconds++;
-        d->input.counted_index = d->log.last + 1;
+    if (silent_index >= replog->input.counted_index && !replog->view.rival_since) {
+        replog->input.data_seconds++;
+        replog->input.counted_index = replog->log.last + 1;
     }
 }
 
 /* Returns the peer whose first waiting write is the oldest, or NULL if no write of a peer waits. */
-static struct peer *find_oldest_writer(struct kap_replog *d)
+static struct peer *find_oldest_writer(struct kap_replog *replog)
 {
     struct peer *first = NULL;
-    for (struct peer *p = d->peers; p < d->peers + d->npeers; p++)
+    for (struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
         if (p->input.first && (!first || p->input.first->arrived_ns < first->input.first->arrived_ns))
             first = p;
     return first;
 }
 
-static void append_received(struct kap_replog *d, struct peer *from)
+static void append_received(struct kap_replog *replog, struct peer *from)
 {
     const struct received_write *w = from->input.first;
     /* The sender may have joined after the equal entry, so it has to be notified. */
-    if (w->is_in_log || is_in_log(d, w->digest)) {
+    if (w->is_in_log || is_in_log(replog, w->digest)) {
         link_add_part(from, PART_WRITE_IN_LOG, digest_as_str(&w->digest));
     } else {
-        append_write(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
+        append_write(replog, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n), w->points);
         if (!w->arrived_ns)
-            d->input.resubmitted_ns = d->input.clock_ns;
+            replog->input.resubmitted_ns = replog->input.clock_ns;
     }
     drop_received(from);
 }
 
 /* Returns whether the leader waits for points that a joining member is about to resubmit. That member has had the
  * points in order, while the writes that were delayed here may be a backlog of the same points in no order. */
-static bool yields_to_resubmitted(const struct kap_replog *d)
+static bool yields_to_resubmitted(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers && d->now < d->input.yields_until; i++)
-        if (d->peers[i].contact.status.is_resubmitting)
+    for (size_t i = 0; i < replog->npeers && replog->now < replog->input.yields_until; i++)
+        if (replog->peers[i].contact.status.is_resubmitting)
             return true;
     return false;
 }
 
 /* Appends the waiting writes of all members, the oldest first. A member that was cut off lacks the points that precede
  * its own, so these have to come before them. */
-static void append_all(struct kap_replog *d)
+static void append_all(struct kap_replog *replog)
 {
-    for (bool is_adjusted = false; may_append(d); is_adjusted = true) {
-        const struct kap_replog_write *own = d->input.unlogged;
-        struct peer *other = find_oldest_writer(d);
-        if ((!own && !other) || ((!other || other->input.first->arrived_ns) && yields_to_resubmitted(d)))
+    for (bool is_adjusted = false; may_append(replog); is_adjusted = true) {
+        const struct kap_replog_write *own = replog->input.unlogged;
+        struct peer *other = find_oldest_writer(replog);
+        if ((!own && !other) || ((!other || other->input.first->arrived_ns) && yields_to_resubmitted(replog)))
             return;
         if (!is_adjusted)
-            adjust_clock(d);
-        if (other && (!own || other->input.first->arrived_ns < own->arrived_at + d->input.ahead_ns)) {
-            append_received(d, other);
+            adjust_clock(replog);
+        if (other && (!own || other->input.first->arrived_ns < own->arrived_at + replog->input.ahead_ns)) {
+            append_received(replog, other);
         } else if (own) {
-            append_write(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes, own->points);
+            append_write(replog, own->digest, own->arrived_at + replog->input.ahead_ns, own->bytes, own->points);
         }
     }
 }
@@ -461,20 +473,20 @@ static void append_all(struct kap_replog *d)
  * A silent or lagging member is not waited for, as long as half of the members have the entry. Running members outside
  * of the view count too. Together with the silent ones they could form a larger view, in which the write would come
  * after its client's next ones. */
-static void commit_writes(struct kap_replog *d)
+static void commit_writes(struct kap_replog *replog)
 {
-    uint64_t index = d->log.last, silent_index = 0;
+    uint64_t index = replog->log.last, silent_index = 0;
     size_t awaited = 1, silent = 0, outside = 0;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
-        if (!view_has(d, p->contact.process) || p->join.admission_index) {
-            outside += p->is_listed && peer_liveness(d, p) != KAP_DOWN &&
-                       d->now - p->contact.received_at < KAP_TAKEOVER_NS;
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
+        if (!view_has(replog, p->contact.process) || p->join.admission_index) {
+            outside += p->is_listed && peer_liveness(replog, p) != KAP_DOWN &&
+                       replog->now - p->contact.received_at < KAP_TAKEOVER_NS;
             continue;
         }
-        const uint64_t peer_index = peer_last_index(d, p);
-        if (peer_index < d->log.last &&
-            (d->now - p->contact.received_at > KAP_WRITE_WAIT_NS || view_is_peer_lagging(d, p))) {
+        const uint64_t peer_index = peer_last_index(replog, p);
+        if (peer_index < replog->log.last &&
+            (replog->now - p->contact.received_at > KAP_WRITE_WAIT_NS || view_is_peer_lagging(replog, p))) {
             silent++;
             silent_index = KAP_MAX(silent_index, peer_index);
         } else {
@@ -482,334 +494,338 @@ static void commit_writes(struct kap_replog *d)
             awaited++;
         }
     }
-    if ((silent && awaited < silent + outside) || index <= d->input.committed_index)
+    if ((silent && awaited < silent + outside) || index <= replog->input.committed_index)
         return;
-    d->input.committed_index = index;
+    replog->input.committed_index = index;
     if (silent == awaited)
-        outweigh_silent_half(d, silent_index);
-    for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].contact.status.awaits_commit && view_has(d, d->peers[i].contact.process))
-            link_schedule_header(&d->peers[i]);
+        outweigh_silent_half(replog, silent_index);
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (replog->peers[i].contact.status.awaits_commit && view_has(replog, replog->peers[i].contact.process))
+            link_schedule_header(&replog->peers[i]);
 }
 
 /* --- The writes of this member --- */
 
 /* Sends the leader the writes that the log lacks, as far as the link has capacity. A new view gets them all again. */
-static void send_writes(struct kap_replog *d, struct peer *leader)
+static void send_writes(struct kap_replog *replog, struct peer *leader)
 {
-    if (d->input.view != d->view.number)
-        d->input.unsent = d->input.unlogged;
-    d->input.view = d->view.number;
-    for (; d->input.unsent && link_has_capacity(leader); d->input.unsent = d->input.unsent->next) {
-        const struct kap_replog_write *w = d->input.unsent;
-        kap_buf_reset(&d->scratch);
-        put_number(&d->scratch, d->view.number);
-        put_word(&d->scratch, w->digest);
-        put_word(&d->scratch, w->is_resubmitted ? 0 : (uint64_t)(w->arrived_at + d->input.ahead_ns));
-        put_number(&d->scratch, counts_as_data(d, w) ? w->points : 0);
-        kap_buf_add(&d->scratch, w->bytes);
-        link_add_part(leader, PART_WRITE, kap_buf_str(&d->scratch));
+    if (replog->input.view != replog->view.number)
+        replog->input.unsent = replog->input.unlogged;
+    replog->input.view = replog->view.number;
+    for (; replog->input.unsent && link_has_capacity(leader); replog->input.unsent = replog->input.unsent->next) {
+        const struct kap_replog_write *w = replog->input.unsent;
+        kap_buf_reset(&replog->scratch);
+        put_number(&replog->scratch, replog->view.number);
+        put_word(&replog->scratch, w->digest);
+        put_word(&replog->scratch, w->is_resubmitted ? 0 : (uint64_t)(w->arrived_at + replog->input.ahead_ns));
+        put_number(&replog->scratch, counts_as_data(replog, w) ? w->points : 0);
+        kap_buf_add(&replog->scratch, w->bytes);
+        link_add_part(leader, PART_WRITE, kap_buf_str(&replog->scratch));
     }
 }
 
-void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct reader *r)
+void input_on_write_in_log(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const uint64_t digest = get_word(r);
-    if (!r->bad && from == view_leader(d))
-        remember_digest(d, digest);
+    if (!r->bad && from == view_leader(replog))
+        remember_digest(replog, digest);
 }
 
 /* Removes the write after `before` from the queue, or the first one if `before` is NULL, and returns it to the driver
  * as committed or refused. */
-static void finish_write(struct kap_replog *d, struct kap_replog_write *before, bool is_committed)
+static void finish_write(struct kap_replog *replog, struct kap_replog_write *before, bool is_committed)
 {
-    struct kap_replog_write *w = before ? before->next : d->input.first;
-    *(before ? &before->next : &d->input.first) = w->next;
-    if (d->input.last == w)
-        d->input.last = before;
-    if (d->input.last_resubmitted == w)
-        d->input.last_resubmitted = NULL;
-    if (d->input.unlogged == w)
-        d->input.unlogged = w->next;
-    if (d->input.unsent == w)
-        d->input.unsent = w->next;
-    d->input.reader.on_write_done(d->input.reader.ctx, w, is_committed);
+    struct kap_replog_write *w = before ? before->next : replog->input.first;
+    *(before ? &before->next : &replog->input.first) = w->next;
+    if (replog->input.last == w)
+        replog->input.last = before;
+    if (replog->input.last_resubmitted == w)
+        replog->input.last_resubmitted = NULL;
+    if (replog->input.unlogged == w)
+        replog->input.unlogged = w->next;
+    if (replog->input.unsent == w)
+        replog->input.unsent = w->next;
+    replog->input.reader.on_write_done(replog->input.reader.ctx, w, is_committed);
 }
 
 /* Refuses the writes that have timed out, that another member can take while we are in a minority, or that were only
  * valid in the view which we have left. A member that stands back does not wait for the timeout. */
-static void refuse_overdue(struct kap_replog *d)
+static void refuse_overdue(struct kap_replog *replog)
 {
-    const bool is_cut_off = d->input.is_minority && d->input.isolated_since &&
-                            d->now - d->input.isolated_since >= REFUSE_NS;
-    const bool has_left = d->view.role == ROLE_OUTSIDE;
-    if (!is_cut_off && !has_left && d->now - d->input.checked_at < CHECK_EVERY_NS)
+    const bool is_cut_off = replog->input.is_minority && replog->input.isolated_since &&
+                            replog->now - replog->input.isolated_since >= REFUSE_NS;
+    const bool has_left = replog->view.role == ROLE_OUTSIDE;
+    if (!is_cut_off && !has_left && replog->now - replog->input.checked_at < CHECK_EVERY_NS)
         return;
-    d->input.checked_at = d->now;
-    for (struct kap_replog_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
+    replog->input.checked_at = replog->now;
+    for (struct kap_replog_write *before = NULL, *w; (w = before ? before->next : replog->input.first);) {
         const bool is_overdue = w->timeout_ns &&
-                                (d->standing_back.is_active || d->now - w->arrived_at >= w->timeout_ns);
+                                (replog->standing_back.is_active || replog->now - w->arrived_at >= w->timeout_ns);
         if ((is_cut_off && w->is_load_balanced) || (has_left && w->is_bound_to_view) || is_overdue)
-            finish_write(d, before, false);
+            finish_write(replog, before, false);
         else
             before = w;
     }
 }
 
-static void add_last(struct kap_replog *d, struct kap_replog_write *w)
+static void add_last(struct kap_replog *replog, struct kap_replog_write *w)
 {
     w->next = NULL;
-    *(d->input.last ? &d->input.last->next : &d->input.first) = w;
-    d->input.last = w;
-    if (!d->input.unlogged)
-        d->input.unlogged = w;
-    if (!d->input.unsent)
-        d->input.unsent = w;
+    *(replog->input.last ? &replog->input.last->next : &replog->input.first) = w;
+    replog->input.last = w;
+    if (!replog->input.unlogged)
+        replog->input.unlogged = w;
+    if (!replog->input.unsent)
+        replog->input.unsent = w;
 }
 
 /* Inserts a write into the queue at the link `at`. */
-static void insert_write(struct kap_replog *d, struct kap_replog_write **at, struct kap_replog_write *w)
+static void insert_write(struct kap_replog *replog, struct kap_replog_write **at, struct kap_replog_write *w)
 {
     w->next = *at;
     *at = w;
     if (!w->next)
-        d->input.last = w;
-    if (d->input.unlogged == w->next)
-        d->input.unlogged = d->input.unsent = w;
+        replog->input.last = w;
+    if (replog->input.unlogged == w->next)
+        replog->input.unlogged = replog->input.unsent = w;
 }
 
 /* Returns the link that points to the first write that the log lacks. */
-static struct kap_replog_write **find_unlogged_link(struct kap_replog *d)
+static struct kap_replog_write **find_unlogged_link(struct kap_replog *replog)
 {
-    struct kap_replog_write **at = &d->input.first;
-    while (*at != d->input.unlogged)
+    struct kap_replog_write **at = &replog->input.first;
+    while (*at != replog->input.unlogged)
         at = &(*at)->next;
     return at;
 }
 
 /* Queues a resubmitted write behind the earlier resubmitted ones, and ahead of all other writes that the log lacks.
  * None of those has been sent to the leader yet. */
-static void add_resubmitted(struct kap_replog *d, struct kap_replog_write *w)
+static void add_resubmitted(struct kap_replog *replog, struct kap_replog_write *w)
 {
-    struct kap_replog_write *before = d->input.last_resubmitted;
-    insert_write(d, before && !before->index ? &before->next : find_unlogged_link(d), w);
-    d->input.last_resubmitted = w;
+    struct kap_replog_write *before = replog->input.last_resubmitted;
+    insert_write(replog, before && !before->index ? &before->next : find_unlogged_link(replog), w);
+    replog->input.last_resubmitted = w;
 }
 
 /* Queues points that a task has looped back on an isolated leader. They belong to an entry that the log already has, so
  * they pass the delayed writes. They get the time of the latest entry, because time must stand still for the tasks. */
-static void add_looped(struct kap_replog *d, struct kap_replog_write *w)
+static void add_looped(struct kap_replog *replog, struct kap_replog_write *w)
 {
-    struct kap_replog_write **at = find_unlogged_link(d);
+    struct kap_replog_write **at = find_unlogged_link(replog);
     while (*at && (*at)->is_before_isolation)
         at = &(*at)->next;
     w->is_before_isolation = true;
-    w->arrived_at = d->input.clock_ns - d->input.ahead_ns;
-    insert_write(d, at, w);
+    w->arrived_at = replog->input.clock_ns - replog->input.ahead_ns;
+    insert_write(replog, at, w);
 }
 
-void input_note_partitioned(struct kap_replog *d)
+void input_note_partitioned(struct kap_replog *replog)
 {
-    d->input.was_partitioned = true;
+    replog->input.was_partitioned = true;
 }
 
-bool input_is_resubmitting(const struct kap_replog *d)
+bool input_is_resubmitting(const struct kap_replog *replog)
 {
-    if (d->view.role == ROLE_OUTSIDE)
-        return d->input.was_partitioned;
-    return d->now < d->input.delays_until || (d->input.unlogged && d->input.unlogged->is_resubmitted);
+    if (replog->view.role == ROLE_OUTSIDE)
+        return replog->input.was_partitioned;
+    return replog->now < replog->input.delays_until ||
+           (replog->input.unlogged && replog->input.unlogged->is_resubmitted);
 }
 
-void kap_replog_end_resubmission(struct kap_replog *d)
+void kap_replog_end_resubmission(struct kap_replog *replog)
 {
-    replog_enter_with_work(d);
+    replog_enter_with_work(replog);
     /* If this member has lost its view meanwhile, the merge of its input with that of the joined view has failed, and
      * `is_merging` stays set. */
-    d->input.is_merging &= d->view.role == ROLE_OUTSIDE;
-    if (d->view.role != ROLE_OUTSIDE)
-        retraction_end(d);
-    d->input.delays_until = 0;
-    d->input.last_resubmitted = NULL;
+    replog->input.is_merging &= replog->view.role == ROLE_OUTSIDE;
+    if (replog->view.role != ROLE_OUTSIDE)
+        retraction_end(replog);
+    replog->input.delays_until = 0;
+    replog->input.last_resubmitted = NULL;
 }
 
-void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w)
+void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w)
 {
-    replog_enter_with_work(d);
-    w->arrived_at = d->now;
+    replog_enter_with_work(replog);
+    w->arrived_at = replog->now;
     w->index = 0;
-    count_members(d);
-    w->is_before_isolation = !d->input.isolated_since;
+    count_members(replog);
+    w->is_before_isolation = !replog->input.isolated_since;
     if (w->points)
-        standing_back_note_data(d);
-    if (w->is_resubmitted && d->now < d->input.delays_until)
-        add_resubmitted(d, w);
-    else if (w->is_looped && d->view.role == ROLE_LEADER && should_delay_writes(d))
-        add_looped(d, w);
+        standing_back_note_data(replog);
+    if (w->is_resubmitted && replog->now < replog->input.delays_until)
+        add_resubmitted(replog, w);
+    else if (w->is_looped && replog->view.role == ROLE_LEADER && should_delay_writes(replog))
+        add_looped(replog, w);
     else
-        add_last(d, w);
-    if (counts_as_data(d, w))
-        note_data(d);
+        add_last(replog, w);
+    if (counts_as_data(replog, w))
+        note_data(replog);
     /* If the log already has an equal write, ours is not sent. The header then lets the leader know that we await the
      * commit. */
-    if (view_leader(d))
-        link_schedule_header(view_leader(d));
+    if (view_leader(replog))
+        link_schedule_header(view_leader(replog));
 }
 
-void kap_replog_refuse_writes(struct kap_replog *d)
+void kap_replog_refuse_writes(struct kap_replog *replog)
 {
-    while (d->input.first)
-        finish_write(d, NULL, false);
+    while (replog->input.first)
+        finish_write(replog, NULL, false);
 }
 
 /* Returns the committed writes to the driver. */
-static void finish_committed(struct kap_replog *d)
+static void finish_committed(struct kap_replog *replog)
 {
-    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed_index) {
+    while (replog->input.first && replog->input.first->index &&
+           replog->input.first->index <= replog->input.committed_index) {
         /* The entry may be from before the isolation, but the unreachable members may lack it all the same. */
-        d->input.was_partitioned |= d->input.isolated_since && d->input.first->bytes.n;
-        finish_write(d, NULL, true);
+        replog->input.was_partitioned |= replog->input.isolated_since && replog->input.first->bytes.n;
+        finish_write(replog, NULL, true);
     }
 }
 
 /* --- Messages and changes of the view --- */
 
-static bool is_commit_awaited(const struct kap_replog *d)
+static bool is_commit_awaited(const struct kap_replog *replog)
 {
-    bool is_awaited = d->input.first != NULL;
-    for (size_t i = 0; i < d->npeers && d->view.role == ROLE_LEADER; i++)
-        is_awaited |= d->peers[i].contact.status.awaits_commit;
+    bool is_awaited = replog->input.first != NULL;
+    for (size_t i = 0; i < replog->npeers && replog->view.role == ROLE_LEADER; i++)
+        is_awaited |= replog->peers[i].contact.status.awaits_commit;
     return is_awaited;
 }
 
-void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed)
+void input_note_status(struct kap_replog *replog, struct peer *p, uint64_t committed)
 {
     const struct status *s = &p->contact.status;
-    p->input.full_since = !s->is_full ? 0 : p->input.full_since ? p->input.full_since : d->now;
-    if (p == view_leader(d) && s->role == ROLE_LEADER && s->view_number == d->view.number)
-        d->input.committed_index = KAP_MAX(d->input.committed_index, KAP_MIN(committed, d->log.last));
-    if (d->view.role == ROLE_LEADER && s->awaits_commit && s->leader == d->process &&
-        committed < d->input.committed_index)
+    p->input.full_since = !s->is_full ? 0 : p->input.full_since ? p->input.full_since : replog->now;
+    if (p == view_leader(replog) && s->role == ROLE_LEADER && s->view_number == replog->view.number)
+        replog->input.committed_index = KAP_MAX(replog->input.committed_index, KAP_MIN(committed, replog->log.last));
+    if (replog->view.role == ROLE_LEADER && s->awaits_commit && s->leader == replog->process &&
+        committed < replog->input.committed_index)
         link_schedule_header(p);
-    d->input.has_news |= p->input.first || is_commit_awaited(d);
+    replog->input.has_news |= p->input.first || is_commit_awaited(replog);
 }
 
-void input_note_step(struct kap_replog *d, enum kap_replog_step step)
+void input_note_step(struct kap_replog *replog, enum kap_replog_step step)
 {
     /* The next log has other indexes and may lack our writes, so all of them are proposed again. */
     if (step == KAP_REPLOG_LEFT) {
-        for (struct kap_replog_write *w = d->input.first; w; w = w->next)
+        for (struct kap_replog_write *w = replog->input.first; w; w = w->next)
             w->index = 0;
-        d->input.unlogged = d->input.unsent = d->input.first;
-        d->input.committed_index = 0;
-        forget_digests(d);
+        replog->input.unlogged = replog->input.unsent = replog->input.first;
+        replog->input.committed_index = 0;
+        forget_digests(replog);
     }
-    d->input.delays_until = step == KAP_REPLOG_JOINED && d->input.was_partitioned ? d->now + RESUBMIT_WAIT_NS : 0;
-    d->input.is_merging |= step == KAP_REPLOG_JOINED;
-    d->input.leader_ns = 0;
-    d->input.was_partitioned &= step != KAP_REPLOG_JOINED;
-    d->input.last_resubmitted = NULL;
-    if (d->input.reader.on_step)
-        d->input.reader.on_step(d->input.reader.ctx, step);
+    replog->input.delays_until = step == KAP_REPLOG_JOINED && replog->input.was_partitioned
+                                     ? replog->now + RESUBMIT_WAIT_NS
+                                     : 0;
+    replog->input.is_merging |= step == KAP_REPLOG_JOINED;
+    replog->input.leader_ns = 0;
+    replog->input.was_partitioned &= step != KAP_REPLOG_JOINED;
+    replog->input.last_resubmitted = NULL;
+    if (replog->input.reader.on_step)
+        replog->input.reader.on_step(replog->input.reader.ctx, step);
 }
 
-void input_begin_leading(struct kap_replog *d)
+void input_begin_leading(struct kap_replog *replog)
 {
-    d->input.wall_ahead_ns = read_wall_ahead(d);
-    d->input.behind_since = 0;
-    d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
+    replog->input.wall_ahead_ns = read_wall_ahead(replog);
+    replog->input.behind_since = 0;
+    replog->input.gathers_until = replog->view.n > 1 ? replog->now + GATHER_NS : 0;
     /* A member that is left alone before it has merged its input, or before the events that it withdrew after a
      * partition were raised again, has a gap in its tasks or events. Marking the log as incomplete keeps them from
      * replacing those of another view. */
-    if ((d->input.is_merging || d->retraction.lacks_events) && d->view.n == 1) {
-        d->input.is_merging = false;
-        log_set_incomplete(d, true);
+    if ((replog->input.is_merging || replog->retraction.lacks_events) && replog->view.n == 1) {
+        replog->input.is_merging = false;
+        log_set_incomplete(replog, true);
     }
 }
 
 /* The empty entry shows the new member from which position on it has the input. That position is after all of its own,
  * with space in between for the entries that it has missed. */
-void input_admit(struct kap_replog *d, int64_t position_ns)
+void input_admit(struct kap_replog *replog, kap_position position)
 {
-    if (!d->input.reader.on_entry)
+    if (!replog->input.reader.on_entry)
         return;
-    d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns + KAP_MS);
-    append_empty(d);
+    replog->input.position = KAP_MAX(replog->input.position, position + KAP_MS);
+    append_empty(replog);
 }
 
-void input_tick(struct kap_replog *d)
+void input_tick(struct kap_replog *replog)
 {
-    struct peer *leader = view_leader(d);
-    d->input.has_news = false;
-    count_members(d);
-    refuse_overdue(d);
-    if (d->now - d->input.rotated_at >= 2 * REMEMBERED_NS)
-        forget_digests(d);
-    note_logged(d);
-    if (leader && d->now >= d->input.delays_until)
-        send_writes(d, leader);
-    if (d->view.role == ROLE_LEADER) {
-        append_all(d);
-        commit_writes(d);
+    struct peer *leader = view_leader(replog);
+    replog->input.has_news = false;
+    count_members(replog);
+    refuse_overdue(replog);
+    if (replog->now - replog->input.rotated_at >= 2 * REMEMBERED_NS)
+        forget_digests(replog);
+    note_logged(replog);
+    if (leader && replog->now >= replog->input.delays_until)
+        send_writes(replog, leader);
+    if (replog->view.role == ROLE_LEADER) {
+        append_all(replog);
+        commit_writes(replog);
     }
-    for (size_t i = 0; i < d->npeers && d->view.role != ROLE_LEADER; i++)
-        input_forget(&d->peers[i]);
-    finish_committed(d);
+    for (size_t i = 0; i < replog->npeers && replog->view.role != ROLE_LEADER; i++)
+        input_forget(&replog->peers[i]);
+    finish_committed(replog);
 }
 
-int64_t input_deadline(const struct kap_replog *d)
+int64_t input_deadline(const struct kap_replog *replog)
 {
-    if (d->input.has_news)
-        return d->now;
-    const int64_t at = d->input.first ? d->ticked_at + CHECK_EVERY_NS : INT64_MAX;
-    return d->input.gathers_until > d->ticked_at ? KAP_MIN(at, d->input.gathers_until) : at;
+    if (replog->input.has_news)
+        return replog->now;
+    const int64_t at = replog->input.first ? replog->ticked_at + CHECK_EVERY_NS : INT64_MAX;
+    return replog->input.gathers_until > replog->ticked_at ? KAP_MIN(at, replog->input.gathers_until) : at;
 }
 
 /* --- Setup and cleanup --- */
 
-void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader *reader)
+void kap_replog_set_reader(struct kap_replog *replog, const struct kap_replog_reader *reader)
 {
-    d->input.reader = *reader;
+    replog->input.reader = *reader;
 }
 
-void kap_replog_note_local_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks)
+void kap_replog_note_local_input(struct kap_replog *replog, kap_position position, bool runs_tasks)
 {
-    replog_enter(d);
-    d->input.data_seconds = runs_tasks;
-    d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
-    d->input.clock_ns = kap_clock_wall(d->config.clock);
-    d->input.ahead_ns = d->input.wall_ahead_ns = d->input.clock_ns - d->now;
+    replog_enter(replog);
+    replog->input.data_seconds = runs_tasks;
+    replog->input.position = KAP_MAX(replog->input.position, position);
+    replog->input.clock_ns = kap_clock_wall(replog->config.clock);
+    replog->input.ahead_ns = replog->input.wall_ahead_ns = replog->input.clock_ns - replog->now;
 }
 
-void kap_replog_load_input(struct kap_replog *d, int64_t position_ns)
+void kap_replog_load_input(struct kap_replog *replog, kap_position position)
 {
-    d->input.latest_points_ns = position_ns;
+    replog->input.points_position = position;
 }
 
-int64_t kap_replog_position(const struct kap_replog *d)
+kap_position kap_replog_position(const struct kap_replog *replog)
 {
-    return d->input.position_ns;
+    return replog->input.position;
 }
 
-void kap_replog_set_full(struct kap_replog *d, bool is_full)
+void kap_replog_set_full(struct kap_replog *replog, bool is_full)
 {
-    if (is_full == (d->input.full_since != 0))
+    if (is_full == (replog->input.full_since != 0))
         return;
-    replog_enter_with_work(d);
-    d->input.full_since = is_full ? d->now : 0;
-    if (view_leader(d))
-        link_schedule_header(view_leader(d));
+    replog_enter_with_work(replog);
+    replog->input.full_since = is_full ? replog->now : 0;
+    if (view_leader(replog))
+        link_schedule_header(view_leader(replog));
 }
 
-void input_init(struct kap_replog *d)
+void input_init(struct kap_replog *replog)
 {
-    forget_digests(d);
-    kap_replog_note_local_input(d, 0, false);
+    forget_digests(replog);
+    kap_replog_note_local_input(replog, 0, false);
 }
 
-void input_done(struct kap_replog *d)
+void input_done(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        input_forget(&d->peers[i]);
-    kap_map_free(d->input.newer_digests);
-    kap_map_free(d->input.older_digests);
+    for (size_t i = 0; i < replog->npeers; i++)
+        input_forget(&replog->peers[i]);
+    kap_map_free(replog->input.newer_digests);
+    kap_map_free(replog->input.older_digests);
 }

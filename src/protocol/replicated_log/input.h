@@ -51,10 +51,10 @@ struct kap_replog_write {
 /* A write as all members read it from the log. */
 struct kap_replog_entry {
     struct kap_str bytes;
-    int64_t position_ns; /* Increases with each entry, at about the pace of the clock. */
-    int64_t clock_ns;    /* When the write arrived, by the cluster's clock. It goes back only if a clock is set. */
-    int64_t ahead_ns;    /* How far the cluster's clock is ahead of this member's monotonic clock. */
-    uint64_t digest;     /* The `digest` of the write. */
+    kap_position position; /* Increases with each entry, at about the pace of the clock. */
+    int64_t clock_ns;      /* When the write arrived, by the cluster's clock. It goes back only if a clock is set. */
+    int64_t ahead_ns;      /* How far the cluster's clock is ahead of this member's monotonic clock. */
+    uint64_t digest;       /* The `digest` of the write. */
 };
 
 /* The changes of this member's view that affect the continuity of its input. */
@@ -85,34 +85,34 @@ struct kap_replog_reader {
     void *ctx;
     /* Is called on the winning leader at the end of a partition. Returns the position after which its tasks will
      * evaluate the points that a joining member resubmits, or 0 if some tasks do not run. May be NULL. */
-    int64_t (*evaluates_after)(void *ctx);
+    kap_position (*evaluates_after)(void *ctx);
     /* Is called on a losing member at the end of a partition. Returns the position after which it can resubmit its
      * points, or INT64_MAX if it can resubmit none. Returns 0 if the winner may not run all tasks, given that it has
      * lacked `outside` members for `partitioned_ns`. May be NULL. */
-    int64_t (*resubmits_after)(void *ctx, size_t outside, int64_t partitioned_ns);
+    kap_position (*resubmits_after)(void *ctx, size_t outside, int64_t partitioned_ns);
     /* The median of the members' clocks, which overrules a leader's clock that is far off. May be NULL. */
     const struct kap_clock *median_clock;
 };
 
 /* Sets the callbacks, which are copied. Call it before the first input. */
-void kap_replog_set_reader(struct kap_replog *d, const struct kap_replog_reader *reader);
-/* Notes that this member has had input up to `position_ns` without the log, as a single server. Later entries get
+void kap_replog_set_reader(struct kap_replog *replog, const struct kap_replog_reader *reader);
+/* Notes that this member has had input up to `position` without the log, as a single server. Later entries get
  * higher positions. With `runs_tasks`, its view wins against that of a member without tasks. */
-void kap_replog_note_local_input(struct kap_replog *d, int64_t position_ns, bool runs_tasks);
+void kap_replog_note_local_input(struct kap_replog *replog, kap_position position, bool runs_tasks);
 /* Sets, after a start, the position of the latest points on this member's disk. Of members that start together, the one
  * with the latest points leads. Otherwise newer writes would overtake the points that only it has. */
-void kap_replog_load_input(struct kap_replog *d, int64_t position_ns);
+void kap_replog_load_input(struct kap_replog *replog, kap_position position);
 /* Returns the position of the latest entry. */
-int64_t kap_replog_position(const struct kap_replog *d);
+kap_position kap_replog_position(const struct kap_replog *replog);
 
 /* Queues a write for the log. The callback `on_write_done` reports the outcome. */
-void kap_replog_propose(struct kap_replog *d, struct kap_replog_write *w);
+void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w);
 /* Notes that this member has proposed again all points that it got in a partition. Its other writes are newer, so after
  * the join they wait until this call, but for 2 s at most. */
-void kap_replog_end_resubmission(struct kap_replog *d);
-void kap_replog_refuse_writes(struct kap_replog *d); /* Refuses all writes that are not committed yet. */
+void kap_replog_end_resubmission(struct kap_replog *replog);
+void kap_replog_refuse_writes(struct kap_replog *replog); /* Refuses all writes that are not committed yet. */
 /* Sets whether too many entries are waiting for this member's tasks. The leader then appends none, unless this member
  * stays full for long while others work. */
-void kap_replog_set_full(struct kap_replog *d, bool is_full);
+void kap_replog_set_full(struct kap_replog *replog, bool is_full);
 
 #endif

@@ -13,34 +13,34 @@
 enum { CHECKED_EVENTS_MAX = 500 };
 
 /* Checks that this member's role agrees with the members and the leader of its view. */
-static void check_view(const struct kap_replog *d)
+static void check_view(const struct kap_replog *replog)
 {
-    const bool is_first = d->view.n > 0 && d->view.members[0].process == d->process;
-    assert(!d->standing_back.is_active || d->view.role == ROLE_OUTSIDE);
-    assert(!d->view.handing_over_since || d->view.role == ROLE_LEADER);
-    switch (d->view.role) {
-    case ROLE_OUTSIDE: assert(d->view.n == 0 && d->view.leader == 0); break;
-    case ROLE_FOLLOWER: assert(view_has(d, d->process) && d->view.leader != d->process); break;
-    case ROLE_CANDIDATE: assert(view_has(d, d->process) && d->view.leader == d->process); break;
-    case ROLE_LEADER: assert(is_first && d->view.leader == d->process); break;
+    const bool is_first = replog->view.n > 0 && replog->view.members[0].process == replog->process;
+    assert(!replog->standing_back.is_active || replog->view.role == ROLE_OUTSIDE);
+    assert(!replog->view.handing_over_since || replog->view.role == ROLE_LEADER);
+    switch (replog->view.role) {
+    case ROLE_OUTSIDE: assert(replog->view.n == 0 && replog->view.leader == 0); break;
+    case ROLE_FOLLOWER: assert(view_has(replog, replog->process) && replog->view.leader != replog->process); break;
+    case ROLE_CANDIDATE: assert(view_has(replog, replog->process) && replog->view.leader == replog->process); break;
+    case ROLE_LEADER: assert(is_first && replog->view.leader == replog->process); break;
     }
 }
 
 /* Checks that the terms (the parts of the log that each view wrote) are in order, as joins find the last common entry
  * by them. Also checks that the leader has committed nothing beyond its log. */
-static void check_log(const struct kap_replog *d)
+static void check_log(const struct kap_replog *replog)
 {
-    for (size_t i = 1; i < d->log.nterms; i++)
-        assert(d->log.terms[i].first_index >= d->log.terms[i - 1].first_index);
-    if (d->view.role == ROLE_LEADER)
-        assert(d->lead.committed_index <= d->log.last && d->lead.stable_index <= d->log.last);
+    for (size_t i = 1; i < replog->log.nterms; i++)
+        assert(replog->log.terms[i].first_index >= replog->log.terms[i - 1].first_index);
+    if (replog->view.role == ROLE_LEADER)
+        assert(replog->lead.committed_index <= replog->log.last && replog->lead.stable_index <= replog->log.last);
 }
 
 /* Checks that each pending event has a delivery that has not ended, and that the counters agree with the list. */
-static void check_pending(const struct kap_replog *d)
+static void check_pending(const struct kap_replog *replog)
 {
     size_t n = 0, in_progress = 0;
-    for (const struct pending_event *e = d->pending.oldest; e; e = e->next) {
+    for (const struct pending_event *e = replog->pending.oldest; e; e = e->next) {
         size_t remaining = 0;
         for (size_t i = 0; i < e->ndeliveries; i++) {
             remaining += e->deliveries[i].state != DELIVERY_DONE;
@@ -50,16 +50,16 @@ static void check_pending(const struct kap_replog *d)
         assert(e->alert_queue->queues && e->alert_queue->queues->npending > 0);
         n++;
     }
-    assert(n == d->stats.pending && in_progress == d->pending.nin_progress);
+    assert(n == replog->stats.pending && in_progress == replog->pending.nin_progress);
 }
 #endif
 
-void replog_check_invariants(const struct kap_replog *d)
+void replog_check_invariants(const struct kap_replog *replog)
 {
 #ifndef NDEBUG
-    check_view(d);
-    check_log(d);
-    if (d->stats.pending <= CHECKED_EVENTS_MAX)
-        check_pending(d);
+    check_view(replog);
+    check_log(replog);
+    if (replog->stats.pending <= CHECKED_EVENTS_MAX)
+        check_pending(replog);
 #endif
 }

@@ -34,12 +34,13 @@ static uint64_t term_end(const struct term *v, size_t n, size_t i, uint64_t last
 
 /* Returns the last entry that our log shares with one that has the terms `v` and ends at `last`, or 0 if there is
  * none. */
-static uint64_t find_common_index(const struct kap_replog *d, const struct term *v, size_t n, uint64_t last)
+static uint64_t find_common_index(const struct kap_replog *replog, const struct term *v, size_t n, uint64_t last)
 {
-    for (size_t i = d->log.nterms; i-- > 0;)
+    for (size_t i = replog->log.nterms; i-- > 0;)
         for (size_t k = n; k-- > 0;)
-            if (d->log.terms[i].number == v[k].number && d->log.terms[i].leader == v[k].leader)
-                return KAP_MIN(term_end(d->log.terms, d->log.nterms, i, d->log.last), term_end(v, n, k, last));
+            if (replog->log.terms[i].number == v[k].number && replog->log.terms[i].leader == v[k].leader)
+                return KAP_MIN(term_end(replog->log.terms, replog->log.nterms, i, replog->log.last),
+                               term_end(v, n, k, last));
     return 0;
 }
 
@@ -59,7 +60,7 @@ void put_record(struct kap_buf *b, const struct source *s)
     put_number(b, r->total);
 }
 
-struct source *get_record(struct kap_replog *d, struct reader *r, struct source_record *ret)
+struct source *get_record(struct kap_replog *replog, struct reader *r, struct source_record *ret)
 {
     const struct kap_replog_key key = get_key(r);
     *ret = (struct source_record){ .has_event = true };
@@ -71,7 +72,7 @@ struct source *get_record(struct kap_replog *d, struct reader *r, struct source_
     ret->is_loaded = get_number(r) != 0;
     ret->level = (int8_t)get_signed(r);
     ret->total = (uint32_t)get_number(r);
-    return r->bad ? NULL : source_get(d, key);
+    return r->bad ? NULL : source_get(replog, key);
 }
 
 /* --- The joining member ---
@@ -81,174 +82,177 @@ struct source *get_record(struct kap_replog *d, struct reader *r, struct source_
 
 /* Returns for how many milliseconds this member has delivered nothing because it was down, or 0 if that is not
  * known. */
-static uint64_t downtime_ms(const struct kap_replog *d)
+static uint64_t downtime_ms(const struct kap_replog *replog)
 {
-    const int64_t down_ns = kap_clock_wall(d->config.clock) - d->log.stopped_ns;
-    return d->log.is_restarted && d->log.stopped_ns && down_ns > 0 ? (uint64_t)(down_ns / KAP_MS) : 0;
+    const int64_t down_ns = kap_clock_wall(replog->config.clock) - replog->log.stopped_ns;
+    return replog->log.is_restarted && replog->log.stopped_ns && down_ns > 0 ? (uint64_t)(down_ns / KAP_MS) : 0;
 }
 
-void join_ask(struct kap_replog *d, struct peer *leader)
+void join_ask(struct kap_replog *replog, struct peer *leader)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->log.last);
-    put_terms(d, &b);
-    put_number(&b, !d->log.is_restarted && !d->log.lacks_from);
-    put_signed(&b, d->input.position_ns);
-    put_number(&b, ++d->join.round);
-    put_number(&b, d->log.is_restarted && d->config.persist_states);
-    put_number(&b, downtime_ms(d));
-    d->join.asked_leader = leader->contact.process;
-    d->join.asked_at = d->now;
-    d->join.is_welcomed = false;
+    put_number(&b, replog->log.last);
+    put_terms(replog, &b);
+    put_number(&b, !replog->log.is_restarted && !replog->log.lacks_from);
+    put_signed(&b, replog->input.position);
+    put_number(&b, ++replog->join.round);
+    put_number(&b, replog->log.is_restarted && replog->config.persist_states);
+    put_number(&b, downtime_ms(replog));
+    replog->join.asked_leader = leader->contact.process;
+    replog->join.asked_at = replog->now;
+    replog->join.is_welcomed = false;
     sync_cancel(leader);
     link_add_part(leader, PART_JOIN, kap_buf_str(&b));
 }
 
-void join_cancel(struct kap_replog *d)
+void join_cancel(struct kap_replog *replog)
 {
-    d->join.asked_leader = 0;
+    replog->join.asked_leader = 0;
 }
 
-void join_note_progress(struct kap_replog *d)
+void join_note_progress(struct kap_replog *replog)
 {
-    d->join.asked_at = d->now;
+    replog->join.asked_at = replog->now;
 }
 
-void join_on_send_changes(struct kap_replog *d, struct peer *from, struct reader *r)
+void join_on_send_changes(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     const uint64_t common_index = get_number(r);
-    if (get_number(r) != d->join.round || r->bad || d->view.role != ROLE_OUTSIDE ||
-        d->join.asked_leader != from->contact.process)
+    if (get_number(r) != replog->join.round || r->bad || replog->view.role != ROLE_OUTSIDE ||
+        replog->join.asked_leader != from->contact.process)
         return;
-    d->join.asked_at = d->now;
+    replog->join.asked_at = replog->now;
     /* Entries that the leader lacks show that this member was on its own side of a partition. It may not have noticed
      * that, if it took the silent members for ones without a view. */
-    if (d->log.last > common_index && !d->log.is_restarted)
-        input_note_partitioned(d);
-    retraction_begin(d, from, common_index, get_signed(r));
-    sync_begin(d, from, common_index);
+    if (replog->log.last > common_index && !replog->log.is_restarted)
+        input_note_partitioned(replog);
+    retraction_begin(replog, from, common_index, get_signed(r));
+    sync_begin(replog, from, common_index);
 }
 
 /* Adapts the indexes in alert queues and source records to the new leader's log, which ends at `last`, as those of our
  * former log mean nothing there. Also clears the records that this member has retracted, and old ones that the leader
  * may have deleted. It sends all that it still has. */
-static void rebase_indexes(struct kap_replog *d, uint64_t last)
+static void rebase_indexes(struct kap_replog *replog, uint64_t last)
 {
     size_t i = 0;
-    for (struct alert_queue *aq; (aq = kap_table_next(&d->pending.alert_queues, &i));) {
+    for (struct alert_queue *aq; (aq = kap_table_next(&replog->pending.alert_queues, &i));) {
         aq->delivered_index = 0;
         aq->was_sent_late = false;
         aq->index = KAP_MIN(aq->index, last);
     }
     i = 0;
-    for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
-        if (retraction_covers_record(d, &s->record) || (s->record.level && is_beyond_memory(d, s->record.message_ns)))
+    for (struct source *s; (s = kap_table_next(&replog->sources.by_key, &i));) {
+        if (retraction_covers_record(replog, &s->record) ||
+            (s->record.level && is_beyond_memory(replog, s->record.message_ns)))
             source_set_record(s, &(struct source_record){ 0 }, 0);
-        s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, d->log.last), last);
+        s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, replog->log.last), last);
     }
 }
 
 /* Discards our log and pending events when the leader begins to send its own. It has merged our changes, so each of
  * these events is pending there, was delivered, or is retracted. */
-static void on_welcome(struct kap_replog *d, struct reader *r)
+static void on_welcome(struct kap_replog *replog, struct reader *r)
 {
     struct term terms[TERMS_MAX];
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
-    if (get_number(r) != d->join.round || r->bad)
+    if (get_number(r) != replog->join.round || r->bad)
         return;
-    lead_save_late(d);
-    log_set_incomplete(d, true);
-    if (d->config.persist_states)
+    lead_save_late(replog);
+    log_set_incomplete(replog, true);
+    if (replog->config.persist_states)
         /* Store the flag first. After a crash, the dropped events must not look as if they had been delivered. */
-        store_progress(d);
-    while (d->pending.oldest) {
-        if (retraction_covers_event(d, d->pending.oldest))
-            retracted_events_keep_pending(d, d->pending.oldest);
-        pending_drop(d, d->pending.oldest);
+        store_progress(replog);
+    while (replog->pending.oldest) {
+        if (retraction_covers_event(replog, replog->pending.oldest))
+            retracted_events_keep_pending(replog, replog->pending.oldest);
+        pending_drop(replog, replog->pending.oldest);
     }
-    rebase_indexes(d, last);
+    rebase_indexes(replog, last);
     /* The log has no terms until all changes have arrived, so an interrupted join leaves nothing in common with
      * others. */
-    log_restart_at(d, last);
-    memcpy(d->join.terms, terms, n * sizeof *terms);
-    d->join.nterms = n;
-    d->join.is_welcomed = true;
-    d->join.asked_at = d->now;
+    log_restart_at(replog, last);
+    memcpy(replog->join.terms, terms, n * sizeof *terms);
+    replog->join.nterms = n;
+    replog->join.is_welcomed = true;
+    replog->join.asked_at = replog->now;
 }
 
-bool join_may_follow(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index)
+bool join_may_follow(struct kap_replog *replog, uint64_t number, const struct view_member *members, size_t n,
+                     uint64_t index)
 {
-    if (d->view.role != ROLE_OUTSIDE || !d->join.is_welcomed)
+    if (replog->view.role != ROLE_OUTSIDE || !replog->join.is_welcomed)
         return true;
     for (size_t i = 0; i < n; i++) {
-        if (members[i].process != d->process)
+        if (members[i].process != replog->process)
             continue;
-        log_set_terms(d, d->join.terms, d->join.nterms, false);
-        d->join.is_welcomed = false;
+        log_set_terms(replog, replog->join.terms, replog->join.nterms, false);
+        replog->join.is_welcomed = false;
         return true;
     }
-    terms_add(d->join.terms, &d->join.nterms, (struct term){ number, members[0].process, index });
+    terms_add(replog->join.terms, &replog->join.nterms, (struct term){ number, members[0].process, index });
     return false;
 }
 
 /* Adds a pending event of the leader. The next two functions likewise apply its records and states. */
-static void receive_event(struct kap_replog *d, struct reader *r)
+static void receive_event(struct kap_replog *replog, struct reader *r)
 {
     struct kap_replog_event ev;
     struct event_report report;
     const uint64_t index = get_number(r);
     get_event(r, &ev, &report);
     size_t n;
-    KAP_AUTO_FREE const char **handlers = get_handlers(d, r, &n);
+    KAP_AUTO_FREE const char **handlers = get_handlers(replog, r, &n);
     if (!r->bad)
-        pending_new(d, NULL, &ev, &report, index, handlers, n);
+        pending_new(replog, NULL, &ev, &report, index, handlers, n);
 }
 
-static void receive_record(struct kap_replog *d, struct reader *r)
+static void receive_record(struct kap_replog *replog, struct reader *r)
 {
     struct source_record taken;
-    struct source *s = get_record(d, r, &taken);
+    struct source *s = get_record(replog, r, &taken);
     if (s)
-        source_set_record(s, &taken, d->log.last);
+        source_set_record(s, &taken, replog->log.last);
 }
 
-static void receive_state(struct kap_replog *d, struct reader *r)
+static void receive_state(struct kap_replog *replog, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
     const struct latest_event_state latest = get_latest(r);
     const struct kap_str blob = get_text(r);
     if (r->bad)
         return;
-    struct alert_queue *aq = alert_queue_get(d, topic, id);
-    d->io.state_set(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
-    alert_queue_note_change(d, aq, d->log.last, latest);
+    struct alert_queue *aq = alert_queue_get(replog, topic, id);
+    replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
+    alert_queue_note_change(replog, aq, replog->log.last, latest);
 }
 
 /* --- The leader --- */
 
-void join_on_request(struct kap_replog *d, struct peer *from, struct reader *r)
+void join_on_request(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     struct term terms[TERMS_MAX];
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
     from->join.has_kept_running = get_number(r) != 0;
-    from->join.position_ns = get_signed(r);
+    from->join.position = get_signed(r);
     from->join.round = get_number(r);
     from->join.has_stored_all = get_number(r) != 0;
     const int64_t down_ns = (int64_t)(uint32_t)get_number(r) * KAP_MS;
-    from->join.overlap_index = log_last_at(d, d->now - down_ns + IN_FLIGHT_NS);
+    from->join.overlap_index = log_last_at(replog, replog->now - down_ns + IN_FLIGHT_NS);
     from->join.is_incomplete = from->contact.status.is_incomplete;
     from->join.has_unknown_events = false;
     sync_cancel(from);
-    if (r->bad || d->view.role != ROLE_LEADER || (d->view.is_leaving && d->view.n > 1))
+    if (r->bad || replog->view.role != ROLE_LEADER || (replog->view.is_leaving && replog->view.n > 1))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    from->join.common_index = find_common_index(d, terms, n, last);
-    from->join.agreed_index = find_common_index(d, terms, n, UINT64_MAX);
+    from->join.common_index = find_common_index(replog, terms, n, last);
+    from->join.agreed_index = find_common_index(replog, terms, n, UINT64_MAX);
     put_number(&b, from->join.common_index);
     put_number(&b, from->join.round);
-    put_signed(&b, d->input.reader.evaluates_after ? d->input.reader.evaluates_after(d->input.reader.ctx) : 0);
+    put_signed(&b, replog->input.reader.evaluates_after ? replog->input.reader.evaluates_after(replog->input.reader.ctx)
+                                                        : 0);
     link_add_part(from, PART_SEND_CHANGES, kap_buf_str(&b));
 }
 
@@ -299,12 +303,12 @@ void join_forget(struct peer *p)
     sync_cancel(p);
 }
 
-bool join_is_receiving(const struct kap_replog *d)
+bool join_is_receiving(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
         if ((p->join.progress || p->join.pending_keys) &&
-            kap_liveness_by_time(p->contact.received_at, d->now) != KAP_SILENT)
+            kap_liveness_by_time(p->contact.received_at, replog->now) != KAP_SILENT)
             return true;
     }
     return false;
@@ -320,18 +324,19 @@ static bool knows_deliveries(const struct peer *p)
 /* Ends the deliveries of one of our pending events if the joining member has made them. Call it in the order of the
  * log. The last event before the member's first pending one stays if both have the same level, as they may be the same
  * event. */
-static void drop_if_delivered(struct kap_replog *d, struct peer *from, struct pending_event *e, uint64_t common_index)
+static void drop_if_delivered(struct kap_replog *replog, struct peer *from, struct pending_event *e,
+                              uint64_t common_index)
 {
     /* This repetition is out of date. The alert's newer state is pending, was delivered by the member, or is muted. */
     if (e->ev.is_repetition && e->ev.time_ns < e->alert_queue->time_ns) {
-        lead_mark_delivered(d, e, NULL, 0);
+        lead_mark_delivered(replog, e, NULL, 0);
         return;
     }
     const bool pending_there = from->join.pending_keys && kap_map_get(from->join.pending_keys, key_as_str(&e->ev.key));
     if (pending_there || (e->index <= common_index && !knows_deliveries(from)))
         return;
     if (e->index <= common_index) {
-        lead_mark_delivered(d, e, NULL, 0);
+        lead_mark_delivered(replog, e, NULL, 0);
         return;
     }
     struct progress *progress = get_progress(from, e->ev.source);
@@ -341,22 +346,22 @@ static void drop_if_delivered(struct kap_replog *d, struct peer *from, struct pe
         return;
     struct pending_event *before = KAP_STEAL(progress->maybe_same);
     if (before)
-        lead_mark_delivered(d, before, NULL, 0);
+        lead_mark_delivered(replog, before, NULL, 0);
     if (has_pending && e->report.level == progress->first_pending.level)
         progress->maybe_same = e;
     else
-        lead_mark_delivered(d, e, NULL, 0);
+        lead_mark_delivered(replog, e, NULL, 0);
 }
 
 /* Ends all deliveries that the joining member has made. Nothing can be concluded from an incomplete log. */
-static void drop_delivered(struct kap_replog *d, struct peer *from, uint64_t common_index)
+static void drop_delivered(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
-    for (struct pending_event *e = has_rule(d, KAP_REPLOG_SETTLED) && !from->join.is_incomplete ? d->pending.oldest
-                                                                                                : NULL,
-                              *next;
+    for (struct pending_event *
+             e = has_rule(replog, KAP_REPLOG_SETTLED) && !from->join.is_incomplete ? replog->pending.oldest : NULL,
+            *next;
          e; e = next) {
         next = e->next;
-        drop_if_delivered(d, from, e, common_index);
+        drop_if_delivered(replog, from, e, common_index);
     }
 }
 
@@ -369,32 +374,32 @@ static void merge_pending(struct peer *from, struct reader *r)
 
 /* Merges a pending event of the joining member, which lists the handlers that still need it. The event is accepted only
  * if it is new here. */
-static void merge_event(struct kap_replog *d, struct peer *from, struct reader *r)
+static void merge_event(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     struct kap_replog_event ev;
     struct event_report report;
     get_number(r); /* Skip the event's index in the other log. */
     get_event(r, &ev, &report);
     size_t n;
-    KAP_AUTO_FREE const char **handlers = get_handlers(d, r, &n);
-    struct pending_event *known = r->bad ? NULL : pending_find(d, ev.key);
+    KAP_AUTO_FREE const char **handlers = get_handlers(replog, r, &n);
+    struct pending_event *known = r->bad ? NULL : pending_find(replog, ev.key);
     if (known) {
         note_undelivered(from, known->ev.key);
-        lead_mark_delivered(d, known, handlers, n);
+        lead_mark_delivered(replog, known, handlers, n);
     }
     if (r->bad || known)
         return;
     if (ev.is_repetition) {
-        struct alert_queue *aq = alert_queue_get(d, ev.topic, ev.id);
+        struct alert_queue *aq = alert_queue_get(replog, ev.topic, ev.id);
         /* A repetition is not accepted as it is: the alert's newest event is sent again at the end of the join. That is
          * not needed if both sides had queued the same notification, such as the end of a silence, and ours has been
          * delivered. */
-        const bool has_arrived = aq->delivered_index >= sync_partition_index(d, from->join.common_index) &&
+        const bool has_arrived = aq->delivered_index >= sync_partition_index(replog, from->join.common_index) &&
                                  ev.time_ns == aq->time_ns;
         aq->needs_repetition |= !ev.stays_due && !has_arrived;
         return;
     }
-    struct source *s = source_get(d, ev.source);
+    struct source *s = source_get(replog, ev.source);
     if (record_covers(&s->record, &report)) {
         struct progress *progress = get_progress(from, ev.source);
         if (!progress->first_pending.output_id.n)
@@ -402,29 +407,30 @@ static void merge_event(struct kap_replog *d, struct peer *from, struct reader *
         return;
     }
     /* Drop an event of an outdated run of the task, which only one side has changed. */
-    if (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true))
+    if (replog->io.is_superseded && replog->io.is_superseded(replog->io.ctx, &ev, true))
         return;
-    lead_accept_for(d, s, &ev, &report, handlers, n); /* The member's deliveries to all other handlers have ended. */
-    if ((known = pending_find(d, ev.key)))
+    lead_accept_for(replog, s, &ev, &report, handlers,
+                    n); /* The member's deliveries to all other handlers have ended. */
+    if ((known = pending_find(replog, ev.key)))
         note_undelivered(from, known->ev.key);
-    proposals_resolve(d, s);
+    proposals_resolve(replog, s);
 }
 
 /* Returns whether the joining member was down for so many views that the logs have nothing in common any more, and an
  * event with this time is so old that we may have forgotten its recovery. Such a member sends all its states, as a
  * server with alerts of its own does when it is added. */
-static bool is_from_forgotten_past(const struct kap_replog *d, const struct peer *from, int64_t time_ns)
+static bool is_from_forgotten_past(const struct kap_replog *replog, const struct peer *from, int64_t time_ns)
 {
-    return from->join.common_index == 0 && d->log.nterms == TERMS_MAX && !from->join.has_kept_running &&
-           is_beyond_memory(d, time_ns);
+    return from->join.common_index == 0 && replog->log.nterms == TERMS_MAX && !from->join.has_kept_running &&
+           is_beyond_memory(replog, time_ns);
 }
 
 /* Merges a source record of the joining member. If it is further than ours, it is logged for the followers too. */
-static void merge_record(struct kap_replog *d, struct peer *from, struct reader *r)
+static void merge_record(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     struct source_record theirs;
-    struct source *s = get_record(d, r, &theirs);
-    if (s && is_from_forgotten_past(d, from, theirs.message_ns))
+    struct source *s = get_record(replog, r, &theirs);
+    if (s && is_from_forgotten_past(replog, from, theirs.message_ns))
         return;
     if (s && knows_deliveries(from))
         get_progress(from, s->key)->record = theirs;
@@ -433,15 +439,15 @@ static void merge_record(struct kap_replog *d, struct peer *from, struct reader 
         return;
     if (is_behind) {
         from->join.has_unknown_events = true;
-        source_set_record(s, &theirs, d->log.last);
+        source_set_record(s, &theirs, replog->log.last);
     } else {
         s->record.total = theirs.total;
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_record(&b, s);
-    log_append(d, LOG_RECORD, kap_buf_str(&b));
-    s->record.index = (uint32_t)d->log.last;
-    proposals_resolve(d, s);
+    log_append(replog, LOG_RECORD, kap_buf_str(&b));
+    s->record.index = (uint32_t)replog->log.last;
+    proposals_resolve(replog, s);
 }
 
 /* Keeps our pending events from `time_ns` on from counting as delivered. A silence muted the alert's latest event on
@@ -459,7 +465,7 @@ static void note_muted(struct peer *from, const struct alert_queue *aq, int64_t 
  * The state with the later event is kept. If hosts with different clocks share an event ID, data times do not show
  * which is later. So ours is also kept if all events of the member were accepted here, as the one accepted last is
  * delivered last. */
-static void merge_state(struct kap_replog *d, struct peer *from, struct reader *r)
+static void merge_state(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
     const struct latest_event_state latest = get_latest(r);
@@ -470,9 +476,9 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
     const bool is_muted = get_number(r);
     if (r->bad)
         return;
-    struct alert_queue *aq = alert_queue_get(d, topic, id);
-    if (!aq->index && is_from_forgotten_past(d, from, latest.time_ns)) {
-        lead_log_state(d, aq, alert_queue_latest(aq)); /* This makes the member delete its state. */
+    struct alert_queue *aq = alert_queue_get(replog, topic, id);
+    if (!aq->index && is_from_forgotten_past(replog, from, latest.time_ns)) {
+        lead_log_state(replog, aq, alert_queue_latest(aq)); /* This makes the member delete its state. */
         return;
     }
     if (is_muted)
@@ -480,7 +486,7 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
     const bool theirs_is_later = output_is_before(aq->output_id, latest.output_id);
     const bool ours_arrived_last = aq->delivered_index > from->join.overlap_index && !theirs_is_later;
     const bool we_delivered_too = aq->was_sent_late ||
-                                  aq->delivered_index >= sync_partition_index(d, from->join.common_index);
+                                  aq->delivered_index >= sync_partition_index(replog, from->join.common_index);
     aq->needs_repetition |= was_delivered && !ours_arrived_last && we_delivered_too &&
                             aq->delivered_key != delivered_key;
     const bool has_changed = index > from->join.agreed_index;
@@ -493,76 +499,76 @@ static void merge_state(struct kap_replog *d, struct peer *from, struct reader *
     if (how.is_newer && was_delivered)
         aq->delivered_key = delivered_key;
     bool differs = how.is_newer;
-    if (d->io.state_merge && (how.is_newer || has_changed || was_delivered))
-        differs |= d->io.state_merge(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob, how);
+    if (replog->io.state_merge && (how.is_newer || has_changed || was_delivered))
+        differs |= replog->io.state_merge(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob, how);
     else if (how.is_newer)
-        d->io.state_set(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
+        replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), blob);
     if (differs)
-        lead_log_state(d, aq, how.is_newer ? latest : alert_queue_latest(aq));
+        lead_log_state(replog, aq, how.is_newer ? latest : alert_queue_latest(aq));
 }
 
 /* Handles a joining member's retraction of its changes of an alert. Logs our state, or its absence, again, so that it
  * is among the changes which the member is sent. */
-static void restore_retracted(struct kap_replog *d, const struct peer *from, struct reader *r)
+static void restore_retracted(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
     const bool only_if_deleted = r->in.n && get_number(r);
-    struct alert_queue *aq = r->bad ? NULL : alert_queue_get(d, topic, id);
+    struct alert_queue *aq = r->bad ? NULL : alert_queue_get(replog, topic, id);
     if (aq && aq->index <= (only_if_deleted ? 0 : from->join.common_index))
-        lead_log_state(d, aq, alert_queue_latest(aq));
+        lead_log_state(replog, aq, alert_queue_latest(aq));
 }
 
 /* Repeats the newest event of each alert for which both sides have delivered events, so that it arrives last. */
-static void send_newest_again(struct kap_replog *d)
+static void send_newest_again(struct kap_replog *replog)
 {
     size_t i = 0;
-    for (struct alert_queue *aq; (aq = kap_table_next(&d->pending.alert_queues, &i));) {
-        if (aq->needs_repetition && has_rule(d, KAP_REPLOG_NEWEST_AGAIN))
-            lead_repeat(d, aq);
+    for (struct alert_queue *aq; (aq = kap_table_next(&replog->pending.alert_queues, &i));) {
+        if (aq->needs_repetition && has_rule(replog, KAP_REPLOG_NEWEST_AGAIN))
+            lead_repeat(replog, aq);
         aq->needs_repetition = aq->was_sent_late = false;
     }
 }
 
 /* Completes the merge when the joining member has sent all its changes, and begins to send the leader's own. */
-static void on_changes_sent(struct kap_replog *d, struct peer *to, struct reader *r)
+static void on_changes_sent(struct kap_replog *replog, struct peer *to, struct reader *r)
 {
     const uint64_t common_index = get_number(r);
     if (get_number(r) != to->join.round || r->bad)
         return;
-    drop_delivered(d, to, common_index);
-    send_newest_again(d);
+    drop_delivered(replog, to, common_index);
+    send_newest_again(replog);
     join_forget(to);
     /* The member may have left our view unnoticed, so remove it. Otherwise it would mistake the next view entry for its
      * admission, and lack the changes. */
-    view_remove(d, to);
+    view_remove(replog, to);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->log.last);
-    put_terms(d, &b);
+    put_number(&b, replog->log.last);
+    put_terms(replog, &b);
     put_number(&b, to->join.round);
     link_add_part(to, PART_WELCOME, kap_buf_str(&b));
-    for (size_t i = 0; i < d->log.ndropped; i++)
-        if (d->log.dropped[i].index > common_index)
-            link_add_part(to, PART_TOPIC, kap_str(d->log.dropped[i].name));
-    sync_begin(d, to, common_index);
+    for (size_t i = 0; i < replog->log.ndropped; i++)
+        if (replog->log.dropped[i].index > common_index)
+            link_add_part(to, PART_TOPIC, kap_str(replog->log.dropped[i].name));
+    sync_begin(replog, to, common_index);
 }
 
-void join_admit(struct kap_replog *d, struct peer *to)
+void join_admit(struct kap_replog *replog, struct peer *to)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    const size_t n = view_list_without(d, to->id, members);
+    const size_t n = view_list_without(replog, to->id, members);
     if (n == KAP_COUNT(members))
         return;
     members[n].process = to->contact.process;
     snprintf(members[n].id, sizeof members[n].id, "%s", to->id);
-    view_confirm(d, to);
-    d->stats.joins++;
+    view_confirm(replog, to);
+    replog->stats.joins++;
     /* The peer may be handed the lead later. If that view had the number of one that it has led before, a follower that
      * is still in the earlier view would take it for its own, and never join again. */
-    view_raise_number(d, to->contact.status.view_number);
-    view_append(d, members, n + 1);
-    to->join.admission_index = d->log.last;
-    input_admit(d, to->join.position_ns);
-    route_member_joined(d, to);
+    view_raise_number(replog, to->contact.status.view_number);
+    view_append(replog, members, n + 1);
+    to->join.admission_index = replog->log.last;
+    input_admit(replog, to->join.position);
+    route_member_joined(replog, to);
 }
 
 void join_note_index(struct peer *p, uint64_t index)
@@ -571,33 +577,33 @@ void join_note_index(struct peer *p, uint64_t index)
         p->join.admission_index = 0;
 }
 
-void join_on_item(struct kap_replog *d, struct peer *from, enum part part, struct reader *r)
+void join_on_item(struct kap_replog *replog, struct peer *from, enum part part, struct reader *r)
 {
-    const bool is_joining = d->view.role == ROLE_OUTSIDE && d->join.asked_leader == from->contact.process;
+    const bool is_joining = replog->view.role == ROLE_OUTSIDE && replog->join.asked_leader == from->contact.process;
     if (is_joining)
-        d->join.asked_at = d->now;
+        replog->join.asked_at = replog->now;
     if (is_joining && part == PART_WELCOME)
-        on_welcome(d, r);
-    else if (is_joining && d->join.is_welcomed && part == PART_EVENT)
-        receive_event(d, r);
-    else if (is_joining && d->join.is_welcomed && part == PART_RECORD)
-        receive_record(d, r);
-    else if (is_joining && d->join.is_welcomed && part == PART_STATE)
-        receive_state(d, r);
-    else if (is_joining && d->join.is_welcomed && part == PART_TOPIC)
-        log_drop_topic(d, r->in, d->log.last, false);
-    else if (is_joining && d->join.is_welcomed && part == PART_COLLECTED)
-        r->bad = d->io.receive_collected && !d->io.receive_collected(d->io.ctx, r->in);
-    else if (d->view.role == ROLE_LEADER && part == PART_PENDING)
+        on_welcome(replog, r);
+    else if (is_joining && replog->join.is_welcomed && part == PART_EVENT)
+        receive_event(replog, r);
+    else if (is_joining && replog->join.is_welcomed && part == PART_RECORD)
+        receive_record(replog, r);
+    else if (is_joining && replog->join.is_welcomed && part == PART_STATE)
+        receive_state(replog, r);
+    else if (is_joining && replog->join.is_welcomed && part == PART_TOPIC)
+        log_drop_topic(replog, r->in, replog->log.last, false);
+    else if (is_joining && replog->join.is_welcomed && part == PART_COLLECTED)
+        r->bad = replog->io.receive_collected && !replog->io.receive_collected(replog->io.ctx, r->in);
+    else if (replog->view.role == ROLE_LEADER && part == PART_PENDING)
         merge_pending(from, r);
-    else if (d->view.role == ROLE_LEADER && part == PART_EVENT)
-        merge_event(d, from, r);
-    else if (d->view.role == ROLE_LEADER && part == PART_RECORD)
-        merge_record(d, from, r);
-    else if (d->view.role == ROLE_LEADER && part == PART_STATE)
-        merge_state(d, from, r);
-    else if (d->view.role == ROLE_LEADER && part == PART_RETRACTED)
-        restore_retracted(d, from, r);
-    else if (d->view.role == ROLE_LEADER && part == PART_CHANGES_SENT)
-        on_changes_sent(d, from, r);
+    else if (replog->view.role == ROLE_LEADER && part == PART_EVENT)
+        merge_event(replog, from, r);
+    else if (replog->view.role == ROLE_LEADER && part == PART_RECORD)
+        merge_record(replog, from, r);
+    else if (replog->view.role == ROLE_LEADER && part == PART_STATE)
+        merge_state(replog, from, r);
+    else if (replog->view.role == ROLE_LEADER && part == PART_RETRACTED)
+        restore_retracted(replog, from, r);
+    else if (replog->view.role == ROLE_LEADER && part == PART_CHANGES_SENT)
+        on_changes_sent(replog, from, r);
 }

@@ -23,7 +23,7 @@
 void kap_replog_add_handler(struct kap_replog_handlers *to, struct kap_str handler)
 {
     KAP_GROW(to->v, to->cap, to->n + 1);
-    to->v[to->n++] = intern_handler(to->d, handler);
+    to->v[to->n++] = intern_handler(to->replog, handler);
 }
 
 void kap_replog_mark_muted(struct kap_replog_handlers *to)
@@ -33,7 +33,7 @@ void kap_replog_mark_muted(struct kap_replog_handlers *to)
 
 struct kap_buf *kap_replog_note_buffer(struct kap_replog_handlers *to)
 {
-    return to->d->view.role == ROLE_LEADER && kap_replog_is_replicated(to->d) ? &to->note : NULL;
+    return to->replog->view.role == ROLE_LEADER && kap_replog_is_replicated(to->replog) ? &to->note : NULL;
 }
 
 struct kap_replog_key event_key(const struct kap_replog_event *ev)
@@ -61,56 +61,57 @@ static void schedule_check(struct check_queue *q, struct alert_queue *aq, uint64
     q->v[q->n++] = (struct scheduled_check){ index, aq, scheduled_at };
 }
 
-bool lead_deliver(struct kap_replog *d, struct pending_delivery *delivery)
+bool lead_deliver(struct kap_replog *replog, struct pending_delivery *delivery)
 {
     struct kap_replog_event *ev = &delivery->event->ev;
-    if (!pending_decode(d, delivery->event))
+    if (!pending_decode(replog, delivery->event))
         return false;
-    delivery_start(d, delivery, 0);
+    delivery_start(replog, delivery, 0);
     ev->accepted_ns = delivery->event->accepted_at;
     ev->failures = delivery->failures;
-    ev->passes_on_refusal = route_passes_on_refusal(d, delivery);
-    d->io.deliver(d->io.ctx, ev, kap_str(delivery->handler));
+    ev->passes_on_refusal = route_passes_on_refusal(replog, delivery);
+    replog->io.deliver(replog->io.ctx, ev, kap_str(delivery->handler));
     return true;
 }
 
 /* Logs and applies the end of a delivery, and schedules the alert's next one. It may free the event. */
-static void end_pending_delivery(struct kap_replog *d, struct pending_event *e, const char *handler,
+static void end_pending_delivery(struct kap_replog *replog, struct pending_event *e, const char *handler,
                                  enum kap_delivery_verdict verdict)
 {
     struct alert_queue *aq = e->alert_queue;
-    const int64_t wall_ns = kap_clock_wall(d->config.clock);
-    struct kap_buf *entry = log_begin_entry(d, LOG_DELIVERED);
+    const int64_t wall_ns = kap_clock_wall(replog->config.clock);
+    struct kap_buf *entry = log_begin_entry(replog, LOG_DELIVERED);
     if (entry) {
         put_key(entry, e->ev.key);
         put_text(entry, kap_str(handler));
         put_number(entry, verdict);
         put_word(entry, (uint64_t)wall_ns);
-        log_end_entry(d);
+        log_end_entry(replog);
     }
-    pending_end_delivery(d, e, handler, d->log.last, verdict, wall_ns);
+    pending_end_delivery(replog, e, handler, replog->log.last, verdict, wall_ns);
     /* The next delivery need not wait for missing members again, as it has waited as long as this one. */
     if (aq->queues)
-        schedule_check(&d->lead.after_delivery, aq, d->log.last, d->now);
+        schedule_check(&replog->lead.after_delivery, aq, replog->log.last, replog->now);
 }
 
-static void end_delivery(struct kap_replog *d, struct kap_replog_key key, const char *handler,
+static void end_delivery(struct kap_replog *replog, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict)
 {
-    struct pending_event *e = pending_find(d, key);
+    struct pending_event *e = pending_find(replog, key);
     if (e)
-        end_pending_delivery(d, e, handler, verdict);
+        end_pending_delivery(replog, e, handler, verdict);
 }
 
 /* Returns whether an older event is still pending under the handler's former name. After a rename, the new event would
  * otherwise overtake one that is being retried. */
-static bool waits_for_former_name(const struct kap_replog *d, const struct alert_queue *aq,
+static bool waits_for_former_name(const struct kap_replog *replog, const struct alert_queue *aq,
                                   const struct pending_delivery *delivery)
 {
-    for (size_t i = 0; i < aq->queues->n && d->io.is_successor; i++) {
+    for (size_t i = 0; i < aq->queues->n && replog->io.is_successor; i++) {
         const struct pending_delivery *other = aq->queues->v[i].first;
         if (other && other->event->index < delivery->event->index &&
-            d->io.is_successor(d->io.ctx, alert_queue_topic(aq), kap_str(delivery->handler), kap_str(other->handler)))
+            replog->io.is_successor(replog->io.ctx, alert_queue_topic(aq), kap_str(delivery->handler),
+                                    kap_str(other->handler)))
             return true;
     }
     return false;
@@ -119,59 +120,59 @@ static bool waits_for_former_name(const struct kap_replog *d, const struct alert
 /* Starts the first delivery of each handler of an alert, if the members have its event and know that the previous
  * delivery has ended. A new leader then repeats only deliveries that were in progress. `wait_for_others_ns` is the time
  * that is left to missing members to deliver first. */
-static void begin_attempts(struct kap_replog *d, struct alert_queue *aq, int64_t wait_for_others_ns)
+static void begin_attempts(struct kap_replog *replog, struct alert_queue *aq, int64_t wait_for_others_ns)
 {
     bool is_early = false; /* Some delivery still has to wait for missing members. */
-    for (size_t i = 0; aq->queues && i < aq->queues->n && !view_is_draining(d); i++) {
+    for (size_t i = 0; aq->queues && i < aq->queues->n && !view_is_draining(replog); i++) {
         struct pending_delivery *delivery = aq->queues->v[i].first;
         if (!delivery || delivery->state != DELIVERY_WAITING ||
-            (delivery->event->index > d->lead.committed_index && has_rule(d, KAP_REPLOG_COMMIT)) ||
-            (aq->delivered_index > d->lead.committed_index && has_rule(d, KAP_REPLOG_IN_ORDER)))
+            (delivery->event->index > replog->lead.committed_index && has_rule(replog, KAP_REPLOG_COMMIT)) ||
+            (aq->delivered_index > replog->lead.committed_index && has_rule(replog, KAP_REPLOG_IN_ORDER)))
             continue;
-        if (d->now - delivery->waiting_since < wait_for_others_ns) {
+        if (replog->now - delivery->waiting_since < wait_for_others_ns) {
             is_early = true;
             continue;
         }
         if (delivery->is_sent_elsewhere) {
-            end_delivery(d, delivery->event->ev.key, delivery->handler, KAP_DELIVERY_DROPPED);
+            end_delivery(replog, delivery->event->ev.key, delivery->handler, KAP_DELIVERY_DROPPED);
             return; /* The end of the delivery has scheduled this alert again. */
         }
-        if (!waits_for_former_name(d, aq, delivery) && !route_delegate(d, delivery))
-            lead_deliver(d, delivery);
+        if (!waits_for_former_name(replog, aq, delivery) && !route_delegate(replog, delivery))
+            lead_deliver(replog, delivery);
     }
     if (is_early)
-        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
+        schedule_check(&replog->lead.after_commit, aq, replog->log.last, replog->now);
 }
 
 /* Computes up to which entry all followers have the log, and up to which it is committed. A commit does not wait for a
  * member that has just joined and is still busy with its start, that lags, or that is beyond the configured
  * redundancy. */
-static void update_committed(struct kap_replog *d)
+static void update_committed(struct kap_replog *replog)
 {
-    const size_t required = d->config.redundancy ? d->config.redundancy : d->view.n;
-    d->lead.stable_index = d->lead.committed_index = d->log.last;
-    for (size_t i = 0; i < d->view.n; i++) {
-        struct peer *p = peer_by_process(d, d->view.members[i].process);
+    const size_t required = replog->config.redundancy ? replog->config.redundancy : replog->view.n;
+    replog->lead.stable_index = replog->lead.committed_index = replog->log.last;
+    for (size_t i = 0; i < replog->view.n; i++) {
+        struct peer *p = peer_by_process(replog, replog->view.members[i].process);
         if (!p)
             continue;
-        const uint64_t index = peer_last_index(d, p);
+        const uint64_t index = peer_last_index(replog, p);
         join_note_index(p, index);
-        d->lead.stable_index = KAP_MIN(d->lead.stable_index, index);
-        if (i < required && !p->join.admission_index && !view_is_peer_lagging(d, p))
-            d->lead.committed_index = KAP_MIN(d->lead.committed_index, index);
+        replog->lead.stable_index = KAP_MIN(replog->lead.stable_index, index);
+        if (i < required && !p->join.admission_index && !view_is_peer_lagging(replog, p))
+            replog->lead.committed_index = KAP_MIN(replog->lead.committed_index, index);
     }
 }
 
 /* Runs at most `limit` checks from the front of a queue, as far as their entries are committed and they are at least
  * `min_age_ns` old. If a test disables `rule`, the commit is not awaited. */
-static void run_checks(struct kap_replog *d, struct check_queue *q, enum kap_replog_rule rule,
+static void run_checks(struct kap_replog *replog, struct check_queue *q, enum kap_replog_rule rule,
                        int64_t wait_for_others_ns, int64_t min_age_ns, size_t limit)
 {
-    for (size_t n = 0;
-         n < limit && q->head < q->n && (q->v[q->head].index <= d->lead.committed_index || !has_rule(d, rule)) &&
-         d->now - q->v[q->head].scheduled_at >= min_age_ns;
+    for (size_t n = 0; n < limit && q->head < q->n &&
+                       (q->v[q->head].index <= replog->lead.committed_index || !has_rule(replog, rule)) &&
+                       replog->now - q->v[q->head].scheduled_at >= min_age_ns;
          n++)
-        begin_attempts(d, q->v[q->head++].alert_queue, wait_for_others_ns);
+        begin_attempts(replog, q->v[q->head++].alert_queue, wait_for_others_ns);
 }
 
 static bool has_checks(const struct check_queue *q)
@@ -179,132 +180,134 @@ static bool has_checks(const struct check_queue *q)
     return q->head < q->n;
 }
 
-bool lead_has_checks(const struct kap_replog *d)
+bool lead_has_checks(const struct kap_replog *replog)
 {
-    return has_checks(&d->lead.after_commit) || has_checks(&d->lead.after_delivery) || has_checks(&d->lead.backlog);
+    return has_checks(&replog->lead.after_commit) || has_checks(&replog->lead.after_delivery) ||
+           has_checks(&replog->lead.backlog);
 }
 
-static void clear_checks(struct kap_replog *d)
+static void clear_checks(struct kap_replog *replog)
 {
-    struct check_queue *const all[] = { &d->lead.after_commit, &d->lead.after_delivery, &d->lead.backlog };
+    struct check_queue *const all[] = { &replog->lead.after_commit, &replog->lead.after_delivery,
+                                        &replog->lead.backlog };
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         all[i]->head = all[i]->n = 0;
 }
 
-int64_t lead_deadline(const struct kap_replog *d)
+int64_t lead_deadline(const struct kap_replog *replog)
 {
-    const int64_t wait_for_others_ns = view_delivery_delay_ns(d);
-    if (d->view.role != ROLE_LEADER || !has_checks(&d->lead.backlog) || wait_for_others_ns == INT64_MAX)
+    const int64_t wait_for_others_ns = view_delivery_delay_ns(replog);
+    if (replog->view.role != ROLE_LEADER || !has_checks(&replog->lead.backlog) || wait_for_others_ns == INT64_MAX)
         return INT64_MAX;
-    const struct scheduled_check *first = &d->lead.backlog.v[d->lead.backlog.head];
-    return first->index <= d->lead.committed_index ? first->scheduled_at + wait_for_others_ns : INT64_MAX;
+    const struct scheduled_check *first = &replog->lead.backlog.v[replog->lead.backlog.head];
+    return first->index <= replog->lead.committed_index ? first->scheduled_at + wait_for_others_ns : INT64_MAX;
 }
 
-void lead_commit(struct kap_replog *d)
+void lead_commit(struct kap_replog *replog)
 {
-    if (d->view.role != ROLE_LEADER)
+    if (replog->view.role != ROLE_LEADER)
         return;
-    update_committed(d);
-    log_trim(d, sync_limit_trim(d, d->lead.stable_index));
-    if (!lead_has_checks(d))
+    update_committed(replog);
+    log_trim(replog, sync_limit_trim(replog, replog->lead.stable_index));
+    if (!lead_has_checks(replog))
         return;
-    const int64_t wait_for_others_ns = view_delivery_delay_ns(d);
+    const int64_t wait_for_others_ns = view_delivery_delay_ns(replog);
     if (wait_for_others_ns == INT64_MAX)
         return;
-    run_checks(d, &d->lead.after_delivery, KAP_REPLOG_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
-    run_checks(d, &d->lead.after_commit, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
-    run_checks(d, &d->lead.backlog, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_BATCH);
+    run_checks(replog, &replog->lead.after_delivery, KAP_REPLOG_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
+    run_checks(replog, &replog->lead.after_commit, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
+    run_checks(replog, &replog->lead.backlog, KAP_REPLOG_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_BATCH);
 }
 
 /* Returns whether this member leads and has delegated the delivery to a follower. */
-static bool is_delegated(const struct kap_replog *d, const struct pending_delivery *delivery)
+static bool is_delegated(const struct kap_replog *replog, const struct pending_delivery *delivery)
 {
-    return delivery->peer_process && d->view.role == ROLE_LEADER;
+    return delivery->peer_process && replog->view.role == ROLE_LEADER;
 }
 
-bool lead_withdraw(struct kap_replog *d, struct pending_delivery *delivery)
+bool lead_withdraw(struct kap_replog *replog, struct pending_delivery *delivery)
 {
-    if (delivery->state != DELIVERY_IN_PROGRESS || is_delegated(d, delivery) ||
-        !d->io.withdraw(d->io.ctx, &delivery->event->ev, kap_str(delivery->handler)))
+    if (delivery->state != DELIVERY_IN_PROGRESS || is_delegated(replog, delivery) ||
+        !replog->io.withdraw(replog->io.ctx, &delivery->event->ev, kap_str(delivery->handler)))
         return false;
-    delivery_stop(d, delivery);
+    delivery_stop(replog, delivery);
     return true;
 }
 
-void lead_take_back(struct kap_replog *d, struct pending_delivery *delivery)
+void lead_take_back(struct kap_replog *replog, struct pending_delivery *delivery)
 {
-    delivery_stop(d, delivery);
+    delivery_stop(replog, delivery);
     delivery->peer_process = 0;
-    delivery->waiting_since = d->now;
-    schedule_check(&d->lead.after_commit, delivery->event->alert_queue, d->log.last, d->now);
+    delivery->waiting_since = replog->now;
+    schedule_check(&replog->lead.after_commit, delivery->event->alert_queue, replog->log.last, replog->now);
 }
 
-void lead_pause(struct kap_replog *d)
+void lead_pause(struct kap_replog *replog)
 {
-    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+    for (struct pending_event *e = replog->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++)
-            lead_withdraw(d, &e->deliveries[i]);
+            lead_withdraw(replog, &e->deliveries[i]);
 }
 
-void lead_resume(struct kap_replog *d)
+void lead_resume(struct kap_replog *replog)
 {
-    for (const struct pending_event *e = d->pending.oldest; e; e = e->next)
-        schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
+    for (const struct pending_event *e = replog->pending.oldest; e; e = e->next)
+        schedule_check(&replog->lead.backlog, e->alert_queue, replog->log.last, replog->now);
 }
 
-void lead_split(struct kap_replog *d)
+void lead_split(struct kap_replog *replog)
 {
-    for (struct pending_event *e = d->pending.nin_progress ? d->pending.oldest : NULL; e; e = e->next)
+    for (struct pending_event *e = replog->pending.nin_progress ? replog->pending.oldest : NULL; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++) {
             struct pending_delivery *delivery = &e->deliveries[i];
-            if (lead_withdraw(d, delivery))
-                schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
+            if (lead_withdraw(replog, delivery))
+                schedule_check(&replog->lead.backlog, e->alert_queue, replog->log.last, replog->now);
             else
                 delivery->was_sent_before_view = delivery->state == DELIVERY_IN_PROGRESS;
         }
 }
 
-void lead_end(struct kap_replog *d)
+void lead_end(struct kap_replog *replog)
 {
-    lead_pause(d);
-    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+    lead_pause(replog);
+    for (struct pending_event *e = replog->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++)
             if (e->deliveries[i].state == DELIVERY_IN_PROGRESS) {
-                retraction_note_sent(d, &e->deliveries[i]);
+                retraction_note_sent(replog, &e->deliveries[i]);
                 /* The attempt may still succeed. Its result is then reported to the next leader. */
-                delivery_stop(d, &e->deliveries[i]);
+                delivery_stop(replog, &e->deliveries[i]);
             }
-    clear_checks(d);
+    clear_checks(replog);
 }
 
-static void note_late(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
+static void note_late(struct kap_replog *replog, struct kap_replog_key key, const char *handler, bool gave_up)
 {
-    KAP_GROW(d->lead.late, d->lead.late_cap, d->lead.nlate + 1);
-    d->lead.late[d->lead.nlate++] = (struct late_result){ key, handler, gave_up };
+    KAP_GROW(replog->lead.late, replog->lead.late_cap, replog->lead.nlate + 1);
+    replog->lead.late[replog->lead.nlate++] = (struct late_result){ key, handler, gave_up };
 }
 
-void lead_begin(struct kap_replog *d)
+void lead_begin(struct kap_replog *replog)
 {
-    d->stats.take_overs += d->stats.pending;
-    clear_checks(d);
-    for (struct pending_event *e = d->pending.oldest; e; e = e->next) {
+    replog->stats.take_overs += replog->stats.pending;
+    clear_checks(replog);
+    for (struct pending_event *e = replog->pending.oldest; e; e = e->next) {
         /* After a start, the events on disk may have indexes beyond the stored end of the log. */
-        e->index = KAP_MIN(e->index, d->log.last);
-        e->alert_queue->delivered_index = KAP_MIN(e->alert_queue->delivered_index, d->log.last);
+        e->index = KAP_MIN(e->index, replog->log.last);
+        e->alert_queue->delivered_index = KAP_MIN(e->alert_queue->delivered_index, replog->log.last);
         for (size_t i = 0; i < e->ndeliveries; i++) {
-            e->deliveries[i].waiting_since = d->now;
+            e->deliveries[i].waiting_since = replog->now;
             /* A delivery that the former leader has delegated to this member becomes its own. */
             e->deliveries[i].peer_process = 0;
             e->deliveries[i].next_follower = 0;
         }
-        schedule_check(&d->lead.backlog, e->alert_queue, d->log.last, d->now);
+        schedule_check(&replog->lead.backlog, e->alert_queue, replog->log.last, replog->now);
     }
-    proposals_offer_again(d);
-    lead_save_late(d);
-    for (size_t i = 0; i < d->lead.nlate; i++)
-        end_delivery(d, d->lead.late[i].key, d->lead.late[i].handler,
-                     d->lead.late[i].was_given_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
-    d->lead.nlate = 0;
+    proposals_offer_again(replog);
+    lead_save_late(replog);
+    for (size_t i = 0; i < replog->lead.nlate; i++)
+        end_delivery(replog, replog->lead.late[i].key, replog->lead.late[i].handler,
+                     replog->lead.late[i].was_given_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
+    replog->lead.nlate = 0;
 }
 
 void lead_send_result(struct peer *leader, struct kap_replog_key key, const char *handler, bool gave_up)
@@ -318,47 +321,48 @@ void lead_send_result(struct peer *leader, struct kap_replog_key key, const char
 
 /* Reports a late result to the leader, which would otherwise repeat the delivery. Without a leader, it is kept for the
  * next. */
-static void report_late_result(struct kap_replog *d, struct kap_replog_key key, const char *handler, bool gave_up)
+static void report_late_result(struct kap_replog *replog, struct kap_replog_key key, const char *handler, bool gave_up)
 {
-    struct peer *leader = view_leader(d);
-    if (!has_rule(d, KAP_REPLOG_LATE_OUTCOME))
+    struct peer *leader = view_leader(replog);
+    if (!has_rule(replog, KAP_REPLOG_LATE_OUTCOME))
         return;
     if (!leader) {
-        note_late(d, key, handler, gave_up);
+        note_late(replog, key, handler, gave_up);
         return;
     }
     lead_send_result(leader, key, handler, gave_up);
 }
 
-void lead_save_late(struct kap_replog *d)
+void lead_save_late(struct kap_replog *replog)
 {
-    for (struct pending_event *e = d->pending.oldest; e; e = e->next)
+    for (struct pending_event *e = replog->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++)
             if (e->deliveries[i].has_ended)
-                note_late(d, e->ev.key, e->deliveries[i].handler, e->deliveries[i].was_given_up);
+                note_late(replog, e->ev.key, e->deliveries[i].handler, e->deliveries[i].was_given_up);
 }
 
-void lead_report_late(struct kap_replog *d)
+void lead_report_late(struct kap_replog *replog)
 {
-    lead_save_late(d);
-    const size_t n = d->lead.nlate;
-    d->lead.nlate = 0;
+    lead_save_late(replog);
+    const size_t n = replog->lead.nlate;
+    replog->lead.nlate = 0;
     for (size_t i = 0; i < n; i++)
-        report_late_result(d, d->lead.late[i].key, d->lead.late[i].handler, d->lead.late[i].was_given_up);
+        report_late_result(replog, replog->lead.late[i].key, replog->lead.late[i].handler,
+                           replog->lead.late[i].was_given_up);
 }
 
-void lead_on_delivered(struct kap_replog *d, const struct peer *from, struct reader *r)
+void lead_on_delivered(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
-    const char *handler = intern_handler(d, get_text(r));
+    const char *handler = intern_handler(replog, get_text(r));
     const bool gave_up = get_number(r);
-    struct pending_delivery *delivery = delivery_find(d, key, handler);
-    if (r->bad || !delivery || d->view.role != ROLE_LEADER)
+    struct pending_delivery *delivery = delivery_find(replog, key, handler);
+    if (r->bad || !delivery || replog->view.role != ROLE_LEADER)
         return;
     if (!gave_up)
-        route_note_peer_reached(d, from, delivery);
-    if (delivery->state == DELIVERY_WAITING || is_delegated(d, delivery) || lead_withdraw(d, delivery))
-        end_delivery(d, key, handler, gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
+        route_note_peer_reached(replog, from, delivery);
+    if (delivery->state == DELIVERY_WAITING || is_delegated(replog, delivery) || lead_withdraw(replog, delivery))
+        end_delivery(replog, key, handler, gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     else
         delivery->is_sent_elsewhere = true;
 }
@@ -371,7 +375,7 @@ static bool is_one_of(const char *name, const char *const *v, size_t n)
     return false;
 }
 
-void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const char *const *but, size_t nbut)
+void lead_mark_delivered(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t nbut)
 {
     const struct kap_replog_key key = e->ev.key;
     KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, e->ndeliveries);
@@ -380,15 +384,15 @@ void lead_mark_delivered(struct kap_replog *d, struct pending_event *e, const ch
         struct pending_delivery *delivery = &e->deliveries[i];
         if (is_one_of(delivery->handler, but, nbut))
             continue;
-        lead_withdraw(d, delivery);
+        lead_withdraw(replog, delivery);
         if (delivery->state == DELIVERY_WAITING)
             names[n++] = delivery->handler;
         else
             delivery->is_sent_elsewhere = true;
     }
     for (size_t i = 0; i < n; i++)
-        end_delivery(d, key, names[i], KAP_DELIVERY_DROPPED);
-    d->stats.settled += n;
+        end_delivery(replog, key, names[i], KAP_DELIVERY_DROPPED);
+    replog->stats.settled += n;
 }
 
 static struct pending_delivery *first_delivery(const struct alert_queue *aq, const char *handler)
@@ -415,15 +419,15 @@ static bool is_needless(const struct pending_delivery *delivery, enum kap_delive
 
 /* Drops a handler's older events of an alert, if the first one has failed and the handler only needs the newest. An
  * attempt that is in progress may still succeed, so it stays. If it fails, this function is called again. */
-static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char *handler)
+static void keep_newest(struct kap_replog *replog, struct alert_queue *aq, const char *handler)
 {
-    struct pending_delivery *delivery = d->io.keep_policy ? first_delivery(aq, handler) : NULL;
+    struct pending_delivery *delivery = replog->io.keep_policy ? first_delivery(aq, handler) : NULL;
     if (!delivery || !delivery->failures)
         return;
-    const enum kap_delivery_keeps keeps = d->io.keep_policy(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq),
-                                                            kap_str(handler));
+    const enum kap_delivery_keeps keeps = replog->io.keep_policy(replog->io.ctx, alert_queue_topic(aq),
+                                                                 alert_queue_id(aq), kap_str(handler));
     while (delivery && keeps != KAP_DELIVERY_KEEPS_ALL && (delivery->next || is_needless(delivery, keeps))) {
-        if (delivery->state != DELIVERY_WAITING && !lead_withdraw(d, delivery))
+        if (delivery->state != DELIVERY_WAITING && !lead_withdraw(replog, delivery))
             return;
         if (delivery->next) {
             /* The newer event continues the count of failed attempts. */
@@ -431,56 +435,56 @@ static void keep_newest(struct kap_replog *d, struct alert_queue *aq, const char
             delivery->next->was_alert_sent = has_sent_open_alert(delivery);
             delivery->next->replaces_earlier = true;
         }
-        end_pending_delivery(d, delivery->event, handler, KAP_DELIVERY_DROPPED);
+        end_pending_delivery(replog, delivery->event, handler, KAP_DELIVERY_DROPPED);
         delivery = first_delivery(aq, handler);
     }
 }
 
 /* Handles a failed attempt. The driver retries by itself, unless the delivery is dropped, delegated or withdrawn
  * here. */
-static void handle_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached)
+static void handle_failure(struct kap_replog *replog, struct pending_delivery *delivery, bool is_unreached)
 {
     struct alert_queue *aq = delivery->event->alert_queue;
     const char *handler = delivery->handler;
     delivery->failures++;
     /* Store the event at once: it will be pending for a while, and the driver's callback `store` gets the end of stored
      * events only. */
-    store_through(d, delivery->event);
-    if (d->view.role == ROLE_LEADER && !view_is_draining(d) && !delivery->is_sent_elsewhere)
-        keep_newest(d, aq, handler);
+    store_through(replog, delivery->event);
+    if (replog->view.role == ROLE_LEADER && !view_is_draining(replog) && !delivery->is_sent_elsewhere)
+        keep_newest(replog, aq, handler);
     if (first_delivery(aq, handler) != delivery)
         return; /* The delivery was dropped, and may have been freed. */
-    if (d->view.role != ROLE_LEADER)
-        route_return_to_leader(d, delivery);
-    else if (!view_is_draining(d) && !delivery->is_sent_elsewhere)
-        route_note_failure(d, delivery, is_unreached);
-    else if (lead_withdraw(d, delivery))
-        schedule_check(&d->lead.after_commit, delivery->event->alert_queue, d->log.last, d->now);
+    if (replog->view.role != ROLE_LEADER)
+        route_return_to_leader(replog, delivery);
+    else if (!view_is_draining(replog) && !delivery->is_sent_elsewhere)
+        route_note_failure(replog, delivery, is_unreached);
+    else if (lead_withdraw(replog, delivery))
+        schedule_check(&replog->lead.after_commit, delivery->event->alert_queue, replog->log.last, replog->now);
 }
 
-bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const char *handler,
+bool lead_handle_outcome(struct kap_replog *replog, struct kap_replog_key key, const char *handler,
                          enum kap_delivery_verdict verdict)
 {
-    struct pending_delivery *delivery = delivery_find(d, key, handler);
+    struct pending_delivery *delivery = delivery_find(replog, key, handler);
     if (delivery && delivery->state != DELIVERY_IN_PROGRESS)
         delivery = NULL;
     if (verdict == KAP_DELIVERY_FAILED || verdict == KAP_DELIVERY_UNREACHED) {
-        d->stats.failed++;
+        replog->stats.failed++;
         if (delivery)
-            handle_failure(d, delivery, verdict == KAP_DELIVERY_UNREACHED);
+            handle_failure(replog, delivery, verdict == KAP_DELIVERY_UNREACHED);
         return delivery != NULL;
     }
-    if (delivery && d->view.role == ROLE_LEADER)
-        route_note_reached(d, delivery);
-    *(verdict == KAP_DELIVERY_SENT ? &d->stats.delivered : &d->stats.gave_up) += 1;
-    if (delivery && d->view.role == ROLE_LEADER) {
-        end_pending_delivery(d, delivery->event, handler, verdict);
+    if (delivery && replog->view.role == ROLE_LEADER)
+        route_note_reached(replog, delivery);
+    *(verdict == KAP_DELIVERY_SENT ? &replog->stats.delivered : &replog->stats.gave_up) += 1;
+    if (delivery && replog->view.role == ROLE_LEADER) {
+        end_pending_delivery(replog, delivery->event, handler, verdict);
     } else {
         if (delivery) {
             delivery->has_ended = true;
             delivery->was_given_up = verdict == KAP_DELIVERY_GAVE_UP;
         }
-        report_late_result(d, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
+        report_late_result(replog, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
     }
     return delivery != NULL;
 }
@@ -488,94 +492,95 @@ bool lead_handle_outcome(struct kap_replog *d, struct kap_replog_key key, const 
 /* --- Accepting events --- */
 
 /* Sets `nth` and the key of an event, such that no pending event has the same key. */
-static void assign_key(const struct kap_replog *d, const struct source_record *r, struct kap_replog_event *ev,
+static void assign_key(const struct kap_replog *replog, const struct source_record *r, struct kap_replog_event *ev,
                        const struct event_report *report)
 {
     ev->nth = record_nth(r, report, ev->time_ns);
-    while (pending_find(d, ev->key = event_key(ev)))
+    while (pending_find(replog, ev->key = event_key(ev)))
         ev->nth++;
 }
 
 /* Appends the log entry of an event, with the handlers in `d->named`. `from` and `serial` identify a follower's
  * offer. */
-static void write_event(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
+static void write_event(struct kap_replog *replog, const struct kap_replog_event *ev, const struct event_report *report,
                         uint64_t from, uint64_t serial)
 {
-    struct kap_buf *entry = log_begin_entry(d, LOG_EVENT);
+    struct kap_buf *entry = log_begin_entry(replog, LOG_EVENT);
     if (!entry)
         return;
     put_event(entry, ev, report);
     put_word(entry, from);
     put_number(entry, serial);
-    put_number(entry, d->named.n);
-    for (size_t i = 0; i < d->named.n; i++)
-        put_text(entry, kap_str(d->named.v[i]));
+    put_number(entry, replog->named.n);
+    for (size_t i = 0; i < replog->named.n; i++)
+        put_text(entry, kap_str(replog->named.v[i]));
     put_text(entry, ev->note);
-    log_end_entry(d);
+    log_end_entry(replog);
 }
 
 /* Removes from `d->named` the handlers to which a joining member has already delivered the event. */
-static void restrict_handlers(struct kap_replog *d)
+static void restrict_handlers(struct kap_replog *replog)
 {
     size_t n = 0;
-    for (size_t i = 0; i < d->named.n; i++)
-        if (is_one_of(d->named.v[i], d->lead.only_handlers, d->lead.nonly))
-            d->named.v[n++] = d->named.v[i];
-    d->named.n = n;
+    for (size_t i = 0; i < replog->named.n; i++)
+        if (is_one_of(replog->named.v[i], replog->lead.only_handlers, replog->lead.nonly))
+            replog->named.v[n++] = replog->named.v[i];
+    replog->named.n = n;
 }
 
 /* Has the driver apply an event and decide which handlers get it and whether a silence mutes it. The result is in
  * `d->named`. */
-static void decide_handlers(struct kap_replog *d, struct kap_replog_event *ev)
+static void decide_handlers(struct kap_replog *replog, struct kap_replog_event *ev)
 {
-    d->named.n = 0;
-    d->named.is_muted = ev->is_decided = ev->is_muted = false;
-    kap_buf_reset(&d->named.note);
-    ev->decoded = d->io.accept(d->io.ctx, ev, &d->named);
-    ev->note = kap_buf_str(&d->named.note);
+    replog->named.n = 0;
+    replog->named.is_muted = ev->is_decided = ev->is_muted = false;
+    kap_buf_reset(&replog->named.note);
+    ev->decoded = replog->io.accept(replog->io.ctx, ev, &replog->named);
+    ev->note = kap_buf_str(&replog->named.note);
     ev->is_decided = true;
-    ev->is_muted = d->named.is_muted;
+    ev->is_muted = replog->named.is_muted;
 }
 
-void lead_accept(struct kap_replog *d, struct source *s, struct kap_replog_event *ev, const struct event_report *report,
-                 uint64_t from, uint64_t serial)
+void lead_accept(struct kap_replog *replog, struct source *s, struct kap_replog_event *ev,
+                 const struct event_report *report, uint64_t from, uint64_t serial)
 {
-    struct alert_queue *aq = alert_queue_get(d, ev->topic, ev->id);
+    struct alert_queue *aq = alert_queue_get(replog, ev->topic, ev->id);
     struct event_report accepted = *report;
     accepted.ordinal = KAP_MAX(s->record.total + 1, report->ordinal);
-    assign_key(d, &s->record, ev, &accepted);
+    assign_key(replog, &s->record, ev, &accepted);
     if (!ev->encoded.n) {
-        kap_buf_reset(&d->scratch);
-        d->io.encode(d->io.ctx, ev, &d->scratch);
-        ev->encoded = kap_buf_str(&d->scratch);
+        kap_buf_reset(&replog->scratch);
+        replog->io.encode(replog->io.ctx, ev, &replog->scratch);
+        ev->encoded = kap_buf_str(&replog->scratch);
     }
-    ev->index = d->log.last + 1;
-    decide_handlers(d, ev);
-    if (d->lead.only_handlers)
-        restrict_handlers(d);
+    ev->index = replog->log.last + 1;
+    decide_handlers(replog, ev);
+    if (replog->lead.only_handlers)
+        restrict_handlers(replog);
     /* The driver may have replaced the decoded event, into which the topic and the ID pointed. */
     ev->topic = alert_queue_topic(aq);
     ev->id = alert_queue_id(aq);
-    write_event(d, ev, &accepted, from, serial);
-    record_accept(&s->record, &accepted, d->log.last);
-    sources_note_recovery(d, ev, &accepted, d->log.last);
-    alert_queue_note_change(d, aq, d->log.last, (struct latest_event_state){ ev->time_ns, accepted.output_id });
+    write_event(replog, ev, &accepted, from, serial);
+    record_accept(&s->record, &accepted, replog->log.last);
+    sources_note_recovery(replog, ev, &accepted, replog->log.last);
+    alert_queue_note_change(replog, aq, replog->log.last,
+                            (struct latest_event_state){ ev->time_ns, accepted.output_id });
     aq->is_muted = ev->is_muted;
     const bool has_earlier = aq->queues;
-    if (pending_add(d, aq, ev, &accepted, d->log.last, d->named.v, d->named.n))
-        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
-    for (size_t i = 0; i < d->named.n && has_earlier; i++)
-        keep_newest(d, aq, d->named.v[i]);
-    d->stats.counted++;
+    if (pending_add(replog, aq, ev, &accepted, replog->log.last, replog->named.v, replog->named.n))
+        schedule_check(&replog->lead.after_commit, aq, replog->log.last, replog->now);
+    for (size_t i = 0; i < replog->named.n && has_earlier; i++)
+        keep_newest(replog, aq, replog->named.v[i]);
+    replog->stats.counted++;
 }
 
-void lead_accept_for(struct kap_replog *d, struct source *s, struct kap_replog_event *ev,
+void lead_accept_for(struct kap_replog *replog, struct source *s, struct kap_replog_event *ev,
                      const struct event_report *report, const char *const *handlers, size_t n)
 {
-    d->lead.only_handlers = handlers;
-    d->lead.nonly = n;
-    lead_accept(d, s, ev, report, 0, 0);
-    d->lead.only_handlers = NULL;
+    replog->lead.only_handlers = handlers;
+    replog->lead.nonly = n;
+    lead_accept(replog, s, ev, report, 0, 0);
+    replog->lead.only_handlers = NULL;
 }
 
 /* Returns whether the handler's last pending delivery has the alert's current state, or a later event. */
@@ -593,93 +598,95 @@ static bool is_latest_pending(const struct alert_queue *aq, const char *handler)
 
 /* Makes an event a repetition of the alert's state: gives it a random source, and so a key of its own, and encodes it
  * into `encoded`. */
-static void prepare_repetition(struct kap_replog *d, const struct alert_queue *aq, struct kap_replog_event *ev,
+static void prepare_repetition(struct kap_replog *replog, const struct alert_queue *aq, struct kap_replog_event *ev,
                                struct kap_buf *encoded)
 {
-    ev->source = (struct kap_replog_key){ kap_random_u64(&d->random), kap_random_u64(&d->random) };
+    ev->source = (struct kap_replog_key){ kap_random_u64(&replog->random), kap_random_u64(&replog->random) };
     ev->topic = alert_queue_topic(aq);
     ev->id = alert_queue_id(aq);
     ev->time_ns = aq->time_ns;
     ev->is_repetition = true;
     ev->key = event_key(ev);
-    d->io.encode(d->io.ctx, ev, encoded);
+    replog->io.encode(replog->io.ctx, ev, encoded);
     ev->encoded = kap_buf_str(encoded);
 }
 
 /* Logs a repetition, and schedules its deliveries to the handlers in `d->named`. */
-static void accept_repetition(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev)
+static void accept_repetition(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev)
 {
     const struct event_report report = { .output_id = { aq->time_ns, 1 }, .level = ev->level };
-    write_event(d, ev, &report, 0, 0);
-    alert_queue_note_change(d, aq, d->log.last, alert_queue_latest(aq));
+    write_event(replog, ev, &report, 0, 0);
+    alert_queue_note_change(replog, aq, replog->log.last, alert_queue_latest(aq));
     aq->is_muted = ev->is_muted;
-    if (pending_new(d, aq, ev, &report, d->log.last, d->named.v, d->named.n))
-        schedule_check(&d->lead.after_commit, aq, d->log.last, d->now);
-    d->stats.repeated += d->named.n > 0;
+    if (pending_new(replog, aq, ev, &report, replog->log.last, replog->named.v, replog->named.n))
+        schedule_check(&replog->lead.after_commit, aq, replog->log.last, replog->now);
+    replog->stats.repeated += replog->named.n > 0;
 }
 
 /* When two members have delivered events of an alert independently, it is not known which one arrived last. Handlers
  * that still have the newest event pending need no repetition. */
-void lead_repeat(struct kap_replog *d, struct alert_queue *aq)
+void lead_repeat(struct kap_replog *replog, struct alert_queue *aq)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
-    struct kap_replog_event ev = { .decoded = d->io.latest_event(d->io.ctx, alert_queue_topic(aq),
-                                                                 alert_queue_id(aq)) };
+    struct kap_replog_event ev = { .decoded = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
+                                                                      alert_queue_id(aq)) };
     if (!ev.decoded)
         return;
-    prepare_repetition(d, aq, &ev, &encoded);
-    decide_handlers(d, &ev);
+    prepare_repetition(replog, aq, &ev, &encoded);
+    decide_handlers(replog, &ev);
     size_t n = 0;
-    for (size_t i = 0; i < d->named.n; i++)
-        if (!is_latest_pending(aq, d->named.v[i]))
-            d->named.v[n++] = d->named.v[i];
-    d->named.n = n;
+    for (size_t i = 0; i < replog->named.n; i++)
+        if (!is_latest_pending(aq, replog->named.v[i]))
+            replog->named.v[n++] = replog->named.v[i];
+    replog->named.n = n;
     if (n > 0 || ev.is_muted || ev.note.n)
-        accept_repetition(d, aq, &ev);
+        accept_repetition(replog, aq, &ev);
     else if (ev.decoded)
-        d->io.release(d->io.ctx, ev.decoded);
+        replog->io.release(replog->io.ctx, ev.decoded);
 }
 
-void lead_notify(struct kap_replog *d, const struct kap_replog_event *given, const struct kap_str *handlers, size_t n)
+void lead_notify(struct kap_replog *replog, const struct kap_replog_event *given, const struct kap_str *handlers,
+                 size_t n)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
-    struct alert_queue *aq = alert_queue_get(d, given->topic, given->id);
+    struct alert_queue *aq = alert_queue_get(replog, given->topic, given->id);
     struct kap_replog_event ev = *given;
     ev.is_decided = true;
-    prepare_repetition(d, aq, &ev, &encoded);
-    d->named.n = 0;
+    prepare_repetition(replog, aq, &ev, &encoded);
+    replog->named.n = 0;
     for (size_t i = 0; i < n; i++)
-        kap_replog_add_handler(&d->named, handlers[i]);
-    accept_repetition(d, aq, &ev);
+        kap_replog_add_handler(&replog->named, handlers[i]);
+    accept_repetition(replog, aq, &ev);
 }
 
-void lead_log_state(struct kap_replog *d, struct alert_queue *aq, struct latest_event_state latest)
+void lead_log_state(struct kap_replog *replog, struct alert_queue *aq, struct latest_event_state latest)
 {
     const bool is_muted = aq->is_muted && latest.time_ns == aq->time_ns;
-    struct kap_buf *entry = log_begin_entry(d, LOG_STATE);
+    struct kap_buf *entry = log_begin_entry(replog, LOG_STATE);
     if (entry) {
-        kap_buf_reset(&d->scratch);
-        (void)d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch);
+        kap_buf_reset(&replog->scratch);
+        (void)replog->io.state_get(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &replog->scratch);
         put_text(entry, alert_queue_topic(aq));
         put_text(entry, alert_queue_id(aq));
         put_latest(entry, latest);
-        put_text(entry, kap_buf_str(&d->scratch));
-        log_end_entry(d);
+        put_text(entry, kap_buf_str(&replog->scratch));
+        log_end_entry(replog);
     }
-    alert_queue_note_change(d, aq, d->log.last, latest);
+    alert_queue_note_change(replog, aq, replog->log.last, latest);
     aq->is_muted = is_muted;
 }
 
 /* Returns whether an offered event is from an outdated run of its task. A member that was suspended while the task was
  * changed processes its backlog with the old script, although another member has processed these points meanwhile.
  * Comparing the times first spares most offers the lookup of the state. */
-static bool is_superseded(const struct kap_replog *d, const struct kap_replog_event *ev)
+static bool is_superseded(const struct kap_replog *replog, const struct kap_replog_event *ev)
 {
-    const struct alert_queue *aq = alert_queue_find(d, ev->topic, ev->id);
-    return aq && aq->time_ns >= ev->time_ns && d->io.is_superseded && d->io.is_superseded(d->io.ctx, ev, false);
+    const struct alert_queue *aq = alert_queue_find(replog, ev->topic, ev->id);
+    return aq && aq->time_ns >= ev->time_ns && replog->io.is_superseded &&
+           replog->io.is_superseded(replog->io.ctx, ev, false);
 }
 
-void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r)
+void lead_on_offer(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     const uint64_t serial = get_number(r);
     struct kap_replog_event ev;
@@ -687,28 +694,28 @@ void lead_on_offer(struct kap_replog *d, struct peer *from, struct reader *r)
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
     ev.note = get_text(r);
-    if (r->bad || d->view.role != ROLE_LEADER || report.output_id.n == 0)
+    if (r->bad || replog->view.role != ROLE_LEADER || report.output_id.n == 0)
         return;
-    if (view < d->view.leads_from)
+    if (view < replog->view.leads_from)
         /* The offer was sent before this member began to lead. The follower offers all its events again, in their
          * order. */
         return;
-    struct source *s = source_get(d, ev.source);
-    if (source_is_event_old(d, s, &ev, &report) || is_superseded(d, &ev)) {
+    struct source *s = source_get(replog, ev.source);
+    if (source_is_event_old(replog, s, &ev, &report) || is_superseded(replog, &ev)) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         put_number(&b, serial);
         put_key(&b, ev.source);
         link_add_part(from, PART_OFFER_REJECTED, kap_buf_str(&b));
         return;
     }
-    lead_accept(d, s, &ev, &report, from->contact.process, serial);
-    proposals_resolve(d, s);
+    lead_accept(replog, s, &ev, &report, from->contact.process, serial);
+    proposals_resolve(replog, s);
 }
 
-void lead_done(struct kap_replog *d)
+void lead_done(struct kap_replog *replog)
 {
-    kap_free(d->lead.after_commit.v);
-    kap_free(d->lead.after_delivery.v);
-    kap_free(d->lead.backlog.v);
-    kap_free(d->lead.late);
+    kap_free(replog->lead.after_commit.v);
+    kap_free(replog->lead.after_delivery.v);
+    kap_free(replog->lead.backlog.v);
+    kap_free(replog->lead.late);
 }

@@ -44,19 +44,19 @@ enum {
 /* Packets are resent when none was acknowledged for this long, although messages of the peer arrive. */
 #define OVERDUE_NS KAP_S
 
-struct peer *peer_by_id(struct kap_replog *d, struct kap_str id)
+struct peer *peer_by_id(struct kap_replog *replog, struct kap_str id)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        if (kap_str_is(id, d->peers[i].id))
-            return &d->peers[i];
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (kap_str_is(id, replog->peers[i].id))
+            return &replog->peers[i];
     return NULL;
 }
 
-struct peer *peer_by_process(struct kap_replog *d, uint64_t process)
+struct peer *peer_by_process(struct kap_replog *replog, uint64_t process)
 {
-    for (size_t i = 0; i < d->npeers && process; i++)
-        if (d->peers[i].contact.process == process)
-            return &d->peers[i];
+    for (size_t i = 0; i < replog->npeers && process; i++)
+        if (replog->peers[i].contact.process == process)
+            return &replog->peers[i];
     return NULL;
 }
 
@@ -127,50 +127,50 @@ static uint64_t pack_health(struct health_report h)
 
 /* Encodes the header for a peer. `number` is that of the packet which follows, or 0. get_header() is the
  * counterpart. */
-static void put_header(const struct kap_replog *d, const struct peer *p, uint64_t number, struct kap_buf *b)
+static void put_header(const struct kap_replog *replog, const struct peer *p, uint64_t number, struct kap_buf *b)
 {
     kap_buf_addc(b, MESSAGE_DIRECT);
-    put_word(b, d->process);
+    put_word(b, replog->process);
     put_word(b, p->contact.process);
     put_number(b, p->link.stream);
     put_number(b, number);
     put_number(b, p->link.in_stream);
     put_number(b, p->link.in_number);
-    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(d) ? IS_READY_TO_LEAVE : 0) |
-                      (d->log.is_incomplete ? IS_INCOMPLETE : 0) | (d->input.first ? AWAITS_COMMIT : 0) |
-                      (d->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(d) ? IS_RESUBMITTING : 0) |
-                      pack_weight(d->weight.reported) | pack_health(health_make_report(d)));
-    put_number(b, d->view.role);
-    put_number(b, d->view.number);
-    put_word(b, d->view.leader);
-    put_number(b, d->log.last);
-    put_number(b, d->lead.stable_index);
-    put_number(b, d->input.committed_index);
-    put_number(b, d->input.data_seconds);
-    put_signed(b, d->view.role == ROLE_OUTSIDE ? d->input.latest_points_ns : 0);
-    put_number(b, view_size(d));
-    put_number(b, (uint64_t)d->now);
+    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(replog) ? IS_READY_TO_LEAVE : 0) |
+                      (replog->log.is_incomplete ? IS_INCOMPLETE : 0) | (replog->input.first ? AWAITS_COMMIT : 0) |
+                      (replog->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(replog) ? IS_RESUBMITTING : 0) |
+                      pack_weight(replog->weight.reported) | pack_health(health_make_report(replog)));
+    put_number(b, replog->view.role);
+    put_number(b, replog->view.number);
+    put_word(b, replog->view.leader);
+    put_number(b, replog->log.last);
+    put_number(b, replog->lead.stable_index);
+    put_number(b, replog->input.committed_index);
+    put_number(b, replog->input.data_seconds);
+    put_signed(b, replog->view.role == ROLE_OUTSIDE ? replog->input.points_position : 0);
+    put_number(b, view_size(replog));
+    put_number(b, (uint64_t)replog->now);
     put_number(b, p->contact.clock);
-    relay_put_reached(d, b);
+    relay_put_reached(replog, b);
 }
 
 /* Sends one message, which is only a header if `packet` is NULL. With `was_sent` it goes only through a relay. */
-static void transmit_message(struct kap_replog *d, struct peer *p, const struct packet *packet, bool was_sent)
+static void transmit_message(struct kap_replog *replog, struct peer *p, const struct packet *packet, bool was_sent)
 {
-    kap_buf_reset(&d->message_scratch);
-    put_header(d, p, packet ? packet->number : 0, &d->message_scratch);
+    kap_buf_reset(&replog->message_scratch);
+    put_header(replog, p, packet ? packet->number : 0, &replog->message_scratch);
     if (packet)
-        kap_buf_addn(&d->message_scratch, packet->bytes, packet->n);
-    p->link.sent_at = d->now;
+        kap_buf_addn(&replog->message_scratch, packet->bytes, packet->n);
+    p->link.sent_at = replog->now;
     if (packet)
-        p->link.packet_sent_at = d->now;
+        p->link.packet_sent_at = replog->now;
     p->link.is_header_due = false;
-    relay_send(d, p, kap_buf_str(&d->message_scratch), was_sent);
+    relay_send(replog, p, kap_buf_str(&replog->message_scratch), was_sent);
 }
 
-static void transmit(struct kap_replog *d, struct peer *p, const struct packet *packet)
+static void transmit(struct kap_replog *replog, struct peer *p, const struct packet *packet)
 {
-    transmit_message(d, p, packet, false);
+    transmit_message(replog, p, packet, false);
 }
 
 /* Returns when the connection counts as stalled if no acknowledgement arrives, or INT64_MAX if none is awaited. */
@@ -183,43 +183,43 @@ static int64_t stalls_at(const struct peer *p)
 
 /* Sends the oldest unacknowledged packets through a third member. A TCP connection that loses data stalls until the
  * system has sent them again. */
-static void resend_by_relay(struct kap_replog *d, struct peer *p)
+static void resend_by_relay(struct kap_replog *replog, struct peer *p)
 {
     size_t bytes = 0;
-    relay_note_stall(d, p);
+    relay_note_stall(replog, p);
     for (const struct packet *packet = p->link.first; packet != p->link.unsent && bytes < PACKET_BYTES;
          packet = packet->next) {
-        transmit_message(d, p, packet, true);
+        transmit_message(replog, p, packet, true);
         bytes += packet->n;
     }
 }
 
 /* Sends all packets again that were sent and are not acknowledged. */
-static void resend_packets(struct kap_replog *d, struct peer *p)
+static void resend_packets(struct kap_replog *replog, struct peer *p)
 {
-    p->link.resent_at = d->now;
-    const struct packet *first = has_rule(d, KAP_REPLOG_RESEND) ? p->link.first : p->link.unsent;
+    p->link.resent_at = replog->now;
+    const struct packet *first = has_rule(replog, KAP_REPLOG_RESEND) ? p->link.first : p->link.unsent;
     for (const struct packet *packet = first; packet != p->link.unsent; packet = packet->next)
-        transmit(d, p, packet);
+        transmit(replog, p, packet);
 }
 
 /* Sends a peer the new packets that fit into the window, or a bare header if one is due. Packets wait until the peer's
  * process is known. */
-static void flush_peer(struct kap_replog *d, struct peer *p)
+static void flush_peer(struct kap_replog *replog, struct peer *p)
 {
     struct link *l = &p->link;
     if (l->out.n && p->contact.process)
         seal_packet(l);
     if (!l->in_flight_bytes)
-        l->resent_at = d->now;
+        l->resent_at = replog->now;
     while (l->unsent && p->contact.process && l->in_flight_bytes < WINDOW_BYTES) {
         const struct packet *packet = l->unsent;
         l->unsent = packet->next;
         l->in_flight_bytes += packet->n;
-        transmit(d, p, packet);
+        transmit(replog, p, packet);
     }
     if (l->is_header_due)
-        transmit(d, p, NULL);
+        transmit(replog, p, NULL);
 }
 
 void link_schedule_header(struct peer *p)
@@ -227,33 +227,34 @@ void link_schedule_header(struct peer *p)
     p->link.is_header_due = true;
 }
 
-void link_flush(struct kap_replog *d)
+void link_flush(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].is_listed)
-            flush_peer(d, &d->peers[i]);
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (replog->peers[i].is_listed)
+            flush_peer(replog, &replog->peers[i]);
 }
 
 /* Returns the longest time between two messages to a peer. It is shorter while this member is in no view, misses the
  * peer, or may be cut off. It will soon continue alone then, so a restored connection must not have to wait for a
  * normal heartbeat. */
-static int64_t heartbeat_interval(const struct kap_replog *d, const struct peer *p)
+static int64_t heartbeat_interval(const struct kap_replog *replog, const struct peer *p)
 {
-    const bool may_continue_alone = d->input.isolated_since && view_has(d, p->contact.process);
-    return d->view.role == ROLE_OUTSIDE || view_is_peer_missing(d, p) || may_continue_alone ? KAP_FAST_HEARTBEAT_NS
-                                                                                            : KAP_HEARTBEAT_NS;
+    const bool may_continue_alone = replog->input.isolated_since && view_has(replog, p->contact.process);
+    return replog->view.role == ROLE_OUTSIDE || view_is_peer_missing(replog, p) || may_continue_alone
+               ? KAP_FAST_HEARTBEAT_NS
+               : KAP_HEARTBEAT_NS;
 }
 
-void link_tick(struct kap_replog *d)
+void link_tick(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++) {
-        struct peer *p = &d->peers[i];
-        if (p->link.in_flight_bytes && d->now - p->link.resent_at >= KAP_MAX(p->contact.last_rtt_ns, OVERDUE_NS) &&
+    for (size_t i = 0; i < replog->npeers; i++) {
+        struct peer *p = &replog->peers[i];
+        if (p->link.in_flight_bytes && replog->now - p->link.resent_at >= KAP_MAX(p->contact.last_rtt_ns, OVERDUE_NS) &&
             p->contact.received_at > p->link.resent_at)
-            resend_packets(d, p);
-        else if (d->now >= stalls_at(p))
-            resend_by_relay(d, p);
-        if (d->now - p->link.sent_at >= heartbeat_interval(d, p))
+            resend_packets(replog, p);
+        else if (replog->now >= stalls_at(p))
+            resend_by_relay(replog, p);
+        if (replog->now - p->link.sent_at >= heartbeat_interval(replog, p))
             p->link.is_header_due = true;
     }
 }
@@ -269,25 +270,25 @@ bool link_has_capacity(const struct peer *p)
     return p->link.unacked_bytes < WINDOW_BYTES;
 }
 
-bool link_is_busy(const struct kap_replog *d)
+bool link_is_busy(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
-        if (p->is_listed && p->contact.process && d->now - p->contact.received_at < KAP_S &&
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
+        if (p->is_listed && p->contact.process && replog->now - p->contact.received_at < KAP_S &&
             (p->link.first || p->link.out.n))
             return true;
     }
     return false;
 }
 
-int64_t link_deadline(const struct kap_replog *d)
+int64_t link_deadline(const struct kap_replog *replog)
 {
     int64_t at = INT64_MAX;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
         if (p->is_listed)
-            at = KAP_MIN(at,
-                         has_to_send(p) ? d->now : KAP_MIN(p->link.sent_at + heartbeat_interval(d, p), stalls_at(p)));
+            at = KAP_MIN(at, has_to_send(p) ? replog->now
+                                            : KAP_MIN(p->link.sent_at + heartbeat_interval(replog, p), stalls_at(p)));
     }
     return at;
 }
@@ -325,7 +326,7 @@ static bool get_header(struct reader *r, struct header *h)
     h->stable = get_number(r);
     h->committed = get_number(r);
     h->status.data_seconds = get_number(r);
-    h->status.latest_points_ns = get_signed(r);
+    h->status.points_position = get_signed(r);
     h->status.weight = (struct weight){ h->flags >> WEIGHT_SHIFT, h->flags & HAS_WEIGHT, h->flags & WEIGHT_IS_LONG };
     h->status.health = (struct health_report){ h->flags & HAS_HEALTH, h->flags >> IMPAIRMENTS_SHIFT & IMPAIRMENTS_MASK,
                                                h->flags >> RISKS_SHIFT & IMPAIRMENTS_MASK };
@@ -341,7 +342,7 @@ static bool get_header(struct reader *r, struct header *h)
 }
 
 /* Drops the packets that a header acknowledges, and resends the others if it shows that some were lost. */
-static void apply_acknowledgement(struct kap_replog *d, struct peer *p, const struct header *h)
+static void apply_acknowledgement(struct kap_replog *replog, struct peer *p, const struct header *h)
 {
     struct link *l = &p->link;
     if (h->in_stream != l->stream)
@@ -350,14 +351,14 @@ static void apply_acknowledgement(struct kap_replog *d, struct peer *p, const st
     while (l->first != l->unsent && l->first->number <= h->in_number)
         drop_packet(l);
     if (has_progress)
-        l->resent_at = d->now;
+        l->resent_at = replog->now;
     /* The peer has received a header that we sent after the packets, so these were lost, as when a connection is
      * replaced. */
     const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS;
     const bool has_gap = !has_progress && h->flags & HAS_GAP &&
-                         d->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
+                         replog->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
     if (l->in_flight_bytes && (has_later_message || has_gap))
-        resend_packets(d, p);
+        resend_packets(replog, p);
 }
 
 /* Returns whether the message has the next packet of the peer's stream, and counts it as received if so. Schedules an
@@ -376,17 +377,17 @@ static bool accept_packet(struct link *l, const struct header *h)
     return true;
 }
 
-static void read_parts(struct kap_replog *d, struct peer *p, struct reader *r)
+static void read_parts(struct kap_replog *replog, struct peer *p, struct reader *r)
 {
     const uint64_t process = p->contact.process;
     while (r->in.n && !r->bad && p->contact.process == process) {
         const struct kap_str part = get_bytes(r, 1);
         const struct kap_str bytes = get_text(r);
         if (!r->bad)
-            replog_dispatch_part(d, p, (enum part)part.p[0], bytes);
+            replog_dispatch_part(replog, p, (enum part)part.p[0], bytes);
     }
     if (r->bad)
-        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message ends too early");
+        replog_send_notice(replog, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message ends too early");
 }
 
 /* Resets the link and all state about a peer when it has restarted, or is in contact for the first time. */
@@ -407,60 +408,61 @@ static void reset_for_process(struct peer *p, uint64_t process)
     p->link.is_header_due = true;
 }
 
-static void note_received(struct kap_replog *d, struct peer *p, const struct header *h, bool direct)
+static void note_received(struct kap_replog *replog, struct peer *p, const struct header *h, bool direct)
 {
     /* Respond at once after a silence. The peer may be about to continue alone, and must not have to wait for a
      * heartbeat. */
-    p->link.is_header_due |= d->now - p->contact.received_at >= KAP_SILENCE_NS;
-    p->contact.received_at = d->now;
+    p->link.is_header_due |= replog->now - p->contact.received_at >= KAP_SILENCE_NS;
+    p->contact.received_at = replog->now;
     if (direct)
-        p->contact.direct_at = d->now;
+        p->contact.direct_at = replog->now;
     p->contact.clock = KAP_MAX(p->contact.clock, h->clock);
 }
 
 /* Applies the status, the echo and the acknowledgement in a header that is addressed to our current process. */
-static void note_status(struct kap_replog *d, struct peer *p, const struct header *h)
+static void note_status(struct kap_replog *replog, struct peer *p, const struct header *h)
 {
     p->contact.status = h->status;
-    if (h->echo && (int64_t)h->echo <= d->now) {
-        p->contact.last_rtt_ns = d->now - (int64_t)h->echo;
+    if (h->echo && (int64_t)h->echo <= replog->now) {
+        p->contact.last_rtt_ns = replog->now - (int64_t)h->echo;
         p->contact.min_rtt_ns = p->contact.min_rtt_ns ? KAP_MIN(p->contact.min_rtt_ns, p->contact.last_rtt_ns)
                                                       : p->contact.last_rtt_ns;
     }
     p->contact.has_left_cleanly &= h->status.role == ROLE_OUTSIDE;
-    const bool is_with_us = h->status.leader == d->view.leader && h->status.role != ROLE_OUTSIDE;
+    const bool is_with_us = h->status.leader == replog->view.leader && h->status.role != ROLE_OUTSIDE;
     /* An echo extends the lease only if the peer follows our leader or is joining us. A joining member goes nowhere
      * else as long as it receives our messages. */
     if (is_with_us || p->join.admission_index || sync_receives_log(p))
-        p->contact.echoed_at = KAP_MAX(p->contact.echoed_at, KAP_MIN((int64_t)h->echo, d->now));
-    if (is_with_us && h->status.view_number == d->view.number)
-        view_confirm(d, p);
-    apply_acknowledgement(d, p, h);
-    if (d->view.role == ROLE_FOLLOWER && d->view.leader == h->from && h->status.view_number == d->view.number)
-        log_trim(d, h->stable);
+        p->contact.echoed_at = KAP_MAX(p->contact.echoed_at, KAP_MIN((int64_t)h->echo, replog->now));
+    if (is_with_us && h->status.view_number == replog->view.number)
+        view_confirm(replog, p);
+    apply_acknowledgement(replog, p, h);
+    if (replog->view.role == ROLE_FOLLOWER && replog->view.leader == h->from &&
+        h->status.view_number == replog->view.number)
+        log_trim(replog, h->stable);
 }
 
-void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct)
+void link_receive(struct kap_replog *replog, struct peer *p, struct kap_str bytes, bool direct)
 {
     struct reader r = { .in = bytes };
     struct header h = { 0 };
     if (!get_header(&r, &h)) {
-        replog_send_notice(d, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
+        replog_send_notice(replog, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
         return;
     }
     if (h.from == p->contact.former_process)
         return; /* The message is from before the peer's restart. */
     if (h.from != p->contact.process)
         reset_for_process(p, h.from);
-    note_received(d, p, &h, direct);
-    relay_get_reached(d, p, &r);
-    if (h.to != d->process) {
+    note_received(replog, p, &h, direct);
+    relay_get_reached(replog, p, &r);
+    if (h.to != replog->process) {
         /* The peer knows an earlier process of this member, or none. Our header gives it the current one. */
         p->link.is_header_due = true;
         return;
     }
-    note_status(d, p, &h);
+    note_status(replog, p, &h);
     if (h.number && accept_packet(&p->link, &h))
-        read_parts(d, p, &r);
-    input_note_status(d, p, h.committed);
+        read_parts(replog, p, &r);
+    input_note_status(replog, p, h.committed);
 }

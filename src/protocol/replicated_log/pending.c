@@ -13,18 +13,18 @@
 
 #include "base/memory/small_alloc.h"
 
-struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key)
+struct pending_event *pending_find(const struct kap_replog *replog, struct kap_replog_key key)
 {
     struct pending_event *e;
-    for (size_t at = 0; (e = kap_table_match(&d->pending.by_key, key.lo, &at));)
+    for (size_t at = 0; (e = kap_table_match(&replog->pending.by_key, key.lo, &at));)
         if (e->ev.key.lo == key.lo && e->ev.key.hi == key.hi)
             return e;
     return NULL;
 }
 
-struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler)
+struct pending_delivery *delivery_find(const struct kap_replog *replog, struct kap_replog_key key, const char *handler)
 {
-    struct pending_event *e = pending_find(d, key);
+    struct pending_event *e = pending_find(replog, key);
     for (size_t i = 0; e && i < e->ndeliveries; i++)
         if (e->deliveries[i].handler == handler)
             return &e->deliveries[i];
@@ -80,21 +80,22 @@ static void dequeue_delivery(struct alert_queue *aq, struct pending_delivery *de
         queue->last = at;
 }
 
-static void release_decoded(struct kap_replog *d, struct pending_event *e)
+static void release_decoded(struct kap_replog *replog, struct pending_event *e)
 {
     if (e->ev.decoded)
-        d->io.release(d->io.ctx, e->ev.decoded);
+        replog->io.release(replog->io.ctx, e->ev.decoded);
     e->ev.decoded = NULL;
 }
 
-struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+struct pending_event *pending_new(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers)
 {
-    if (nhandlers > 0 && !pending_find(d, ev->key))
-        return pending_add(d, aq ? aq : alert_queue_get(d, ev->topic, ev->id), ev, report, index, handlers, nhandlers);
+    if (nhandlers > 0 && !pending_find(replog, ev->key))
+        return pending_add(replog, aq ? aq : alert_queue_get(replog, ev->topic, ev->id), ev, report, index, handlers,
+                           nhandlers);
     if (ev->decoded)
-        d->io.release(d->io.ctx, ev->decoded);
+        replog->io.release(replog->io.ctx, ev->decoded);
     return NULL;
 }
 
@@ -104,81 +105,83 @@ static size_t event_size(size_t nhandlers, struct kap_str encoded)
     return sizeof(struct pending_event) + nhandlers * sizeof(struct pending_delivery) + encoded.n;
 }
 
-struct pending_event *pending_add(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+struct pending_event *pending_add(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers)
 {
     if (nhandlers == 0) {
         if (ev->decoded)
-            d->io.release(d->io.ctx, ev->decoded);
+            replog->io.release(replog->io.ctx, ev->decoded);
         return NULL;
     }
-    struct pending_event *e = kap_free_list_take(&d->pending.free_list, event_size(nhandlers, ev->encoded));
+    struct pending_event *e = kap_free_list_take(&replog->pending.free_list, event_size(nhandlers, ev->encoded));
     char *encoded = (char *)&e->deliveries[nhandlers];
     *e = (struct pending_event){ .ev = *ev,
                                  .index = index,
                                  .report = *report,
-                                 .accepted_at = d->now,
+                                 .accepted_at = replog->now,
                                  .ndeliveries = nhandlers,
                                  .nremaining = nhandlers };
     e->ev.index = index;
     e->ev.note = KAP_STR("");
     memcpy(encoded, ev->encoded.p, ev->encoded.n);
     e->ev.encoded = kap_strn(encoded, ev->encoded.n);
-    if (ev->decoded && d->io.set_previous)
-        d->io.set_previous(d->io.ctx, ev, encoded);
+    if (ev->decoded && replog->io.set_previous)
+        replog->io.set_previous(replog->io.ctx, ev, encoded);
     e->alert_queue = aq;
     e->ev.topic = alert_queue_topic(e->alert_queue);
     e->ev.id = alert_queue_id(e->alert_queue);
-    if (d->view.role != ROLE_LEADER || d->pending.ndecoded >= DECODED_MAX)
-        release_decoded(d, e);
-    d->pending.ndecoded += e->ev.decoded != NULL;
+    if (replog->view.role != ROLE_LEADER || replog->pending.ndecoded >= DECODED_MAX)
+        release_decoded(replog, e);
+    replog->pending.ndecoded += e->ev.decoded != NULL;
     for (size_t i = 0; i < nhandlers; i++) {
-        e->deliveries[i] = (struct pending_delivery){ .event = e, .handler = handlers[i], .waiting_since = d->now };
+        e->deliveries[i] = (struct pending_delivery){ .event = e,
+                                                      .handler = handlers[i],
+                                                      .waiting_since = replog->now };
         enqueue_delivery(e->alert_queue, &e->deliveries[i]);
     }
     e->alert_queue->queues->npending++;
-    e->prev = d->pending.newest;
-    *(d->pending.newest ? &d->pending.newest->next : &d->pending.oldest) = e;
-    d->pending.newest = e;
-    if (!d->pending.unstored)
-        d->pending.unstored = e;
-    d->pending.nunstored++;
-    kap_table_add(&d->pending.by_key, e->ev.key.lo, e);
-    d->stats.pending++;
-    d->stats.pending_bytes += ev->encoded.n;
+    e->prev = replog->pending.newest;
+    *(replog->pending.newest ? &replog->pending.newest->next : &replog->pending.oldest) = e;
+    replog->pending.newest = e;
+    if (!replog->pending.unstored)
+        replog->pending.unstored = e;
+    replog->pending.nunstored++;
+    kap_table_add(&replog->pending.by_key, e->ev.key.lo, e);
+    replog->stats.pending++;
+    replog->stats.pending_bytes += ev->encoded.n;
     return e;
 }
 
-bool pending_decode(struct kap_replog *d, struct pending_event *e)
+bool pending_decode(struct kap_replog *replog, struct pending_event *e)
 {
     if (!e->ev.decoded) {
-        e->ev.decoded = d->io.decode(d->io.ctx, &e->ev);
-        d->pending.ndecoded += e->ev.decoded != NULL;
+        e->ev.decoded = replog->io.decode(replog->io.ctx, &e->ev);
+        replog->pending.ndecoded += e->ev.decoded != NULL;
     }
     return e->ev.decoded != NULL;
 }
 
-void delivery_start(struct kap_replog *d, struct pending_delivery *delivery, uint64_t peer_process)
+void delivery_start(struct kap_replog *replog, struct pending_delivery *delivery, uint64_t peer_process)
 {
     delivery->state = DELIVERY_IN_PROGRESS;
     delivery->peer_process = peer_process;
-    d->pending.nin_progress++;
+    replog->pending.nin_progress++;
 }
 
-void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery)
+void delivery_stop(struct kap_replog *replog, struct pending_delivery *delivery)
 {
     delivery->state = DELIVERY_WAITING;
-    d->pending.nin_progress--;
+    replog->pending.nin_progress--;
 }
 
-void pending_mark_stored(struct kap_replog *d, struct pending_event *e)
+void pending_mark_stored(struct kap_replog *replog, struct pending_event *e)
 {
-    d->pending.nunstored -= !e->is_stored;
+    replog->pending.nunstored -= !e->is_stored;
     e->is_stored = true;
 }
 
-void pending_free(struct kap_replog *d, struct pending_event *e)
+void pending_free(struct kap_replog *replog, struct pending_event *e)
 {
     struct alert_queue *aq = e->alert_queue;
     for (size_t i = 0; i < e->ndeliveries; i++)
@@ -188,42 +191,42 @@ void pending_free(struct kap_replog *d, struct pending_event *e)
         kap_small_free(aq->queues);
         aq->queues = NULL;
     }
-    if (d->pending.unstored == e)
-        d->pending.unstored = e->next;
-    d->pending.nunstored -= !e->is_stored;
-    sync_skip(d, e);
-    *(e->prev ? &e->prev->next : &d->pending.oldest) = e->next;
-    *(e->next ? &e->next->prev : &d->pending.newest) = e->prev;
-    kap_table_remove(&d->pending.by_key, e->ev.key.lo, e);
-    d->stats.pending--;
-    d->stats.pending_bytes -= e->ev.encoded.n;
-    d->pending.ndecoded -= e->ev.decoded != NULL;
-    release_decoded(d, e);
-    kap_free_list_give(&d->pending.free_list, e, event_size(e->ndeliveries, e->ev.encoded));
+    if (replog->pending.unstored == e)
+        replog->pending.unstored = e->next;
+    replog->pending.nunstored -= !e->is_stored;
+    sync_skip(replog, e);
+    *(e->prev ? &e->prev->next : &replog->pending.oldest) = e->next;
+    *(e->next ? &e->next->prev : &replog->pending.newest) = e->prev;
+    kap_table_remove(&replog->pending.by_key, e->ev.key.lo, e);
+    replog->stats.pending--;
+    replog->stats.pending_bytes -= e->ev.encoded.n;
+    replog->pending.ndecoded -= e->ev.decoded != NULL;
+    release_decoded(replog, e);
+    kap_free_list_give(&replog->pending.free_list, e, event_size(e->ndeliveries, e->ev.encoded));
 }
 
-void pending_drop(struct kap_replog *d, struct pending_event *e)
+void pending_drop(struct kap_replog *replog, struct pending_event *e)
 {
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_DROP, .key = e->ev.key, .is_marked = true };
     if (e->is_stored)
-        d->io.store(d->io.ctx, &op);
-    pending_free(d, e);
+        replog->io.store(replog->io.ctx, &op);
+    pending_free(replog, e);
 }
 
 /* Returns the delay before changed states are stored. It is longer on a follower, as the leader has the same states and
  * stores them sooner. */
-static int64_t save_every_ns(const struct kap_replog *d)
+static int64_t save_every_ns(const struct kap_replog *replog)
 {
-    return d->view.role == ROLE_FOLLOWER ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
+    return replog->view.role == ROLE_FOLLOWER ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
 }
 
-static void schedule_save(struct kap_replog *d)
+static void schedule_save(struct kap_replog *replog)
 {
-    if (d->pending.save_at == INT64_MAX && d->config.persist_states)
-        d->pending.save_at = d->now + save_every_ns(d);
+    if (replog->pending.save_at == INT64_MAX && replog->config.persist_states)
+        replog->pending.save_at = replog->now + save_every_ns(replog);
 }
 
-void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const char *handler, uint64_t index,
+void pending_end_delivery(struct kap_replog *replog, struct pending_event *e, const char *handler, uint64_t index,
                           enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
     struct pending_delivery *delivery = NULL;
@@ -233,27 +236,27 @@ void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const c
     if (!delivery)
         return;
     if (delivery->state == DELIVERY_IN_PROGRESS)
-        d->pending.nin_progress--;
+        replog->pending.nin_progress--;
     if (verdict != KAP_DELIVERY_DROPPED)
-        retraction_note_sent(d, delivery);
+        retraction_note_sent(replog, delivery);
     dequeue_delivery(e->alert_queue, delivery);
     delivery->state = DELIVERY_DONE;
-    const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].first_index : 0;
+    const uint64_t view_from = replog->log.nterms ? replog->log.terms[replog->log.nterms - 1].first_index : 0;
     e->alert_queue->was_sent_before_view = delivery->was_sent_before_view &&
                                            (e->alert_queue->was_sent_before_view ||
                                             e->alert_queue->delivered_index < view_from);
     e->alert_queue->delivered_index = index;
     /* This side of a partition has delivered an event from an earlier view. Raise the index of the state, because after
      * a restart only that shows the other side that a delivery was made here. */
-    if (d->view.role == ROLE_LEADER && e->alert_queue->index < view_from && !e->alert_queue->was_sent_before_view &&
-        view_has_missing_peers(d)) {
+    if (replog->view.role == ROLE_LEADER && e->alert_queue->index < view_from &&
+        !e->alert_queue->was_sent_before_view && view_has_missing_peers(replog)) {
         e->alert_queue->index = index;
-        alert_queue_mark_dirty(d, e->alert_queue);
+        alert_queue_mark_dirty(replog, e->alert_queue);
     }
-    schedule_save(d);
-    if (d->io.delivery_ended) {
-        d->io.delivery_ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
-        alert_queue_mark_dirty(d, e->alert_queue);
+    schedule_save(replog);
+    if (replog->io.delivery_ended) {
+        replog->io.delivery_ended(replog->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
+        alert_queue_mark_dirty(replog, e->alert_queue);
     }
     if (!e->ev.is_repetition) /* A repetition has a key of its own, but stands for the same event as before. */
         e->alert_queue->delivered_key = (uint32_t)e->ev.key.lo;
@@ -263,9 +266,9 @@ void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const c
     if (--e->nremaining > 0)
         op.kind = KAP_REPLOG_STORE_DONE;
     if (e->is_stored)
-        d->io.store(d->io.ctx, &op);
+        replog->io.store(replog->io.ctx, &op);
     if (e->nremaining == 0)
-        pending_free(d, e);
+        pending_free(replog, e);
 }
 
 /* --- Alert queues --- */
@@ -275,77 +278,77 @@ static uint64_t hash_alert(struct kap_str topic, struct kap_str id)
     return kap_str_hash(id) ^ kap_str_hash(topic) << 1;
 }
 
-static struct alert_queue *find_alert_queue(const struct kap_replog *d, uint64_t hash, struct kap_str topic,
+static struct alert_queue *find_alert_queue(const struct kap_replog *replog, uint64_t hash, struct kap_str topic,
                                             struct kap_str id)
 {
     struct alert_queue *aq;
-    for (size_t at = 0; (aq = kap_table_match(&d->pending.alert_queues, hash, &at));)
+    for (size_t at = 0; (aq = kap_table_match(&replog->pending.alert_queues, hash, &at));)
         if (kap_str_eq(alert_queue_id(aq), id) && kap_str_eq(alert_queue_topic(aq), topic))
             return aq;
     return NULL;
 }
 
-void pending_prefetch(const struct kap_replog *d, const struct kap_replog_event *ev)
+void pending_prefetch(const struct kap_replog *replog, const struct kap_replog_event *ev)
 {
-    kap_table_prefetch(&d->sources.by_key, ev->source.lo);
-    kap_table_prefetch(&d->pending.by_key, ev->key.lo);
-    kap_table_prefetch(&d->pending.alert_queues, hash_alert(ev->topic, ev->id));
+    kap_table_prefetch(&replog->sources.by_key, ev->source.lo);
+    kap_table_prefetch(&replog->pending.by_key, ev->key.lo);
+    kap_table_prefetch(&replog->pending.alert_queues, hash_alert(ev->topic, ev->id));
 }
 
-struct alert_queue *alert_queue_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id)
+struct alert_queue *alert_queue_find(const struct kap_replog *replog, struct kap_str topic, struct kap_str id)
 {
-    return find_alert_queue(d, hash_alert(topic, id), topic, id);
+    return find_alert_queue(replog, hash_alert(topic, id), topic, id);
 }
 
-struct alert_queue *alert_queue_get(struct kap_replog *d, struct kap_str topic, struct kap_str id)
+struct alert_queue *alert_queue_get(struct kap_replog *replog, struct kap_str topic, struct kap_str id)
 {
     const uint64_t hash = hash_alert(topic, id);
-    struct alert_queue *aq = find_alert_queue(d, hash, topic, id);
+    struct alert_queue *aq = find_alert_queue(replog, hash, topic, id);
     if (aq)
         return aq;
     aq = kap_small_alloc(KAP_MAX(sizeof *aq, offsetof(struct alert_queue, id) + id.n));
     *aq = (struct alert_queue){ .topic = kap_sym(topic)->id, .id_n = (uint32_t)id.n };
     memcpy(aq->id, id.p, id.n);
-    kap_table_add(&d->pending.alert_queues, hash, aq);
+    kap_table_add(&replog->pending.alert_queues, hash, aq);
     return aq;
 }
 
-void alert_queue_free(struct kap_replog *d, struct alert_queue *aq)
+void alert_queue_free(struct kap_replog *replog, struct alert_queue *aq)
 {
-    kap_table_remove(&d->pending.alert_queues, hash_alert(alert_queue_topic(aq), alert_queue_id(aq)), aq);
+    kap_table_remove(&replog->pending.alert_queues, hash_alert(alert_queue_topic(aq), alert_queue_id(aq)), aq);
     kap_small_free(aq);
 }
 
-void alert_queues_shrink(struct kap_replog *d)
+void alert_queues_shrink(struct kap_replog *replog)
 {
-    kap_table_fit(&d->pending.alert_queues);
+    kap_table_fit(&replog->pending.alert_queues);
 }
 
-void alert_queue_note_change(struct kap_replog *d, struct alert_queue *aq, uint64_t index,
+void alert_queue_note_change(struct kap_replog *replog, struct alert_queue *aq, uint64_t index,
                              struct latest_event_state latest)
 {
     aq->index = index;
     aq->time_ns = latest.time_ns;
     aq->output_id = latest.output_id;
     aq->is_muted = false;
-    alert_queue_mark_dirty(d, aq);
+    alert_queue_mark_dirty(replog, aq);
 }
 
-void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq)
+void alert_queue_mark_dirty(struct kap_replog *replog, struct alert_queue *aq)
 {
-    if (aq->is_dirty || !d->config.persist_states)
+    if (aq->is_dirty || !replog->config.persist_states)
         return;
     aq->is_dirty = true;
-    KAP_GROW(d->pending.dirty, d->pending.dirty_cap, d->pending.ndirty + 1);
-    d->pending.dirty[d->pending.ndirty++] = aq;
-    schedule_save(d);
+    KAP_GROW(replog->pending.dirty, replog->pending.dirty_cap, replog->pending.ndirty + 1);
+    replog->pending.dirty[replog->pending.ndirty++] = aq;
+    schedule_save(replog);
 }
 
 /* --- Writing to disk --- */
 
 /* Passes an event to the driver for storing, with its remaining handlers. kap_replog_load_event() reads the
  * metadata. */
-static void store_event(struct kap_replog *d, struct pending_event *e)
+static void store_event(struct kap_replog *replog, struct pending_event *e)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
     kap_buf_addc(&meta, META_VERSION);
@@ -365,8 +368,8 @@ static void store_event(struct kap_replog *d, struct pending_event *e)
                                          .blob = e->ev.encoded,
                                          .handlers = handlers,
                                          .nhandlers = n };
-    pending_mark_stored(d, e);
-    d->io.store(d->io.ctx, &op);
+    pending_mark_stored(replog, e);
+    replog->io.store(replog->io.ctx, &op);
     kap_free(handlers);
 }
 
@@ -375,122 +378,126 @@ enum { DIRTY_KEPT = 1024 };
 
 /* Returns the last log entry up to which the disk has all undelivered events. After a restart, the other members send
  * the events that follow it. */
-static uint64_t stored_until(const struct kap_replog *d)
+static uint64_t stored_until(const struct kap_replog *replog)
 {
-    const uint64_t last = d->pending.unstored ? KAP_MIN(d->log.last, d->pending.unstored->index - 1) : d->log.last;
-    return d->log.lacks_from ? KAP_MIN(last, d->log.lacks_from - 1) : last;
+    const uint64_t last = replog->pending.unstored ? KAP_MIN(replog->log.last, replog->pending.unstored->index - 1)
+                                                   : replog->log.last;
+    return replog->log.lacks_from ? KAP_MIN(last, replog->log.lacks_from - 1) : last;
 }
 
-void store_progress(struct kap_replog *d)
+void store_progress(struct kap_replog *replog)
 {
     KAP_AUTO_BUF struct kap_buf progress = { 0 };
-    put_number(&progress, stored_until(d));
-    put_terms(d, &progress);
-    put_number(&progress, d->log.is_incomplete);
-    put_signed(&progress, kap_clock_wall(d->config.clock));
+    put_number(&progress, stored_until(replog));
+    put_terms(replog, &progress);
+    put_number(&progress, replog->log.is_incomplete);
+    put_signed(&progress, kap_clock_wall(replog->config.clock));
     const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_POSITION, .blob = kap_buf_str(&progress) };
-    d->io.store(d->io.ctx, &op);
+    replog->io.store(replog->io.ctx, &op);
 }
 
 /* Returns whether the alert may have pending events that are not on disk. Its state must not be stored before them:
  * after a restart, an alert node does not raise an event again that the stored state contains, so the event would be
  * lost. */
-static bool has_unstored_events(const struct kap_replog *d, const struct alert_queue *aq)
+static bool has_unstored_events(const struct kap_replog *replog, const struct alert_queue *aq)
 {
-    return aq->queues && d->pending.unstored && aq->index >= d->pending.unstored->index;
+    return aq->queues && replog->pending.unstored && aq->index >= replog->pending.unstored->index;
 }
 
 /* Stores the dirty states that need not wait for their events, and then the progress of the log. */
-static void store_states(struct kap_replog *d)
+static void store_states(struct kap_replog *replog)
 {
     size_t nwaiting = 0;
-    for (size_t i = 0; i < d->pending.ndirty; i++) {
-        struct alert_queue *aq = d->pending.dirty[i];
-        if (has_unstored_events(d, aq)) {
-            d->pending.dirty[nwaiting++] = aq;
+    for (size_t i = 0; i < replog->pending.ndirty; i++) {
+        struct alert_queue *aq = replog->pending.dirty[i];
+        if (has_unstored_events(replog, aq)) {
+            replog->pending.dirty[nwaiting++] = aq;
             continue;
         }
         aq->is_dirty = false;
-        kap_buf_reset(&d->scratch);
-        if (!d->io.state_get(d->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &d->scratch))
+        kap_buf_reset(&replog->scratch);
+        if (!replog->io.state_get(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), &replog->scratch))
             continue;
         const struct kap_replog_store op = { .kind = KAP_REPLOG_STORE_STATE,
                                              .topic = alert_queue_topic(aq),
                                              .id = alert_queue_id(aq),
                                              .index = aq->index,
-                                             .blob = kap_buf_str(&d->scratch) };
-        d->io.store(d->io.ctx, &op);
+                                             .blob = kap_buf_str(&replog->scratch) };
+        replog->io.store(replog->io.ctx, &op);
     }
-    d->pending.ndirty = nwaiting;
-    if (nwaiting == 0 && d->pending.dirty_cap > DIRTY_KEPT) {
-        kap_free((void *)KAP_STEAL(d->pending.dirty));
-        d->pending.dirty_cap = 0;
+    replog->pending.ndirty = nwaiting;
+    if (nwaiting == 0 && replog->pending.dirty_cap > DIRTY_KEPT) {
+        kap_free((void *)KAP_STEAL(replog->pending.dirty));
+        replog->pending.dirty_cap = 0;
     }
-    store_progress(d);
-    d->pending.save_at = nwaiting ? d->now + save_every_ns(d) : INT64_MAX;
+    store_progress(replog);
+    replog->pending.save_at = nwaiting ? replog->now + save_every_ns(replog) : INT64_MAX;
 }
 
-void store_through(struct kap_replog *d, const struct pending_event *e)
+void store_through(struct kap_replog *replog, const struct pending_event *e)
 {
-    for (; !e->is_stored && d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
-        if (!d->pending.unstored->is_stored)
-            store_event(d, d->pending.unstored);
+    for (; !e->is_stored && replog->pending.unstored; replog->pending.unstored = replog->pending.unstored->next)
+        if (!replog->pending.unstored->is_stored)
+            store_event(replog, replog->pending.unstored);
 }
 
-void kap_replog_save(struct kap_replog *d)
+void kap_replog_save(struct kap_replog *replog)
 {
-    for (; d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
-        if (!d->pending.unstored->is_stored)
-            store_event(d, d->pending.unstored);
-    store_states(d);
+    for (; replog->pending.unstored; replog->pending.unstored = replog->pending.unstored->next)
+        if (!replog->pending.unstored->is_stored)
+            store_event(replog, replog->pending.unstored);
+    store_states(replog);
 }
 
 /* Returns when an event is due to be stored, which is later if another member has it too. */
-static int64_t store_at(const struct kap_replog *d, const struct pending_event *e)
+static int64_t store_at(const struct kap_replog *replog, const struct pending_event *e)
 {
-    const bool is_shared = d->view.role == ROLE_FOLLOWER ||
-                           (d->view.role == ROLE_LEADER && d->view.n > 1 && e->index <= d->lead.committed_index);
+    const bool is_shared = replog->view.role == ROLE_FOLLOWER ||
+                           (replog->view.role == ROLE_LEADER && replog->view.n > 1 &&
+                            e->index <= replog->lead.committed_index);
     return e->accepted_at + (is_shared ? STORE_SHARED_AFTER_NS : STORE_AFTER_NS);
 }
 
-void store_soon(struct kap_replog *d)
+void store_soon(struct kap_replog *replog)
 {
-    if (d->config.persist_states)
-        d->pending.save_at = d->now;
+    if (replog->config.persist_states)
+        replog->pending.save_at = replog->now;
 }
 
-void store_tick(struct kap_replog *d)
+void store_tick(struct kap_replog *replog)
 {
-    while (d->pending.unstored && (d->pending.unstored->is_stored || d->now >= store_at(d, d->pending.unstored))) {
-        if (!d->pending.unstored->is_stored)
-            store_event(d, d->pending.unstored);
-        d->pending.unstored = d->pending.unstored->next;
+    while (replog->pending.unstored &&
+           (replog->pending.unstored->is_stored || replog->now >= store_at(replog, replog->pending.unstored))) {
+        if (!replog->pending.unstored->is_stored)
+            store_event(replog, replog->pending.unstored);
+        replog->pending.unstored = replog->pending.unstored->next;
     }
-    if (d->pending.save_at <= d->now)
-        store_states(d);
+    if (replog->pending.save_at <= replog->now)
+        store_states(replog);
 }
 
-int64_t store_deadline(const struct kap_replog *d)
+int64_t store_deadline(const struct kap_replog *replog)
 {
-    return KAP_MIN(d->pending.save_at, d->pending.unstored ? store_at(d, d->pending.unstored) : INT64_MAX);
+    return KAP_MIN(replog->pending.save_at,
+                   replog->pending.unstored ? store_at(replog, replog->pending.unstored) : INT64_MAX);
 }
 
 /* --- Setup and cleanup --- */
 
-void pending_init(struct kap_replog *d)
+void pending_init(struct kap_replog *replog)
 {
-    d->pending.save_at = INT64_MAX;
+    replog->pending.save_at = INT64_MAX;
 }
 
-void pending_done(struct kap_replog *d)
+void pending_done(struct kap_replog *replog)
 {
-    while (d->pending.oldest)
-        pending_free(d, d->pending.oldest);
+    while (replog->pending.oldest)
+        pending_free(replog, replog->pending.oldest);
     struct alert_queue *aq;
-    for (size_t i = 0; (aq = kap_table_next(&d->pending.alert_queues, &i));)
+    for (size_t i = 0; (aq = kap_table_next(&replog->pending.alert_queues, &i));)
         kap_small_free(aq);
-    kap_table_done(&d->pending.alert_queues);
-    kap_table_done(&d->pending.by_key);
-    kap_free_list_free(&d->pending.free_list);
-    kap_free((void *)d->pending.dirty);
+    kap_table_done(&replog->pending.alert_queues);
+    kap_table_done(&replog->pending.by_key);
+    kap_free_list_free(&replog->pending.free_list);
+    kap_free((void *)replog->pending.dirty);
 }

@@ -19,7 +19,7 @@
 /* Whose replica supplied the latest accepted event of a source: another follower's, the leader's or ours. */
 enum reporter { BY_ANOTHER, BY_LEADER, BY_THIS_MEMBER };
 
-void proposal_free(struct kap_replog *d, struct proposal *p)
+void proposal_free(struct kap_replog *replog, struct proposal *p)
 {
     struct source *s = p->source;
     if (s->first == p) {
@@ -33,118 +33,120 @@ void proposal_free(struct kap_replog *d, struct proposal *p)
         if (!p->next)
             s->first->last = before;
     }
-    if (d->proposals.unsent == p)
-        d->proposals.unsent = p->newer;
-    *(p->older ? &p->older->newer : &d->proposals.first) = p->newer;
-    *(p->newer ? &p->newer->older : &d->proposals.last) = p->older;
+    if (replog->proposals.unsent == p)
+        replog->proposals.unsent = p->newer;
+    *(p->older ? &p->older->newer : &replog->proposals.first) = p->newer;
+    *(p->newer ? &p->newer->older : &replog->proposals.last) = p->older;
     if (p->ev.decoded)
-        d->io.release(d->io.ctx, p->ev.decoded);
-    d->stats.proposals--;
-    kap_free_list_give(&d->proposals.free_list, p, sizeof *p);
+        replog->io.release(replog->io.ctx, p->ev.decoded);
+    replog->stats.proposals--;
+    kap_free_list_give(&replog->proposals.free_list, p, sizeof *p);
 }
 
 /* Returns whether it is time to offer a proposal. The replica that supplied the source's previous event is likely to
  * supply this one too, so the wait depends on which that was. Waiting only saves messages, and is not needed for
  * correctness. */
-static bool is_offer_due(const struct kap_replog *d, const struct proposal *p)
+static bool is_offer_due(const struct kap_replog *replog, const struct proposal *p)
 {
     const enum reporter reporter = p->source->counter.reporter;
     if (p->report.is_derived)
         return false;
-    if (d->view.is_leaving || reporter == BY_THIS_MEMBER)
+    if (replog->view.is_leaving || reporter == BY_THIS_MEMBER)
         return true;
-    const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, d->config.delay_ns);
+    const int64_t wait_ns = KAP_MIN(reporter == BY_LEADER ? LEADER_LAGS_NS : OFFER_AFTER_NS, replog->config.delay_ns);
     /* Another replica that keeps supplying earlier events is only lagging. Offers would give its member even more
      * work. */
-    if (d->now - d->proposals.matched_at < wait_ns && d->proposals.matched_submitted_at < p->submitted_at + wait_ns)
+    if (replog->now - replog->proposals.matched_at < wait_ns &&
+        replog->proposals.matched_submitted_at < p->submitted_at + wait_ns)
         return false;
-    return d->now - p->submitted_at >= wait_ns;
+    return replog->now - p->submitted_at >= wait_ns;
 }
 
-static void send_offer(struct kap_replog *d, struct proposal *p)
+static void send_offer(struct kap_replog *replog, struct proposal *p)
 {
-    p->serial = ++d->proposals.serial;
-    kap_buf_reset(&d->scratch);
-    d->io.encode(d->io.ctx, &p->ev, &d->scratch);
+    p->serial = ++replog->proposals.serial;
+    kap_buf_reset(&replog->scratch);
+    replog->io.encode(replog->io.ctx, &p->ev, &replog->scratch);
     struct kap_replog_event ev = p->ev;
-    ev.encoded = kap_buf_str(&d->scratch);
+    ev.encoded = kap_buf_str(&replog->scratch);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, p->serial);
     put_event(&b, &ev, &p->report);
-    put_number(&b, d->view.number);
+    put_number(&b, replog->view.number);
     put_text(&b, ev.note);
-    link_add_part(view_leader(d), PART_OFFER, kap_buf_str(&b));
-    d->stats.offered++;
+    link_add_part(view_leader(replog), PART_OFFER, kap_buf_str(&b));
+    replog->stats.offered++;
 }
 
 /* Offers the unsent proposals up to `last`, or all if it is NULL. They go in the order in which they were raised,
  * because several sources may share an event ID. Derived events are skipped, as the leader makes them itself. */
-static void offer_through(struct kap_replog *d, const struct proposal *last)
+static void offer_through(struct kap_replog *replog, const struct proposal *last)
 {
-    for (struct proposal *p; (p = d->proposals.unsent) && view_leader(d);) {
-        d->proposals.unsent = p->newer;
+    for (struct proposal *p; (p = replog->proposals.unsent) && view_leader(replog);) {
+        replog->proposals.unsent = p->newer;
         if (!p->report.is_derived)
-            send_offer(d, p);
+            send_offer(replog, p);
         if (p == last)
             return;
     }
 }
 
-static void accept_proposal(struct kap_replog *d, struct proposal *p)
+static void accept_proposal(struct kap_replog *replog, struct proposal *p)
 {
     struct kap_replog_event ev = p->ev;
     const struct event_report report = p->report;
     struct source *s = p->source;
     p->ev.decoded = NULL;
-    proposal_free(d, p);
-    lead_accept(d, s, &ev, &report, 0, 0);
+    proposal_free(replog, p);
+    lead_accept(replog, s, &ev, &report, 0, 0);
 }
 
 /* Returns whether the log already has the event or a later one. The level counts only for a source's first proposal:
  * while an earlier event is undecided, only the output ID can show that. */
-static bool is_old(const struct kap_replog *d, const struct proposal *p)
+static bool is_old(const struct kap_replog *replog, const struct proposal *p)
 {
     const struct source *s = p->source;
-    return p == s->first ? source_is_event_old(d, s, &p->ev, &p->report) : record_has_event(&s->record, &p->report);
+    return p == s->first ? source_is_event_old(replog, s, &p->ev, &p->report)
+                         : record_has_event(&s->record, &p->report);
 }
 
 /* Drops a proposal that is old or retracted, accepts it if this member leads, or offers it if it is due. Returns true
  * if the proposal was freed, and false if it stays. */
-static bool resolve_proposal(struct kap_replog *d, struct proposal *p)
+static bool resolve_proposal(struct kap_replog *replog, struct proposal *p)
 {
-    const bool is_known = is_old(d, p);
-    if (is_known || retraction_covers_proposal(d, &p->ev)) {
+    const bool is_known = is_old(replog, p);
+    if (is_known || retraction_covers_proposal(replog, &p->ev)) {
         if (!is_known)
-            retracted_events_keep_proposal(d, p);
-        d->stats.old++;
-        proposal_free(d, p);
-    } else if (d->view.role == ROLE_LEADER) {
-        accept_proposal(d, p);
+            retracted_events_keep_proposal(replog, p);
+        replog->stats.old++;
+        proposal_free(replog, p);
+    } else if (replog->view.role == ROLE_LEADER) {
+        accept_proposal(replog, p);
     } else {
-        if (!p->serial && is_offer_due(d, p))
-            offer_through(d, p);
+        if (!p->serial && is_offer_due(replog, p))
+            offer_through(replog, p);
         return false;
     }
     return true;
 }
 
-void proposals_resolve(struct kap_replog *d, struct source *s)
+void proposals_resolve(struct kap_replog *replog, struct source *s)
 {
-    while (s->first && resolve_proposal(d, s->first))
+    while (s->first && resolve_proposal(replog, s->first))
         continue;
 }
 
-void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
+void proposal_new(struct kap_replog *replog, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report)
 {
-    if (!s->first && d->view.role == ROLE_LEADER && !source_is_event_old(d, s, ev, report)) {
+    if (!s->first && replog->view.role == ROLE_LEADER && !source_is_event_old(replog, s, ev, report)) {
         struct kap_replog_event accepted = *ev;
-        lead_accept(d, s, &accepted, report, 0, 0);
+        lead_accept(replog, s, &accepted, report, 0, 0);
         return;
     }
-    struct proposal *p = kap_free_list_take(&d->proposals.free_list, sizeof *p);
+    struct proposal *p = kap_free_list_take(&replog->proposals.free_list, sizeof *p);
     *p = (struct proposal){
-        .source = s, .ev = *ev, .report = *report, .submitted_at = d->now, .older = d->proposals.last
+        .source = s, .ev = *ev, .report = *report, .submitted_at = replog->now, .older = replog->proposals.last
     };
     p->ev.key = event_key(ev);
     if (s->first)
@@ -152,51 +154,52 @@ void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replo
     else
         s->first = p;
     s->first->last = p;
-    *(d->proposals.last ? &d->proposals.last->newer : &d->proposals.first) = p;
-    d->proposals.last = p;
-    if (!d->proposals.unsent)
-        d->proposals.unsent = p;
-    d->stats.proposals++;
-    (void)resolve_proposal(d, p);
+    *(replog->proposals.last ? &replog->proposals.last->newer : &replog->proposals.first) = p;
+    replog->proposals.last = p;
+    if (!replog->proposals.unsent)
+        replog->proposals.unsent = p;
+    replog->stats.proposals++;
+    (void)resolve_proposal(replog, p);
 }
 
-void proposals_flush(struct kap_replog *d)
+void proposals_flush(struct kap_replog *replog)
 {
-    d->proposals.check_at = d->now;
-    proposals_tick(d);
-    offer_through(d, NULL);
+    replog->proposals.check_at = replog->now;
+    proposals_tick(replog);
+    offer_through(replog, NULL);
 }
 
-void proposals_offer_again(struct kap_replog *d)
+void proposals_offer_again(struct kap_replog *replog)
 {
-    for (struct proposal *p = d->proposals.first; p; p = p->newer)
+    for (struct proposal *p = replog->proposals.first; p; p = p->newer)
         p->serial = 0;
-    d->proposals.unsent = d->proposals.first;
-    proposals_flush(d);
+    replog->proposals.unsent = replog->proposals.first;
+    proposals_flush(replog);
 }
 
-void proposals_tick(struct kap_replog *d)
+void proposals_tick(struct kap_replog *replog)
 {
-    if (d->now < d->proposals.check_at || !d->proposals.first)
+    if (replog->now < replog->proposals.check_at || !replog->proposals.first)
         return;
-    d->proposals.check_at = d->now + OFFER_AFTER_NS;
-    for (struct proposal *p = d->proposals.first, *next; p; p = next) {
+    replog->proposals.check_at = replog->now + OFFER_AFTER_NS;
+    for (struct proposal *p = replog->proposals.first, *next; p; p = next) {
         next = p->newer;
-        (void)resolve_proposal(d, p);
+        (void)resolve_proposal(replog, p);
     }
 }
 
-int64_t proposals_deadline(const struct kap_replog *d)
+int64_t proposals_deadline(const struct kap_replog *replog)
 {
-    return d->proposals.first ? KAP_MAX(d->proposals.check_at, d->proposals.first->submitted_at + OFFER_AFTER_NS)
-                              : INT64_MAX;
+    return replog->proposals.first
+               ? KAP_MAX(replog->proposals.check_at, replog->proposals.first->submitted_at + OFFER_AFTER_NS)
+               : INT64_MAX;
 }
 
-void proposals_remove_offered(struct kap_replog *d, const struct source *s, uint64_t serial)
+void proposals_remove_offered(struct kap_replog *replog, const struct source *s, uint64_t serial)
 {
     for (struct proposal *p = s->first; p; p = p->next)
         if (p->serial == serial) {
-            proposal_free(d, p);
+            proposal_free(replog, p);
             return;
         }
 }
@@ -207,19 +210,19 @@ static bool is_same_event(const struct event_report *a, const struct event_repor
            a->message_ns == b->message_ns && a->level == b->level;
 }
 
-void *proposals_take(struct kap_replog *d, struct source *s, const struct event_report *report, uint64_t from)
+void *proposals_take(struct kap_replog *replog, struct source *s, const struct event_report *report, uint64_t from)
 {
     struct proposal *p = s->first;
-    s->counter.reporter = !from ? BY_LEADER : from == d->process ? BY_THIS_MEMBER : BY_ANOTHER;
+    s->counter.reporter = !from ? BY_LEADER : from == replog->process ? BY_THIS_MEMBER : BY_ANOTHER;
     while (p && !is_same_event(&p->report, report))
         p = p->next;
     if (!p)
         return NULL;
     if (!p->serial) {
-        d->proposals.matched_at = d->now;
-        d->proposals.matched_submitted_at = p->submitted_at;
+        replog->proposals.matched_at = replog->now;
+        replog->proposals.matched_submitted_at = p->submitted_at;
     }
     void *decoded = KAP_STEAL(p->ev.decoded);
-    proposal_free(d, p);
+    proposal_free(replog, p);
     return decoded;
 }

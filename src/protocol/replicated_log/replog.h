@@ -26,6 +26,7 @@
 #include "base/containers/buf.h"
 #include "base/time/clock.h"
 #include "base/error.h"
+#include "base/daemon/position.h"
 #include "base/daemon/liveness.h"
 
 struct kap_replog;
@@ -196,7 +197,7 @@ struct kap_replog_partition_start {
     int64_t wall_ns;
     /* The winner gets this member's points after this position, which is the increasing time that orders the input
      * (input.h). */
-    int64_t resubmitted_after_ns;
+    kap_position resubmitted_after;
 };
 
 /* The callbacks of the driver. Each gets `ctx` as its first argument. A callback that returns a decoded event passes
@@ -360,106 +361,107 @@ struct kap_replog_config {
 /* Creates a member that is in no view yet. Copies both structs. The clock must outlive the result. */
 struct kap_replog *kap_replog_new(const struct kap_replog_config *config, const struct kap_replog_io *io);
 /* Frees the member with its pending events and proposals, without storing them. Accepts NULL. */
-void kap_replog_free(struct kap_replog *d);
+void kap_replog_free(struct kap_replog *replog);
 
 /* Loads the `blob` of KAP_REPLOG_STORE_POSITION. The kap_replog_load_*() functions pass in what the disk has. They are
  * called at the start, before any other input, and this one first. */
-void kap_replog_load_position(struct kap_replog *d, struct kap_str blob);
+void kap_replog_load_position(struct kap_replog *replog, struct kap_str blob);
 /* Loads the state of an alert, and passes it to the callback `state_set`. `index` and `blob` are those of
  * KAP_REPLOG_STORE_STATE. `latest` is the event that has set the state, whose decoded event stays with the caller. */
-void kap_replog_load_state(struct kap_replog *d, const struct kap_replog_event *latest, uint64_t index,
+void kap_replog_load_state(struct kap_replog *replog, const struct kap_replog_event *latest, uint64_t index,
                            struct kap_str blob);
 /* Loads a pending event, and takes ownership of its decoded event. `ev->key` is the stored key. `meta` is that of
  * KAP_REPLOG_STORE_EVENT, or empty for events of an earlier format. `handlers` are those that still have to get the
  * event. */
-void kap_replog_load_event(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_str meta,
+void kap_replog_load_event(struct kap_replog *replog, const struct kap_replog_event *ev, struct kap_str meta,
                            const struct kap_str *handlers, size_t nhandlers);
 /* Ends the loading. Brings the states up to date with the pending events, which may have been stored without them. */
-void kap_replog_finish_loading(struct kap_replog *d);
+void kap_replog_finish_loading(struct kap_replog *replog);
 
 /* Submits an event that a replica on this member has raised. Its deliveries start at a later kap_replog_tick(), so that
  * one tick handles many events. Takes ownership of the decoded event, even on failure. Returns KAP_ELIMIT if the
  * pending events and proposals have reached `max_pending`. */
-enum kap_status kap_replog_submit(struct kap_replog *d, const struct kap_replog_event *ev, struct kap_error *err);
+enum kap_status kap_replog_submit(struct kap_replog *replog, const struct kap_replog_event *ev, struct kap_error *err);
 
 /* Accepts at once an event that the leader's driver has made, and that no replica raises. Takes ownership of the
  * decoded event. This function and the next two change nothing on a member that does not lead. */
-void kap_replog_accept(struct kap_replog *d, const struct kap_replog_event *ev);
+void kap_replog_accept(struct kap_replog *replog, const struct kap_replog_event *ev);
 /* Delivers the current state of an alert to these handlers, as a repetition with a key of its own. Followers get it in
  * their callback `accept_repetition`. Takes ownership of the decoded event. */
-void kap_replog_notify(struct kap_replog *d, const struct kap_replog_event *ev, const struct kap_str *handlers,
+void kap_replog_notify(struct kap_replog *replog, const struct kap_replog_event *ev, const struct kap_str *handlers,
                        size_t n);
 /* Replicates a state that the driver has changed or deleted without an event. `time_ns` is the time of its latest
  * event. */
-void kap_replog_state_changed(struct kap_replog *d, struct kap_str topic, struct kap_str id, int64_t time_ns);
+void kap_replog_state_changed(struct kap_replog *replog, struct kap_str topic, struct kap_str id, int64_t time_ns);
 
 /* Sends an opaque command to the driver of the leader, and to each later leader until one has executed it. So commands
  * must be idempotent. They keep their order. Returns the number that the callback `commands_executed` will report, or 0
  * if too many commands are waiting. An empty command is confirmed, but never passed to the driver. */
-uint64_t kap_replog_send_command(struct kap_replog *d, struct kap_str command);
+uint64_t kap_replog_send_command(struct kap_replog *replog, struct kap_str command);
 /* On the leader: sets `ret` to the next command, which is borrowed until kap_replog_command_done(). Returns false if
  * there is none, or if kap_replog_may_decide() is false. */
-bool kap_replog_next_command(struct kap_replog *d, struct kap_str *ret);
+bool kap_replog_next_command(struct kap_replog *replog, struct kap_str *ret);
 /* Removes that command after its execution, and confirms it to its sender. Do not call kap_replog_send_command() or
  * kap_replog_flush() between the two calls: this member's own commands come first, so the new one could be confirmed
  * instead. */
-void kap_replog_command_done(struct kap_replog *d);
+void kap_replog_command_done(struct kap_replog *replog);
 
 /* Returns whether the driver may act on the states of alerts. That requires that this member leads, is not in the
  * middle of receiving a joining member's changes, is not about to transfer the lead or merge with another view, and is
  * not waiting for messages after a suspension or a network cut. */
-bool kap_replog_may_decide(const struct kap_replog *d);
+bool kap_replog_may_decide(const struct kap_replog *replog);
 /* Returns whether other members read the log, as followers or in a join. */
-bool kap_replog_is_replicated(const struct kap_replog *d);
+bool kap_replog_is_replicated(const struct kap_replog *replog);
 /* Returns whether the alert has deliveries that have not ended. */
-bool kap_replog_has_pending(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
+bool kap_replog_has_pending(const struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Schedules the state of an alert for the next write to disk. */
-void kap_replog_store_state(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+void kap_replog_store_state(struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Processes a message from another member. Messages from members that are not listed are ignored. */
-void kap_replog_receive(struct kap_replog *d, struct kap_str member, struct kap_str bytes);
+void kap_replog_receive(struct kap_replog *replog, struct kap_str member, struct kap_str bytes);
 /* Reports the result of an attempt to deliver the event with this `key` to a handler. Returns false if the delivery is
  * no longer this member's, as after a change of the leader. The driver then makes no further attempt. If the event was
  * sent, it may have arrived after later ones. */
-bool kap_replog_report_outcome(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler,
+bool kap_replog_report_outcome(struct kap_replog *replog, struct kap_replog_key key, struct kap_str handler,
                                enum kap_delivery_verdict verdict);
 /* Reports that the endpoint has refused an event that was delivered with `passes_on_refusal`. The driver makes no
  * further attempt, and reports no other outcome. */
-void kap_replog_pass_on_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler);
+void kap_replog_pass_on_refusal(struct kap_replog *replog, struct kap_replog_key key, struct kap_str handler);
 /* Notes that an event of this alert was sent when the lease (kap_replog_lease()) may have ended. If another view has
  * delivered one meanwhile, the newest event is sent again when the views merge. */
-void kap_replog_note_late(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+void kap_replog_note_late(struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Notes that the delivery of a grouped notification (one message for several alerts), whose ID `group_id` has no state,
  * counts as a delivery of the alert `id` too. Call it from the callback `delivery_ended`. */
-void kap_replog_note_grouped(struct kap_replog *d, struct kap_str topic, struct kap_str id, struct kap_str group_id);
+void kap_replog_note_grouped(struct kap_replog *replog, struct kap_str topic, struct kap_str id,
+                             struct kap_str group_id);
 
 /* Sets the list of all members of the cluster, after any change. The list may contain this member. If it has the life
  * KAP_LIFE_UNKNOWN there, it lacks the definitions of the handlers, and begins no view until it has them or five
  * seconds have passed. */
-void kap_replog_set_members(struct kap_replog *d, const struct kap_member_life *members, size_t n);
+void kap_replog_set_members(struct kap_replog *replog, const struct kap_member_life *members, size_t n);
 /* Frees what the log keeps for an alert whose state the driver has deleted, unless that is still in use. */
-void kap_replog_forget(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+void kap_replog_forget(struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Notes that the driver has deleted a topic. Only a deletion on the leader reaches the other members. */
-void kap_replog_drop_topic(struct kap_replog *d, struct kap_str topic);
+void kap_replog_drop_topic(struct kap_replog *replog, struct kap_str topic);
 
 /* Begins to leave the view, as before a shutdown: this member starts no more deliveries, and transfers the lead. It has
  * left when `busy` of kap_replog_stats() is 0. */
-void kap_replog_leave(struct kap_replog *d);
+void kap_replog_leave(struct kap_replog *replog);
 /* Undoes kap_replog_leave(). */
-void kap_replog_cancel_leave(struct kap_replog *d);
+void kap_replog_cancel_leave(struct kap_replog *replog);
 /* Offers all proposals to the leader at once. The log has the events submitted so far when the callback
  * `commands_executed` has reached the returned number. Wait for that before a task's state is transferred: the receiver
  * does not raise these events, and its later ones would make them count as old. Returns 0 if there are no proposals to
  * wait for, and UINT64_MAX, which is never reached, if too many commands are waiting. */
-uint64_t kap_replog_flush(struct kap_replog *d);
+uint64_t kap_replog_flush(struct kap_replog *replog);
 /* Drops all pending events and proposals after this member was removed from its cluster. The others deliver them. */
-void kap_replog_detach(struct kap_replog *d);
+void kap_replog_detach(struct kap_replog *replog);
 
 /* Does all work that is due: runs the timers, starts deliveries, stores data and sends messages. */
-void kap_replog_tick(struct kap_replog *d);
+void kap_replog_tick(struct kap_replog *replog);
 /* Passes all unstored events and states to the callback `store`, as before a shutdown. */
-void kap_replog_save(struct kap_replog *d);
+void kap_replog_save(struct kap_replog *replog);
 /* Returns the monotonic time at which kap_replog_tick() is next due, or INT64_MAX if it is not. */
-int64_t kap_replog_deadline(const struct kap_replog *d);
+int64_t kap_replog_deadline(const struct kap_replog *replog);
 
 /* The conditions under which this member may send events. The driver checks them itself right before it sends one, as a
  * process that was suspended does not know yet that others have taken over. */
@@ -473,7 +475,7 @@ struct kap_replog_lease {
     int64_t since_ns;
 };
 /* Returns this member's current lease. Messages and ticks change it, so the driver has to read it again after ticks. */
-struct kap_replog_lease kap_replog_lease(const struct kap_replog *d);
+struct kap_replog_lease kap_replog_lease(const struct kap_replog *replog);
 
 /* How the size of this member's side compares with the number of members that may be running in other views. A member
  * that knows of a stronger view counts as a minority, and so does one that is in no view after a partition. */
@@ -486,11 +488,11 @@ enum kap_replog_side {
     KAP_REPLOG_LOSING,
 };
 /* Returns on which side of a possible partition this member is. Without a partition that is KAP_REPLOG_MAJORITY. */
-enum kap_replog_side kap_replog_get_side(const struct kap_replog *d);
+enum kap_replog_side kap_replog_get_side(const struct kap_replog *replog);
 
 /* Writes the IDs of at most `max` members of the view to `ret`, the leader first, and returns their number. The IDs are
  * borrowed until the next call that changes the log. */
-size_t kap_replog_view(const struct kap_replog *d, struct kap_str *ret, size_t max);
+size_t kap_replog_view(const struct kap_replog *replog, struct kap_str *ret, size_t max);
 
 /* Current sizes, and counters since the start. */
 struct kap_replog_stats {
@@ -522,6 +524,6 @@ struct kap_replog_stats {
     uint64_t repeated, refused, views, joins, take_overs, hand_overs, bad_messages;
 };
 /* Returns a copy of the current sizes and counters. */
-struct kap_replog_stats kap_replog_stats(const struct kap_replog *d);
+struct kap_replog_stats kap_replog_stats(const struct kap_replog *replog);
 
 #endif

@@ -14,28 +14,28 @@
  * proposal. */
 enum copy_kind { COPY_OF_PENDING_EVENT, COPY_OF_PROPOSAL };
 
-void retracted_events_keep_pending(struct kap_replog *d, const struct pending_event *e)
+void retracted_events_keep_pending(struct kap_replog *replog, const struct pending_event *e)
 {
     if (e->ev.is_repetition)
         return;
-    put_event(&d->retracted_events, &e->ev, &e->report);
-    put_number(&d->retracted_events, COPY_OF_PENDING_EVENT);
-    put_remaining_handlers(&d->retracted_events, e);
+    put_event(&replog->retracted_events, &e->ev, &e->report);
+    put_number(&replog->retracted_events, COPY_OF_PENDING_EVENT);
+    put_remaining_handlers(&replog->retracted_events, e);
 }
 
-void retracted_events_keep_proposal(struct kap_replog *d, const struct proposal *p)
+void retracted_events_keep_proposal(struct kap_replog *replog, const struct proposal *p)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
     struct kap_replog_event ev = p->ev;
-    d->io.encode(d->io.ctx, &ev, &encoded);
+    replog->io.encode(replog->io.ctx, &ev, &encoded);
     ev.encoded = kap_buf_str(&encoded);
-    put_event(&d->retracted_events, &ev, &p->report);
-    put_number(&d->retracted_events, COPY_OF_PROPOSAL);
-    put_text(&d->retracted_events, ev.note);
+    put_event(&replog->retracted_events, &ev, &p->report);
+    put_number(&replog->retracted_events, COPY_OF_PROPOSAL);
+    put_text(&replog->retracted_events, ev.note);
 }
 
 /* Reads one copy, and accepts it unless the log has the same event or a later one. */
-static void restore_event(struct kap_replog *d, struct reader *r)
+static void restore_event(struct kap_replog *replog, struct reader *r)
 {
     struct kap_replog_event ev;
     struct event_report report;
@@ -43,46 +43,47 @@ static void restore_event(struct kap_replog *d, struct reader *r)
     size_t nhandlers = 0;
     get_event(r, &ev, &report);
     if (get_number(r) == COPY_OF_PENDING_EVENT)
-        handlers = get_handlers(d, r, &nhandlers);
+        handlers = get_handlers(replog, r, &nhandlers);
     else
         ev.note = get_text(r);
     assert(!r->bad);
-    struct source *s = source_get(d, ev.source);
-    if (source_is_event_old(d, s, &ev, &report) || (d->io.is_superseded && d->io.is_superseded(d->io.ctx, &ev, true)))
+    struct source *s = source_get(replog, ev.source);
+    if (source_is_event_old(replog, s, &ev, &report) ||
+        (replog->io.is_superseded && replog->io.is_superseded(replog->io.ctx, &ev, true)))
         return;
     if (handlers)
-        lead_accept_for(d, s, &ev, &report, handlers, nhandlers);
+        lead_accept_for(replog, s, &ev, &report, handlers, nhandlers);
     else
-        lead_accept(d, s, &ev, &report, 0, 0);
+        lead_accept(replog, s, &ev, &report, 0, 0);
 }
 
-void retracted_events_restore(struct kap_replog *d)
+void retracted_events_restore(struct kap_replog *replog)
 {
-    assert(d->view.role == ROLE_LEADER);
-    struct reader r = { .in = kap_buf_str(&d->retracted_events) };
+    assert(replog->view.role == ROLE_LEADER);
+    struct reader r = { .in = kap_buf_str(&replog->retracted_events) };
     while (r.in.n)
-        restore_event(d, &r);
-    retracted_events_discard(d);
+        restore_event(replog, &r);
+    retracted_events_discard(replog);
 }
 
-void retracted_events_discard(struct kap_replog *d)
+void retracted_events_discard(struct kap_replog *replog)
 {
-    kap_buf_done(&d->retracted_events);
+    kap_buf_done(&replog->retracted_events);
 }
 
 /* Returns whether the view has committed all points that this member had to resubmit. */
-static bool has_winner_all_points(const struct kap_replog *d)
+static bool has_winner_all_points(const struct kap_replog *replog)
 {
-    if (d->view.role == ROLE_OUTSIDE || d->retraction.is_active)
+    if (replog->view.role == ROLE_OUTSIDE || replog->retraction.is_active)
         return false;
-    for (const struct kap_replog_write *w = d->input.first; w; w = w->next)
+    for (const struct kap_replog_write *w = replog->input.first; w; w = w->next)
         if (w->is_resubmitted)
             return false;
     return true;
 }
 
-void retracted_events_tick(struct kap_replog *d)
+void retracted_events_tick(struct kap_replog *replog)
 {
-    if (d->retracted_events.n && has_winner_all_points(d))
-        retracted_events_discard(d);
+    if (replog->retracted_events.n && has_winner_all_points(replog))
+        retracted_events_discard(replog);
 }

@@ -19,48 +19,49 @@
  * side with that of the others. */
 #include "protocol/replicated_log/impl.h"
 
-void retraction_note_sent(struct kap_replog *d, const struct pending_delivery *delivery)
+void retraction_note_sent(struct kap_replog *replog, const struct pending_delivery *delivery)
 {
     const struct pending_event *e = delivery->event;
-    if (d->view.n > d->nlisted ||
-        (d->io.is_local && d->io.is_local(d->io.ctx, e->ev.topic, kap_str(delivery->handler))))
+    if (replog->view.n > replog->nlisted ||
+        (replog->io.is_local && replog->io.is_local(replog->io.ctx, e->ev.topic, kap_str(delivery->handler))))
         return;
     e->alert_queue->was_sent_partitioned = true;
     if (!e->ev.is_repetition)
-        source_get(d, e->ev.source)->record.was_sent_partitioned = true;
-    d->retraction.has_sent = true;
+        source_get(replog, e->ev.source)->record.was_sent_partitioned = true;
+    replog->retraction.has_sent = true;
 }
 
-void retraction_note_view(struct kap_replog *d)
+void retraction_note_view(struct kap_replog *replog)
 {
-    if (d->view.role == ROLE_LEADER)
-        retraction_end(d);
-    d->retraction.lacks_events |= d->retraction.is_active;
-    if (d->view.n <= d->nlisted || !d->retraction.has_sent)
+    if (replog->view.role == ROLE_LEADER)
+        retraction_end(replog);
+    replog->retraction.lacks_events |= replog->retraction.is_active;
+    if (replog->view.n <= replog->nlisted || !replog->retraction.has_sent)
         return;
-    d->retraction.has_sent = false;
+    replog->retraction.has_sent = false;
     struct alert_queue *aq;
-    for (size_t i = 0; (aq = kap_table_next(&d->pending.alert_queues, &i));)
+    for (size_t i = 0; (aq = kap_table_next(&replog->pending.alert_queues, &i));)
         aq->was_sent_partitioned = false;
     struct source *s;
-    for (size_t i = 0; (s = kap_table_next(&d->sources.by_key, &i));)
+    for (size_t i = 0; (s = kap_table_next(&replog->sources.by_key, &i));)
         s->record.was_sent_partitioned = false;
 }
 
 /* Returns whether the winner will raise this event itself, if the data justify it. */
-static bool is_recomputed(const struct kap_replog *d, const struct kap_replog_event *ev)
+static bool is_recomputed(const struct kap_replog *replog, const struct kap_replog_event *ev)
 {
-    return !d->io.is_recomputed || d->io.is_recomputed(d->io.ctx, ev, &d->retraction.partition_start);
+    return !replog->io.is_recomputed ||
+           replog->io.is_recomputed(replog->io.ctx, ev, &replog->retraction.partition_start);
 }
 
-static bool is_latest_recomputed(const struct kap_replog *d, const struct alert_queue *aq)
+static bool is_latest_recomputed(const struct kap_replog *replog, const struct alert_queue *aq)
 {
-    const struct kap_replog_event ev = { .decoded = d->io.latest_event(d->io.ctx, alert_queue_topic(aq),
-                                                                       alert_queue_id(aq)) };
+    const struct kap_replog_event ev = { .decoded = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
+                                                                            alert_queue_id(aq)) };
     if (!ev.decoded)
         return false;
-    const bool result = is_recomputed(d, &ev);
-    d->io.release(d->io.ctx, ev.decoded);
+    const bool result = is_recomputed(replog, &ev);
+    replog->io.release(replog->io.ctx, ev.decoded);
     return result;
 }
 
@@ -69,95 +70,97 @@ static bool is_latest_recomputed(const struct kap_replog *d, const struct alert_
  * has sent. Nor may it if either side was added to the cluster since the two last shared a view, as the leader may lack
  * the tasks. A leader with an incomplete log may have retracted the same events, and its tasks are then already past
  * our points. */
-static bool may_retract(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
-                        int64_t evaluates_after_ns)
+static bool may_retract(struct kap_replog *replog, const struct peer *leader, uint64_t common_index,
+                        kap_position evaluates_after)
 {
-    if (!evaluates_after_ns || d->log.is_restarted || leader->listed_at > leader->view.confirmed_at ||
-        leader->contact.status.is_incomplete || common_index == 0 || d->log.last <= common_index ||
-        !d->input.reader.resubmits_after)
+    if (!evaluates_after || replog->log.is_restarted || leader->listed_at > leader->view.confirmed_at ||
+        leader->contact.status.is_incomplete || common_index == 0 || replog->log.last <= common_index ||
+        !replog->input.reader.resubmits_after)
         return false;
-    const int64_t partitioned_ns = d->now - leader->view.confirmed_at;
-    const size_t outside = d->nlisted + 1 - KAP_MIN(leader->contact.status.view_size, d->nlisted);
-    const int64_t resubmits_after_ns = d->input.reader.resubmits_after(d->input.reader.ctx, outside, partitioned_ns);
-    d->retraction.partition_start = (struct kap_replog_partition_start){
-        .wall_ns = kap_clock_wall(d->config.clock) - partitioned_ns,
-        .resubmitted_after_ns = KAP_MAX(evaluates_after_ns, resubmits_after_ns)
+    const int64_t partitioned_ns = replog->now - leader->view.confirmed_at;
+    const size_t outside = replog->nlisted + 1 - KAP_MIN(leader->contact.status.view_size, replog->nlisted);
+    const kap_position resubmits_after = replog->input.reader.resubmits_after(replog->input.reader.ctx, outside,
+                                                                              partitioned_ns);
+    replog->retraction.partition_start = (struct kap_replog_partition_start){
+        .wall_ns = kap_clock_wall(replog->config.clock) - partitioned_ns,
+        .resubmitted_after = KAP_MAX(evaluates_after, resubmits_after)
     };
-    d->retraction.until_ns = d->input.clock_ns;
-    return resubmits_after_ns != 0;
+    replog->retraction.until_ns = replog->input.clock_ns;
+    return resubmits_after != 0;
 }
 
-void retraction_begin(struct kap_replog *d, const struct peer *leader, uint64_t common_index,
-                      int64_t evaluates_after_ns)
+void retraction_begin(struct kap_replog *replog, const struct peer *leader, uint64_t common_index,
+                      kap_position evaluates_after)
 {
-    d->retraction.is_active = may_retract(d, leader, common_index, evaluates_after_ns);
-    d->retraction.common_index = common_index;
-    if (!d->retraction.is_active)
+    replog->retraction.is_active = may_retract(replog, leader, common_index, evaluates_after);
+    replog->retraction.common_index = common_index;
+    if (!replog->retraction.is_active)
         return;
     struct alert_queue *aq;
-    for (size_t i = 0; (aq = kap_table_next(&d->pending.alert_queues, &i));)
+    for (size_t i = 0; (aq = kap_table_next(&replog->pending.alert_queues, &i));)
         aq->is_retracted = aq->index > common_index && !aq->was_sent_partitioned && !aq->was_sent_late &&
-                           is_latest_recomputed(d, aq);
-    for (const struct pending_event *e = d->pending.oldest; e; e = e->next)
-        if (retraction_covers_event(d, e) && !e->ev.is_repetition && !is_recomputed(d, &e->ev))
+                           is_latest_recomputed(replog, aq);
+    for (const struct pending_event *e = replog->pending.oldest; e; e = e->next)
+        if (retraction_covers_event(replog, e) && !e->ev.is_repetition && !is_recomputed(replog, &e->ev))
             e->alert_queue->is_retracted = false;
 }
 
-bool retraction_covers_state(const struct kap_replog *d, const struct alert_queue *aq)
+bool retraction_covers_state(const struct kap_replog *replog, const struct alert_queue *aq)
 {
-    return d->retraction.is_active && aq->is_retracted;
+    return replog->retraction.is_active && aq->is_retracted;
 }
 
-bool retraction_covers_event(const struct kap_replog *d, const struct pending_event *e)
+bool retraction_covers_event(const struct kap_replog *replog, const struct pending_event *e)
 {
-    return retraction_covers_state(d, e->alert_queue) && e->index > d->retraction.common_index;
+    return retraction_covers_state(replog, e->alert_queue) && e->index > replog->retraction.common_index;
 }
 
 /* The leader makes the record itself for each event that it accepts. So it only needs the records of events that were
  * sent to an external endpoint. */
-bool retraction_covers_record(const struct kap_replog *d, const struct source_record *r)
+bool retraction_covers_record(const struct kap_replog *replog, const struct source_record *r)
 {
-    return d->retraction.is_active && !r->was_sent_partitioned &&
-           record_index(r, d->log.last) > d->retraction.common_index;
+    return replog->retraction.is_active && !r->was_sent_partitioned &&
+           record_index(r, replog->log.last) > replog->retraction.common_index;
 }
 
 /* Our tasks go on processing entries of the abandoned log until they stop to merge their input with the winner's. Their
  * events are retracted too. */
-bool retraction_covers_proposal(const struct kap_replog *d, const struct kap_replog_event *ev)
+bool retraction_covers_proposal(const struct kap_replog *replog, const struct kap_replog_event *ev)
 {
-    return d->retraction.is_active && d->view.role == ROLE_FOLLOWER && ev->raised_ns &&
-           ev->raised_ns <= d->retraction.until_ns && is_recomputed(d, ev);
+    return replog->retraction.is_active && replog->view.role == ROLE_FOLLOWER && ev->raised_ns &&
+           ev->raised_ns <= replog->retraction.until_ns && is_recomputed(replog, ev);
 }
 
-void retraction_end(struct kap_replog *d)
+void retraction_end(struct kap_replog *replog)
 {
-    d->retraction.is_active = false;
+    replog->retraction.is_active = false;
 }
 
 /* Clears `lacks_events` once all our tasks run again, which is what a result other than 0 from `evaluates_after` means.
  * No event is lacking then: a member transfers the state of a task only when its events are in the log, including the
  * retracted ones. */
-void retraction_tick(struct kap_replog *d)
+void retraction_tick(struct kap_replog *replog)
 {
-    if (d->retraction.lacks_events && !d->retraction.is_active && d->view.role != ROLE_OUTSIDE &&
-        d->input.reader.evaluates_after && d->input.reader.evaluates_after(d->input.reader.ctx))
-        d->retraction.lacks_events = false;
+    if (replog->retraction.lacks_events && !replog->retraction.is_active && replog->view.role != ROLE_OUTSIDE &&
+        replog->input.reader.evaluates_after && replog->input.reader.evaluates_after(replog->input.reader.ctx))
+        replog->retraction.lacks_events = false;
 }
 
-enum kap_replog_side kap_replog_get_side(const struct kap_replog *d)
+enum kap_replog_side kap_replog_get_side(const struct kap_replog *replog)
 {
     size_t with_us = 1, missing = 0;
-    if (d->view.role == ROLE_FOLLOWER && d->retraction.is_active)
+    if (replog->view.role == ROLE_FOLLOWER && replog->retraction.is_active)
         return KAP_REPLOG_LOSING;
-    if (d->view.role == ROLE_OUTSIDE ? d->input.was_partitioned || d->standing_back.is_active
-                                     : d->view.stronger_since != 0)
+    if (replog->view.role == ROLE_OUTSIDE ? replog->input.was_partitioned || replog->standing_back.is_active
+                                          : replog->view.stronger_since != 0)
         return KAP_REPLOG_MINORITY;
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers && d->view.role != ROLE_OUTSIDE; p++) {
-        const bool is_live = d->now - p->contact.received_at < KAP_SILENCE_NS;
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers && replog->view.role != ROLE_OUTSIDE;
+         p++) {
+        const bool is_live = replog->now - p->contact.received_at < KAP_SILENCE_NS;
         if (!p->is_listed || !p->contact.process || p->contact.status.is_ready_to_leave ||
-            peer_liveness(d, p) == KAP_DOWN)
+            peer_liveness(replog, p) == KAP_DOWN)
             continue;
-        if (is_live && (view_has(d, p->contact.process) || p->contact.status.role == ROLE_OUTSIDE))
+        if (is_live && (view_has(replog, p->contact.process) || p->contact.status.role == ROLE_OUTSIDE))
             with_us++;
         else
             missing++;

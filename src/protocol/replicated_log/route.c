@@ -42,20 +42,20 @@ struct route {
 };
 
 /* Returns the route for a delivery's topic and handler. If there is none, it creates one or returns NULL. */
-static struct route *get_route(struct kap_replog *d, const struct pending_delivery *delivery, bool should_create)
+static struct route *get_route(struct kap_replog *replog, const struct pending_delivery *delivery, bool should_create)
 {
-    if (!should_create && kap_map_len(d->routes) == 0)
+    if (!should_create && kap_map_len(replog->routes) == 0)
         return NULL;
-    kap_buf_reset(&d->message_scratch);
-    kap_buf_add(&d->message_scratch, delivery->event->ev.topic);
-    kap_buf_addc(&d->message_scratch, '\0');
-    kap_buf_adds(&d->message_scratch, delivery->handler);
-    const struct kap_str name = kap_buf_str(&d->message_scratch);
-    struct route *route = kap_map_get(d->routes, name);
+    kap_buf_reset(&replog->message_scratch);
+    kap_buf_add(&replog->message_scratch, delivery->event->ev.topic);
+    kap_buf_addc(&replog->message_scratch, '\0');
+    kap_buf_adds(&replog->message_scratch, delivery->handler);
+    const struct kap_str name = kap_buf_str(&replog->message_scratch);
+    struct route *route = kap_map_get(replog->routes, name);
     if (!route && should_create) {
         route = KAP_NEW(struct route);
         route->next = 1;
-        kap_map_put(d->routes, name, route);
+        kap_map_put(replog->routes, name, route);
     }
     return route;
 }
@@ -77,10 +77,10 @@ static uint64_t get_flags(struct reader *r)
 
 /* Returns the first follower from `*index` of the view on that can deliver, and advances the index past it. Returns
  * NULL if there is none. */
-static struct peer *find_follower(struct kap_replog *d, size_t *index)
+static struct peer *find_follower(struct kap_replog *replog, size_t *index)
 {
-    while (*index < d->view.n) {
-        struct peer *p = peer_by_process(d, d->view.members[(*index)++].process);
+    while (*index < replog->view.n) {
+        struct peer *p = peer_by_process(replog, replog->view.members[(*index)++].process);
         if (p && !p->contact.status.is_ready_to_leave)
             return p;
     }
@@ -90,35 +90,35 @@ static struct peer *find_follower(struct kap_replog *d, size_t *index)
 /* Returns whether the delivery is given up if the endpoint refuses it from this follower. While the leader's attempts
  * merely fail, only a follower that has delivered other events may decide that. One that lacks the key would otherwise
  * lose all events during an outage of the endpoint. */
-static bool is_last_to_try(struct kap_replog *d, const struct peer *p, const struct pending_delivery *delivery)
+static bool is_last_to_try(struct kap_replog *replog, const struct peer *p, const struct pending_delivery *delivery)
 {
     size_t index = delivery->next_follower;
     if (index)
-        return !find_follower(d, &index);
-    return delivery->failures && get_route(d, delivery, true)->member == p->contact.process;
+        return !find_follower(replog, &index);
+    return delivery->failures && get_route(replog, delivery, true)->member == p->contact.process;
 }
 
-static void ask_to_deliver(struct kap_replog *d, struct peer *p, struct pending_delivery *delivery)
+static void ask_to_deliver(struct kap_replog *replog, struct peer *p, struct pending_delivery *delivery)
 {
-    delivery_start(d, delivery, p->contact.process);
+    delivery_start(replog, delivery, p->contact.process);
     send_delivery_id(p, PART_DELIVER, delivery,
                      (delivery->next_follower ? WAS_REFUSED : 0) |
-                         (is_last_to_try(d, p, delivery) ? 0 : RETURN_REFUSAL));
+                         (is_last_to_try(replog, p, delivery) ? 0 : RETURN_REFUSAL));
 }
 
 /* Passes a delivery in progress, which the endpoint has refused from the leader, to the next follower. If none is left,
  * the leader makes the last attempt itself. */
-static void ask_next_follower(struct kap_replog *d, struct pending_delivery *delivery)
+static void ask_next_follower(struct kap_replog *replog, struct pending_delivery *delivery)
 {
     size_t index = delivery->next_follower ? delivery->next_follower : 1;
-    struct peer *p = find_follower(d, &index);
-    if (!p || view_is_draining(d) || delivery->is_sent_elsewhere) {
-        lead_take_back(d, delivery);
+    struct peer *p = find_follower(replog, &index);
+    if (!p || view_is_draining(replog) || delivery->is_sent_elsewhere) {
+        lead_take_back(replog, delivery);
         return;
     }
     delivery->next_follower = (uint8_t)index;
-    delivery_stop(d, delivery);
-    ask_to_deliver(d, p, delivery);
+    delivery_stop(replog, delivery);
+    ask_to_deliver(replog, p, delivery);
 }
 
 /* Restarts the search among the followers, after the one that reached the endpoint has failed or left. */
@@ -127,64 +127,64 @@ static void ask_all_again(struct route *route)
     *route = (struct route){ .failures = FAILURES_MAX, .next = 1 };
 }
 
-bool route_delegate(struct kap_replog *d, struct pending_delivery *delivery)
+bool route_delegate(struct kap_replog *replog, struct pending_delivery *delivery)
 {
-    struct route *route = get_route(d, delivery, false);
+    struct route *route = get_route(replog, delivery, false);
     if (!route || !route->member || delivery->was_refused_elsewhere || delivery->next_follower)
         return false;
-    struct peer *p = peer_by_process(d, route->member);
-    if (p && view_has(d, p->contact.process))
-        ask_to_deliver(d, p, delivery);
+    struct peer *p = peer_by_process(replog, route->member);
+    if (p && view_has(replog, p->contact.process))
+        ask_to_deliver(replog, p, delivery);
     else
         ask_all_again(route);
     return route->member;
 }
 
 /* Returns the next follower to ask. After the last one it returns NULL, and begins the pause. */
-static struct peer *next_member(struct kap_replog *d, struct route *route)
+static struct peer *next_member(struct kap_replog *replog, struct route *route)
 {
-    struct peer *p = find_follower(d, &route->next);
+    struct peer *p = find_follower(replog, &route->next);
     if (p)
         return p;
     route->next = 1;
-    route->paused_until = d->now + ALL_FAILED_NS;
+    route->paused_until = replog->now + ALL_FAILED_NS;
     return NULL;
 }
 
-void route_note_failure(struct kap_replog *d, struct pending_delivery *delivery, bool is_unreached)
+void route_note_failure(struct kap_replog *replog, struct pending_delivery *delivery, bool is_unreached)
 {
-    struct route *route = get_route(d, delivery, true);
+    struct route *route = get_route(replog, delivery, true);
     route->failures += is_unreached ? FAILURES_MAX : 1;
-    struct peer *p = peer_by_process(d, route->member);
-    if (!p && has_rule(d, KAP_REPLOG_OTHER_ROUTE) && route->failures >= FAILURES_MAX && d->now >= route->paused_until &&
-        d->view.n > 1)
-        p = next_member(d, route);
-    if (p && lead_withdraw(d, delivery))
-        ask_to_deliver(d, p, delivery);
+    struct peer *p = peer_by_process(replog, route->member);
+    if (!p && has_rule(replog, KAP_REPLOG_OTHER_ROUTE) && route->failures >= FAILURES_MAX &&
+        replog->now >= route->paused_until && replog->view.n > 1)
+        p = next_member(replog, route);
+    if (p && lead_withdraw(replog, delivery))
+        ask_to_deliver(replog, p, delivery);
 }
 
-void route_note_reached(struct kap_replog *d, const struct pending_delivery *delivery)
+void route_note_reached(struct kap_replog *replog, const struct pending_delivery *delivery)
 {
-    struct route *route = get_route(d, delivery, false);
+    struct route *route = get_route(replog, delivery, false);
     if (route)
         *route = (struct route){ .next = 1 };
 }
 
 /* Starts the delivery that the leader has delegated to this member, or responds that it cannot. */
-void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
+void route_on_deliver(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
     const struct kap_str handler = get_text(r);
     const uint64_t flags = get_flags(r);
-    struct pending_delivery *delivery = r->bad || d->view.leader != from->contact.process
+    struct pending_delivery *delivery = r->bad || replog->view.leader != from->contact.process
                                             ? NULL
-                                            : delivery_find(d, key, intern_handler(d, handler));
+                                            : delivery_find(replog, key, intern_handler(replog, handler));
     if (delivery) {
         delivery->was_refused_elsewhere = flags & WAS_REFUSED;
         delivery->returns_refusal = flags & RETURN_REFUSAL;
     }
-    if (delivery && delivery->state == DELIVERY_WAITING && !delivery->has_ended && !d->view.is_leaving &&
-        lead_deliver(d, delivery)) {
+    if (delivery && delivery->state == DELIVERY_WAITING && !delivery->has_ended && !replog->view.is_leaving &&
+        lead_deliver(replog, delivery)) {
         delivery->peer_process = from->contact.process;
         return;
     }
@@ -200,86 +200,87 @@ void route_on_deliver(struct kap_replog *d, struct peer *from, struct reader *r)
 }
 
 /* On a follower: tells the leader that a delegated delivery, which is no longer in progress, has not succeeded. */
-static void report_failure(struct kap_replog *d, struct pending_delivery *delivery, unsigned flags)
+static void report_failure(struct kap_replog *replog, struct pending_delivery *delivery, unsigned flags)
 {
-    struct peer *leader = peer_by_process(d, delivery->peer_process);
+    struct peer *leader = peer_by_process(replog, delivery->peer_process);
     delivery->peer_process = 0;
     if (leader)
         send_delivery_id(leader, PART_DELIVERY_FAILED, delivery, flags);
 }
 
-void route_return_to_leader(struct kap_replog *d, struct pending_delivery *delivery)
+void route_return_to_leader(struct kap_replog *replog, struct pending_delivery *delivery)
 {
     const bool retries_here = delivery->was_refused_elsewhere && delivery->failures < ATTEMPTS_AFTER_REFUSAL &&
-                              d->view.leader == delivery->peer_process && !d->view.is_leaving;
-    if (!retries_here && lead_withdraw(d, delivery))
-        report_failure(d, delivery, 0);
+                              replog->view.leader == delivery->peer_process && !replog->view.is_leaving;
+    if (!retries_here && lead_withdraw(replog, delivery))
+        report_failure(replog, delivery, 0);
 }
 
-bool route_passes_on_refusal(struct kap_replog *d, const struct pending_delivery *delivery)
+bool route_passes_on_refusal(struct kap_replog *replog, const struct pending_delivery *delivery)
 {
     size_t index = delivery->next_follower ? delivery->next_follower : 1;
-    return d->view.role == ROLE_LEADER ? find_follower(d, &index) != NULL : delivery->returns_refusal;
+    return replog->view.role == ROLE_LEADER ? find_follower(replog, &index) != NULL : delivery->returns_refusal;
 }
 
-void route_note_refusal(struct kap_replog *d, struct kap_replog_key key, struct kap_str handler)
+void route_note_refusal(struct kap_replog *replog, struct kap_replog_key key, struct kap_str handler)
 {
-    d->stats.failed++;
-    struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, handler));
+    replog->stats.failed++;
+    struct pending_delivery *delivery = delivery_find(replog, key, intern_handler(replog, handler));
     if (!delivery || delivery->state != DELIVERY_IN_PROGRESS)
         return; /* The leader has changed during the attempt, and the new one takes care of the event. */
-    if (d->view.role != ROLE_LEADER) {
-        delivery_stop(d, delivery);
-        report_failure(d, delivery, WAS_REFUSED);
+    if (replog->view.role != ROLE_LEADER) {
+        delivery_stop(replog, delivery);
+        report_failure(replog, delivery, WAS_REFUSED);
     } else if (!delivery->peer_process) {
-        ask_next_follower(d, delivery);
+        ask_next_follower(replog, delivery);
     }
 }
 
-void route_on_failed(struct kap_replog *d, const struct peer *from, struct reader *r)
+void route_on_failed(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const struct kap_replog_key key = get_key(r);
-    struct pending_delivery *delivery = delivery_find(d, key, intern_handler(d, get_text(r)));
+    struct pending_delivery *delivery = delivery_find(replog, key, intern_handler(replog, get_text(r)));
     const bool was_refused = get_flags(r) & WAS_REFUSED;
     if (r->bad || !delivery || delivery->state != DELIVERY_IN_PROGRESS ||
-        delivery->peer_process != from->contact.process || d->view.role != ROLE_LEADER)
+        delivery->peer_process != from->contact.process || replog->view.role != ROLE_LEADER)
         return;
-    struct route *route = get_route(d, delivery, true);
+    struct route *route = get_route(replog, delivery, true);
     if (route->member == from->contact.process && !was_refused)
         ask_all_again(route);
     delivery->was_refused_elsewhere |= was_refused;
     if (delivery->next_follower)
-        ask_next_follower(d, delivery);
+        ask_next_follower(replog, delivery);
     else
-        lead_take_back(d, delivery);
+        lead_take_back(replog, delivery);
 }
 
-void route_note_peer_reached(struct kap_replog *d, const struct peer *from, const struct pending_delivery *delivery)
+void route_note_peer_reached(struct kap_replog *replog, const struct peer *from,
+                             const struct pending_delivery *delivery)
 {
     if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process == from->contact.process)
-        get_route(d, delivery, true)->member = from->contact.process;
+        get_route(replog, delivery, true)->member = from->contact.process;
 }
 
 /* On the leader: takes back the deliveries that are delegated to `process`, or to members outside of the view. */
-static void take_back_deliveries(struct kap_replog *d, uint64_t process)
+static void take_back_deliveries(struct kap_replog *replog, uint64_t process)
 {
-    for (struct pending_event *e = d->pending.nin_progress ? d->pending.oldest : NULL; e; e = e->next)
+    for (struct pending_event *e = replog->pending.nin_progress ? replog->pending.oldest : NULL; e; e = e->next)
         for (size_t i = 0; i < e->ndeliveries; i++) {
             struct pending_delivery *delivery = &e->deliveries[i];
-            if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process && d->view.role == ROLE_LEADER &&
-                (delivery->peer_process == process || !view_has(d, delivery->peer_process))) {
+            if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process && replog->view.role == ROLE_LEADER &&
+                (delivery->peer_process == process || !view_has(replog, delivery->peer_process))) {
                 delivery->next_follower = 0; /* The followers have other indexes now. */
-                lead_take_back(d, delivery);
+                lead_take_back(replog, delivery);
             }
         }
 }
 
-void route_members_changed(struct kap_replog *d)
+void route_members_changed(struct kap_replog *replog)
 {
-    take_back_deliveries(d, 0);
+    take_back_deliveries(replog, 0);
 }
 
-void route_member_joined(struct kap_replog *d, const struct peer *p)
+void route_member_joined(struct kap_replog *replog, const struct peer *p)
 {
-    take_back_deliveries(d, p->contact.process);
+    take_back_deliveries(replog, p->contact.process);
 }

@@ -40,149 +40,150 @@
 /* A starved follower is removed from the view when it is this many bytes behind, which limits the leader's memory. */
 enum { STARVED_BACKLOG_BYTES = 32 << 20 };
 
-bool view_has(const struct kap_replog *d, uint64_t process)
+bool view_has(const struct kap_replog *replog, uint64_t process)
 {
-    for (size_t i = 0; i < d->view.n; i++)
-        if (d->view.members[i].process == process)
+    for (size_t i = 0; i < replog->view.n; i++)
+        if (replog->view.members[i].process == process)
             return true;
     return false;
 }
 
-struct peer *view_leader(struct kap_replog *d)
+struct peer *view_leader(struct kap_replog *replog)
 {
-    return d->view.role == ROLE_FOLLOWER && d->view.confirmed_leader == d->view.leader
-               ? peer_by_process(d, d->view.leader)
+    return replog->view.role == ROLE_FOLLOWER && replog->view.confirmed_leader == replog->view.leader
+               ? peer_by_process(replog, replog->view.leader)
                : NULL;
 }
 
 /* --- Changing the view --- */
 
-static void notify_role(struct kap_replog *d)
+static void notify_role(struct kap_replog *replog)
 {
-    if (d->view.role == ROLE_LEADER)
-        replog_send_notice(d, KAP_REPLOG_LEADS, d->config.self, "");
-    else if (d->view.role == ROLE_FOLLOWER)
-        replog_send_notice(d, KAP_REPLOG_FOLLOWS, kap_str(d->view.members[0].id), "");
+    if (replog->view.role == ROLE_LEADER)
+        replog_send_notice(replog, KAP_REPLOG_LEADS, replog->config.self, "");
+    else if (replog->view.role == ROLE_FOLLOWER)
+        replog_send_notice(replog, KAP_REPLOG_FOLLOWS, kap_str(replog->view.members[0].id), "");
 }
 
-void view_set(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index)
+void view_set(struct kap_replog *replog, uint64_t number, const struct view_member *members, size_t n, uint64_t index)
 {
-    const uint64_t leader_before = d->view.confirmed_leader;
-    const bool led = d->view.role == ROLE_LEADER, joins = d->view.role == ROLE_OUTSIDE;
-    if (joins || n > d->view.n)
-        d->view.observing_since = d->now;
-    memmove(d->view.members, members, n * sizeof *members);
-    d->view.n = n;
-    d->view.number = number;
-    d->view.leader = d->view.confirmed_leader = n ? members[0].process : 0;
-    d->view.changed_at = d->now;
-    d->view.stronger_since = 0;
-    d->stats.views++;
-    store_soon(d); /* After a restart, the disk must show that this member was in this view. */
-    log_begin_term(d, (struct term){ number, d->view.leader, index });
-    if (!view_has(d, d->process)) {
-        d->view.has_left = d->view.is_leaving;
+    const uint64_t leader_before = replog->view.confirmed_leader;
+    const bool led = replog->view.role == ROLE_LEADER, joins = replog->view.role == ROLE_OUTSIDE;
+    if (joins || n > replog->view.n)
+        replog->view.observing_since = replog->now;
+    memmove(replog->view.members, members, n * sizeof *members);
+    replog->view.n = n;
+    replog->view.number = number;
+    replog->view.leader = replog->view.confirmed_leader = n ? members[0].process : 0;
+    replog->view.changed_at = replog->now;
+    replog->view.stronger_since = 0;
+    replog->stats.views++;
+    store_soon(replog); /* After a restart, the disk must show that this member was in this view. */
+    log_begin_term(replog, (struct term){ number, replog->view.leader, index });
+    if (!view_has(replog, replog->process)) {
+        replog->view.has_left = replog->view.is_leaving;
         /* This member has left as planned. The others have its pending events and deliver them, so after a restart it
          * must not deliver them again. */
-        if (d->view.has_left) {
-            log_drop_pending(d);
-            log_set_incomplete(d, true);
+        if (replog->view.has_left) {
+            log_drop_pending(replog);
+            log_set_incomplete(replog, true);
         }
-        view_abandon(d, "the others continued without this member");
+        view_abandon(replog, "the others continued without this member");
         return;
     }
-    d->view.role = d->view.leader == d->process ? ROLE_LEADER : ROLE_FOLLOWER;
-    retraction_note_view(d);
+    replog->view.role = replog->view.leader == replog->process ? ROLE_LEADER : ROLE_FOLLOWER;
+    retraction_note_view(replog);
     if (joins)
-        input_note_step(d, KAP_REPLOG_JOINED);
-    if (d->view.leader != leader_before || (d->view.role == ROLE_LEADER && !led))
-        notify_role(d);
+        input_note_step(replog, KAP_REPLOG_JOINED);
+    if (replog->view.leader != leader_before || (replog->view.role == ROLE_LEADER && !led))
+        notify_role(replog);
     if (n == 1)
-        retracted_events_restore(d);
-    if (d->view.role == ROLE_LEADER && !led) {
-        d->view.leads_from = number;
-        input_begin_leading(d);
-        lead_begin(d);
-    } else if (d->view.role == ROLE_LEADER) {
-        route_members_changed(d);
-        if (view_is_cut_off(d))
-            lead_split(d);
-    } else if (d->view.leader != leader_before) {
-        lead_report_late(d);
-        proposals_offer_again(d);
+        retracted_events_restore(replog);
+    if (replog->view.role == ROLE_LEADER && !led) {
+        replog->view.leads_from = number;
+        input_begin_leading(replog);
+        lead_begin(replog);
+    } else if (replog->view.role == ROLE_LEADER) {
+        route_members_changed(replog);
+        if (view_is_cut_off(replog))
+            lead_split(replog);
+    } else if (replog->view.leader != leader_before) {
+        lead_report_late(replog);
+        proposals_offer_again(replog);
     }
 }
 
-void view_append(struct kap_replog *d, const struct view_member *members, size_t n)
+void view_append(struct kap_replog *replog, const struct view_member *members, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct view_member copy[KAP_MEMBERS_MAX];
     memcpy(copy, members, n * sizeof *members);
-    put_number(&b, d->view.number + 1);
+    put_number(&b, replog->view.number + 1);
     put_number(&b, n);
     for (size_t i = 0; i < n; i++) {
         put_text(&b, kap_str(members[i].id));
         put_word(&b, members[i].process);
     }
-    if (n > d->view.n && n > 0) /* Add the new member before the entry is sent, so that it receives the entry too. */
-        d->view.members[d->view.n++] = copy[n - 1];
-    log_append(d, LOG_VIEW, kap_buf_str(&b));
-    view_set(d, d->view.number + 1, copy, n, d->log.last);
+    if (n > replog->view.n &&
+        n > 0) /* Add the new member before the entry is sent, so that it receives the entry too. */
+        replog->view.members[replog->view.n++] = copy[n - 1];
+    log_append(replog, LOG_VIEW, kap_buf_str(&b));
+    view_set(replog, replog->view.number + 1, copy, n, replog->log.last);
 }
 
-size_t view_list_without(const struct kap_replog *d, const char *id, struct view_member *ret)
+size_t view_list_without(const struct kap_replog *replog, const char *id, struct view_member *ret)
 {
     size_t n = 0;
-    for (size_t i = 0; i < d->view.n; i++)
-        if (strcmp(d->view.members[i].id, id) != 0)
-            ret[n++] = d->view.members[i];
+    for (size_t i = 0; i < replog->view.n; i++)
+        if (strcmp(replog->view.members[i].id, id) != 0)
+            ret[n++] = replog->view.members[i];
     return n;
 }
 
-void view_remove(struct kap_replog *d, const struct peer *p)
+void view_remove(struct kap_replog *replog, const struct peer *p)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    if (!view_has(d, p->contact.process))
+    if (!view_has(replog, p->contact.process))
         return;
-    const size_t n = view_list_without(d, p->id, members);
-    view_append(d, members, n);
+    const size_t n = view_list_without(replog, p->id, members);
+    view_append(replog, members, n);
 }
 
-void view_abandon(struct kap_replog *d, const char *why)
+void view_abandon(struct kap_replog *replog, const char *why)
 {
-    if (d->view.role != ROLE_OUTSIDE)
-        replog_send_notice(d, KAP_REPLOG_LEFT_OUT, KAP_STR(""), why);
-    lead_end(d);
-    d->view.role = ROLE_OUTSIDE;
-    d->view.n = 0;
-    d->view.leader = d->view.confirmed_leader = 0;
-    join_cancel(d);
-    d->view.stronger_since = d->view.handing_over_since = 0;
-    d->view.changed_at = d->now;
-    input_note_step(d, KAP_REPLOG_LEFT);
+    if (replog->view.role != ROLE_OUTSIDE)
+        replog_send_notice(replog, KAP_REPLOG_LEFT_OUT, KAP_STR(""), why);
+    lead_end(replog);
+    replog->view.role = ROLE_OUTSIDE;
+    replog->view.n = 0;
+    replog->view.leader = replog->view.confirmed_leader = 0;
+    join_cancel(replog);
+    replog->view.stronger_since = replog->view.handing_over_since = 0;
+    replog->view.changed_at = replog->now;
+    input_note_step(replog, KAP_REPLOG_LEFT);
 }
 
-void view_yield(struct kap_replog *d, const char *why)
+void view_yield(struct kap_replog *replog, const char *why)
 {
-    d->view.abandoned_ns = KAP_MAX(d->now + d->input.ahead_ns, d->input.clock_ns);
-    view_abandon(d, why);
+    replog->view.abandoned_ns = KAP_MAX(replog->now + replog->input.ahead_ns, replog->input.clock_ns);
+    view_abandon(replog, why);
 }
 
-static struct view_member own_view_member(const struct kap_replog *d)
+static struct view_member own_view_member(const struct kap_replog *replog)
 {
-    struct view_member s = { .process = d->process };
-    snprintf(s.id, sizeof s.id, "%.*s", KAP_STR_ARG(d->config.self));
+    struct view_member s = { .process = replog->process };
+    snprintf(s.id, sizeof s.id, "%.*s", KAP_STR_ARG(replog->config.self));
     return s;
 }
 
 /* Begins a view of this member alone. */
-static void begin_view(struct kap_replog *d)
+static void begin_view(struct kap_replog *replog)
 {
-    const struct view_member view_member = own_view_member(d);
-    log_skip(d); /* The view gets a log index of its own, although no other member reads the entry. */
-    d->view.role = ROLE_CANDIDATE;
-    input_note_step(d, KAP_REPLOG_BEGAN);
-    view_set(d, d->view.number + 1, &view_member, 1, d->log.last);
+    const struct view_member view_member = own_view_member(replog);
+    log_skip(replog); /* The view gets a log index of its own, although no other member reads the entry. */
+    replog->view.role = ROLE_CANDIDATE;
+    input_note_step(replog, KAP_REPLOG_BEGAN);
+    view_set(replog, replog->view.number + 1, &view_member, 1, replog->log.last);
 }
 
 /* --- Members that are gone --- */
@@ -190,19 +191,19 @@ static void begin_view(struct kap_replog *d)
 /* Returns whether a follower has given up on this leader and stands back. If only the leader's messages are lost, the
  * follower confirms the view until then, so waiting for its silence would double the pause. A member that is joining
  * still stands back, and is given the usual time. */
-static bool has_given_up(const struct kap_replog *d, const struct peer *p)
+static bool has_given_up(const struct kap_replog *replog, const struct peer *p)
 {
-    return d->view.role == ROLE_LEADER && standing_back_is_reported_by(d, p) && !p->join.admission_index &&
+    return replog->view.role == ROLE_LEADER && standing_back_is_reported_by(replog, p) && !p->join.admission_index &&
            p->standing_back.received_at > p->view.confirmed_at;
 }
 
 /* Returns whether a member of the view has restarted, left or failed, or has been silent for too long. */
-static bool is_gone(const struct kap_replog *d, const struct view_member *s)
+static bool is_gone(const struct kap_replog *replog, const struct view_member *s)
 {
-    if (s->process == d->process)
+    if (s->process == replog->process)
         return false;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
         if (strcmp(p->id, s->id) != 0)
             continue;
         if (p->contact.former_process == s->process)
@@ -210,37 +211,37 @@ static bool is_gone(const struct kap_replog *d, const struct view_member *s)
              * any message between the two. */
             return true;
         if (p->contact.status.is_ready_to_leave && p->contact.status.role == ROLE_FOLLOWER &&
-            d->view.role == ROLE_LEADER)
+            replog->view.role == ROLE_LEADER)
             return true; /* The follower has announced that it leaves. */
-        if (d->view.role == ROLE_LEADER && health_is_peer_starved(d, p) &&
+        if (replog->view.role == ROLE_LEADER && health_is_peer_starved(replog, p) &&
             p->link.unacked_bytes > STARVED_BACKLOG_BYTES)
             return true;
         /* Silence counts from the last change of the view, as a member needs time to follow a new one. But if it sends
          * nothing at all, the removal of another silent member must not extend the wait. */
-        const int64_t silent_since = KAP_MIN(KAP_MAX(p->view.confirmed_at, d->view.changed_at),
-                                             KAP_MAX(p->contact.received_at, d->view.observing_since));
-        return !p->is_listed || peer_liveness(d, p) >= KAP_FAILED || has_given_up(d, p) ||
-               kap_liveness_by_time(silent_since, d->now) == KAP_SILENT;
+        const int64_t silent_since = KAP_MIN(KAP_MAX(p->view.confirmed_at, replog->view.changed_at),
+                                             KAP_MAX(p->contact.received_at, replog->view.observing_since));
+        return !p->is_listed || peer_liveness(replog, p) >= KAP_FAILED || has_given_up(replog, p) ||
+               kap_liveness_by_time(silent_since, replog->now) == KAP_SILENT;
     }
     return true;
 }
 
 /* Copies the members of the view that are not gone to `ret`, and returns their number. */
-static size_t list_remaining(const struct kap_replog *d, struct view_member *ret)
+static size_t list_remaining(const struct kap_replog *replog, struct view_member *ret)
 {
     size_t n = 0;
-    for (size_t i = 0; i < d->view.n; i++)
-        if (!is_gone(d, &d->view.members[i]))
-            ret[n++] = d->view.members[i];
+    for (size_t i = 0; i < replog->view.n; i++)
+        if (!is_gone(replog, &replog->view.members[i]))
+            ret[n++] = replog->view.members[i];
     return n;
 }
 
-static void remove_gone_members(struct kap_replog *d)
+static void remove_gone_members(struct kap_replog *replog)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    const size_t n = list_remaining(d, members);
-    if (n < d->view.n)
-        view_append(d, members, n);
+    const size_t n = list_remaining(replog, members);
+    if (n < replog->view.n)
+        view_append(replog, members, n);
 }
 
 /* --- Slow members ---
@@ -250,182 +251,185 @@ static void remove_gone_members(struct kap_replog *d)
  * receives messages from the leader does not respond to that claim. */
 
 /* Updates for each peer since when its messages arrive but echo only old headers of ours. */
-static void update_slow_peers(struct kap_replog *d)
+static void update_slow_peers(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++) {
-        struct peer *p = &d->peers[i];
-        const bool is_confirmed = view_has(d, p->contact.process) && d->now - p->view.confirmed_at < KAP_LEASE_NS;
-        const bool takes_long = is_confirmed && d->now - p->contact.echoed_at > KAP_SILENCE_NS;
-        p->view.slow_since = !takes_long ? 0 : p->view.slow_since ? p->view.slow_since : d->now;
+    for (size_t i = 0; i < replog->npeers; i++) {
+        struct peer *p = &replog->peers[i];
+        const bool is_confirmed = view_has(replog, p->contact.process) &&
+                                  replog->now - p->view.confirmed_at < KAP_LEASE_NS;
+        const bool takes_long = is_confirmed && replog->now - p->contact.echoed_at > KAP_SILENCE_NS;
+        p->view.slow_since = !takes_long ? 0 : p->view.slow_since ? p->view.slow_since : replog->now;
     }
 }
 
-static bool is_slow(const struct kap_replog *d, const struct peer *p)
+static bool is_slow(const struct kap_replog *replog, const struct peer *p)
 {
-    return p->view.slow_since && d->now - p->view.slow_since > SLOW_AFTER_NS;
+    return p->view.slow_since && replog->now - p->view.slow_since > SLOW_AFTER_NS;
 }
 
-bool view_is_peer_lagging(const struct kap_replog *d, const struct peer *p)
+bool view_is_peer_lagging(const struct kap_replog *replog, const struct peer *p)
 {
     bool is_another_prompt = false;
-    for (size_t i = 0; i < d->npeers && is_slow(d, p); i++)
-        is_another_prompt |= view_has(d, d->peers[i].contact.process) && !is_slow(d, &d->peers[i]);
-    return is_another_prompt || health_is_peer_starved(d, p);
+    for (size_t i = 0; i < replog->npeers && is_slow(replog, p); i++)
+        is_another_prompt |= view_has(replog, replog->peers[i].contact.process) && !is_slow(replog, &replog->peers[i]);
+    return is_another_prompt || health_is_peer_starved(replog, p);
 }
 
-int64_t view_lease_until(const struct kap_replog *d, const struct peer *p)
+int64_t view_lease_until(const struct kap_replog *replog, const struct peer *p)
 {
-    if (view_is_peer_lagging(d, p))
-        return p->view.confirmed_at + (health_is_peer_starved(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
-    return p->contact.echoed_at + (is_slow(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
+    if (view_is_peer_lagging(replog, p))
+        return p->view.confirmed_at + (health_is_peer_starved(replog, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
+    return p->contact.echoed_at + (is_slow(replog, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
 }
 
 /* --- Claiming the lead --- */
 
 /* Sends our claim to the members that have not been sent it yet. The process of one that has just joined may become
  * known only after the claim began. */
-static void send_claims(struct kap_replog *d)
+static void send_claims(struct kap_replog *replog)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->view.number);
-    put_number(&b, d->log.last);
-    for (size_t i = 0; i < d->npeers; i++) {
-        struct peer *p = &d->peers[i];
-        if (p->view.sent_claim == d->view.number || !view_has(d, p->contact.process))
+    put_number(&b, replog->view.number);
+    put_number(&b, replog->log.last);
+    for (size_t i = 0; i < replog->npeers; i++) {
+        struct peer *p = &replog->peers[i];
+        if (p->view.sent_claim == replog->view.number || !view_has(replog, p->contact.process))
             continue;
-        p->view.sent_claim = d->view.number;
+        p->view.sent_claim = replog->view.number;
         link_add_part(p, PART_CLAIM, kap_buf_str(&b));
     }
 }
 
 /* Makes this member a candidate, in a view without the members that are gone and with a number above all known ones. */
-static void claim_lead(struct kap_replog *d)
+static void claim_lead(struct kap_replog *replog)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    size_t n = list_remaining(d, members);
-    uint64_t number = d->view.number;
-    for (size_t i = 0; i < d->npeers; i++)
-        number = KAP_MAX(number, d->peers[i].contact.status.view_number);
-    d->view.role = ROLE_CANDIDATE;
-    d->view.number = number + 1;
-    d->view.leader = d->process;
-    d->view.n = n;
-    memcpy(d->view.members, members, n * sizeof *members);
-    d->view.changed_at = d->now;
-    d->view.stronger_since = 0;
-    send_claims(d);
+    size_t n = list_remaining(replog, members);
+    uint64_t number = replog->view.number;
+    for (size_t i = 0; i < replog->npeers; i++)
+        number = KAP_MAX(number, replog->peers[i].contact.status.view_number);
+    replog->view.role = ROLE_CANDIDATE;
+    replog->view.number = number + 1;
+    replog->view.leader = replog->process;
+    replog->view.n = n;
+    memcpy(replog->view.members, members, n * sizeof *members);
+    replog->view.changed_at = replog->now;
+    replog->view.stronger_since = 0;
+    send_claims(replog);
 }
 
 /* Returns whether our leader is still sending messages. This member must not follow a candidate then, because the
  * leader's lease relies on our responses, and it may still be delivering. */
-static bool is_leader_alive(struct kap_replog *d)
+static bool is_leader_alive(struct kap_replog *replog)
 {
-    const struct peer *p = d->view.role == ROLE_FOLLOWER ? peer_by_process(d, d->view.leader) : NULL;
-    return p && p->contact.status.role == ROLE_LEADER && peer_liveness(d, p) != KAP_DOWN &&
-           d->now - p->contact.received_at < KAP_LEASE_NS && has_rule(d, KAP_REPLOG_ONE_LEADER);
+    const struct peer *p = replog->view.role == ROLE_FOLLOWER ? peer_by_process(replog, replog->view.leader) : NULL;
+    return p && p->contact.status.role == ROLE_LEADER && peer_liveness(replog, p) != KAP_DOWN &&
+           replog->now - p->contact.received_at < KAP_LEASE_NS && has_rule(replog, KAP_REPLOG_ONE_LEADER);
 }
 
 /* Follows a candidate, and sends it the entries that it lacks. An outdated claim is dropped. Of two claims with the
  * same number, that of the higher process wins. */
-static void follow_claim(struct kap_replog *d, struct peer *from)
+static void follow_claim(struct kap_replog *replog, struct peer *from)
 {
     const uint64_t number = from->view.received_claim, last = from->view.received_index;
     from->view.received_claim = 0;
     /* The candidate has moved on to a later view without this member. */
     const bool is_over = number < from->contact.status.view_number;
-    if (d->view.role == ROLE_OUTSIDE || is_over || number < d->view.number ||
-        (number == d->view.number && from->contact.process <= d->view.leader) || !view_has(d, from->contact.process))
+    if (replog->view.role == ROLE_OUTSIDE || is_over || number < replog->view.number ||
+        (number == replog->view.number && from->contact.process <= replog->view.leader) ||
+        !view_has(replog, from->contact.process))
         return;
-    if (d->view.role == ROLE_LEADER)
-        lead_end(d);
-    d->view.role = ROLE_FOLLOWER;
-    d->view.number = number;
-    d->view.leader = from->contact.process;
-    d->view.changed_at = d->now;
-    d->view.stronger_since = 0;
-    from->view.confirmed_at = d->now;
-    log_send_after(d, from, PART_LOG_ENTRY, last);
+    if (replog->view.role == ROLE_LEADER)
+        lead_end(replog);
+    replog->view.role = ROLE_FOLLOWER;
+    replog->view.number = number;
+    replog->view.leader = from->contact.process;
+    replog->view.changed_at = replog->now;
+    replog->view.stronger_since = 0;
+    from->view.confirmed_at = replog->now;
+    log_send_after(replog, from, PART_LOG_ENTRY, last);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, number);
-    put_number(&b, d->log.last);
+    put_number(&b, replog->log.last);
     link_add_part(from, PART_CLAIM_ACCEPTED, kap_buf_str(&b));
 }
 
 /* Processes the received claims. They wait as long as our leader is alive. */
-static void process_claims(struct kap_replog *d)
+static void process_claims(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].view.received_claim && !is_leader_alive(d))
-            follow_claim(d, &d->peers[i]);
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (replog->peers[i].view.received_claim && !is_leader_alive(replog))
+            follow_claim(replog, &replog->peers[i]);
 }
 
-void view_on_claim(struct kap_replog *d, struct peer *from, struct reader *r)
+void view_on_claim(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     from->view.received_claim = get_number(r);
     from->view.received_index = get_number(r);
     if (r->bad)
         from->view.received_claim = 0;
-    process_claims(d);
+    process_claims(replog);
 }
 
-void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct reader *r)
+void view_on_claim_accepted(struct kap_replog *replog, struct peer *from, struct reader *r)
 {
     from->view.accepted_claim = get_number(r);
     from->view.accepted_index = get_number(r);
-    from->view.confirmed_at = d->now;
+    from->view.confirmed_at = replog->now;
 }
 
 /* Returns whether a peer will not accept our claim: it has received our messages since the claim, and still follows
  * another leader, which is alive for us too. */
-static bool declines_claim(struct kap_replog *d, const struct peer *p)
+static bool declines_claim(struct kap_replog *replog, const struct peer *p)
 {
-    const struct peer *leader = peer_by_process(d, p->contact.status.leader);
-    return p->contact.received_at - p->contact.last_rtt_ns > d->view.changed_at && leader &&
-           leader->contact.status.role == ROLE_LEADER && peer_liveness(d, leader) == KAP_HEARD;
+    const struct peer *leader = peer_by_process(replog, p->contact.status.leader);
+    return p->contact.received_at - p->contact.last_rtt_ns > replog->view.changed_at && leader &&
+           leader->contact.status.role == ROLE_LEADER && peer_liveness(replog, leader) == KAP_HEARD;
 }
 
 /* Takes the lead when all members have accepted our claim, after sending each the entries that it lacks. A majority
  * does not wait for members that decline. Their leader yields only to another leader, so both sides would wait
  * forever. */
-static void lead_if_accepted(struct kap_replog *d)
+static void lead_if_accepted(struct kap_replog *replog)
 {
     struct view_member members[KAP_MEMBERS_MAX];
-    const size_t asked = list_remaining(d, members);
+    const size_t asked = list_remaining(replog, members);
     size_t n = 0;
-    send_claims(d);
+    send_claims(replog);
     for (size_t i = 0; i < asked; i++) {
-        const struct peer *p = peer_by_process(d, members[i].process);
-        if (members[i].process == d->process || (p && p->view.accepted_claim == d->view.number) ||
-            !has_rule(d, KAP_REPLOG_CLAIM_ANSWERS))
+        const struct peer *p = peer_by_process(replog, members[i].process);
+        if (members[i].process == replog->process || (p && p->view.accepted_claim == replog->view.number) ||
+            !has_rule(replog, KAP_REPLOG_CLAIM_ANSWERS))
             members[n++] = members[i];
-        else if (!p || !declines_claim(d, p))
+        else if (!p || !declines_claim(replog, p))
             return;
     }
-    if (n < asked && 2 * n <= d->nlisted + 1)
+    if (n < asked && 2 * n <= replog->nlisted + 1)
         return;
-    memcpy(d->view.members, members, n * sizeof *members);
-    d->view.n = n;
+    memcpy(replog->view.members, members, n * sizeof *members);
+    replog->view.n = n;
     for (size_t i = 0; i < n; i++) {
-        struct peer *p = peer_by_process(d, members[i].process);
+        struct peer *p = peer_by_process(replog, members[i].process);
         if (p)
-            log_send_after(d, p, PART_LOG_ENTRY, p->view.accepted_index);
+            log_send_after(replog, p, PART_LOG_ENTRY, p->view.accepted_index);
     }
-    view_append(d, members, n);
+    view_append(replog, members, n);
 }
 
 /* --- Comparing views, and choosing one to join --- */
 
 /* A follower reports the size that its leader reports, unless that leader has joined another view. It would then report
  * the size of the other view, and its former followers would see no reason to join that too. */
-size_t view_size(const struct kap_replog *d)
+size_t view_size(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers && d->view.role == ROLE_FOLLOWER; i++)
-        if (d->peers[i].contact.process == d->view.leader && d->peers[i].contact.status.role != ROLE_FOLLOWER)
-            return d->peers[i].contact.status.view_size;
-    size_t n = d->view.role != ROLE_OUTSIDE;
-    for (size_t i = 0; i < d->npeers; i++)
-        n += view_has(d, d->peers[i].contact.process) &&
-             kap_liveness_by_time(d->peers[i].contact.echoed_at, d->now) == KAP_HEARD;
+    for (size_t i = 0; i < replog->npeers && replog->view.role == ROLE_FOLLOWER; i++)
+        if (replog->peers[i].contact.process == replog->view.leader &&
+            replog->peers[i].contact.status.role != ROLE_FOLLOWER)
+            return replog->peers[i].contact.status.view_size;
+    size_t n = replog->view.role != ROLE_OUTSIDE;
+    for (size_t i = 0; i < replog->npeers; i++)
+        n += view_has(replog, replog->peers[i].contact.process) &&
+             kap_liveness_by_time(replog->peers[i].contact.echoed_at, replog->now) == KAP_HEARD;
     return n;
 }
 
@@ -473,23 +477,23 @@ static struct strength strength_of(const struct peer *p)
 }
 
 /* Returns whether a recent message of the peer has arrived, so that its status is up to date. */
-static bool is_fresh(const struct kap_replog *d, const struct peer *p)
+static bool is_fresh(const struct kap_replog *replog, const struct peer *p)
 {
-    return p->is_listed && p->contact.process && peer_liveness(d, p) == KAP_HEARD;
+    return p->is_listed && p->contact.process && peer_liveness(replog, p) == KAP_HEARD;
 }
 
-static bool is_other_leader(const struct kap_replog *d, const struct peer *p)
+static bool is_other_leader(const struct kap_replog *replog, const struct peer *p)
 {
-    return is_fresh(d, p) && p->contact.status.role == ROLE_LEADER && p->contact.process != d->view.leader;
+    return is_fresh(replog, p) && p->contact.status.role == ROLE_LEADER && p->contact.process != replog->view.leader;
 }
 
 /* Returns the leader of the strongest other view, or NULL if none is known. */
-static struct peer *find_best_leader(struct kap_replog *d)
+static struct peer *find_best_leader(struct kap_replog *replog)
 {
     struct peer *best = NULL;
-    for (size_t i = 0; i < d->npeers; i++) {
-        struct peer *p = &d->peers[i];
-        if (is_other_leader(d, p) && (!best || is_stronger(strength_of(p), strength_of(best))))
+    for (size_t i = 0; i < replog->npeers; i++) {
+        struct peer *p = &replog->peers[i];
+        if (is_other_leader(replog, p) && (!best || is_stronger(strength_of(p), strength_of(best))))
             best = p;
     }
     return best;
@@ -498,124 +502,129 @@ static struct peer *find_best_leader(struct kap_replog *d)
 /* Returns whether this member should wait for a peer instead of beginning a view, because the peer may soon lead or has
  * a leader that we can join. Of two members outside of a view, the one with a complete log goes first, then the one
  * with the later points, then the one with the lower ID. */
-static bool should_wait_for(const struct kap_replog *d, const struct peer *p)
+static bool should_wait_for(const struct kap_replog *replog, const struct peer *p)
 {
     if (!p->is_listed || p->contact.status.is_ready_to_leave)
         return false;
-    if (peer_liveness(d, p) == KAP_DOWN) /* The peer may be starting as well, with events or points that only it has. */
-        return d->now - d->started_at < (d->log.is_incomplete        ? KAP_START_LEAD_NS
-                                         : d->input.latest_points_ns ? KAP_START_NS
-                                                                     : 0);
+    if (peer_liveness(replog, p) ==
+        KAP_DOWN) /* The peer may be starting as well, with events or points that only it has. */
+        return replog->now - replog->started_at < (replog->log.is_incomplete       ? KAP_START_LEAD_NS
+                                                   : replog->input.points_position ? KAP_START_NS
+                                                                                   : 0);
     /* The peer's role becomes known once it has received a message from our current process. */
-    if (!is_fresh(d, p) || !p->contact.status.is_known)
-        return d->now - d->view.changed_at < KAP_START_LEAD_NS;
+    if (!is_fresh(replog, p) || !p->contact.status.is_known)
+        return replog->now - replog->view.changed_at < KAP_START_LEAD_NS;
     if (p->contact.status.role != ROLE_OUTSIDE)
-        return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
-    if (p->contact.status.is_incomplete != d->log.is_incomplete)
-        return d->log.is_incomplete;
-    if (p->contact.status.latest_points_ns != d->input.latest_points_ns)
-        return p->contact.status.latest_points_ns > d->input.latest_points_ns;
-    return strcmp(p->id, d->config.self.p) < 0;
+        return replog->now - replog->view.changed_at < 2 * KAP_START_LEAD_NS;
+    if (p->contact.status.is_incomplete != replog->log.is_incomplete)
+        return replog->log.is_incomplete;
+    if (p->contact.status.points_position != replog->input.points_position)
+        return p->contact.status.points_position > replog->input.points_position;
+    return strcmp(p->id, replog->config.self.p) < 0;
 }
 
 /* Outside of a view: asks the strongest leader to let this member join, or else begins a view when there is no reason
  * to wait any longer. */
-static void join_or_begin(struct kap_replog *d)
+static void join_or_begin(struct kap_replog *replog)
 {
-    struct peer *leader = find_best_leader(d);
-    if (d->view.is_leaving && (d->view.has_left || !leader || d->now - d->view.leaving_at > SUCCESSOR_WAIT_NS)) {
-        d->view.has_left = true;
+    struct peer *leader = find_best_leader(replog);
+    if (replog->view.is_leaving &&
+        (replog->view.has_left || !leader || replog->now - replog->view.leaving_at > SUCCESSOR_WAIT_NS)) {
+        replog->view.has_left = true;
         return;
     }
     if (leader) {
-        if (leader->contact.process != d->join.asked_leader || d->now - d->join.asked_at > JOIN_RETRY_NS)
-            join_ask(d, leader);
+        if (leader->contact.process != replog->join.asked_leader || replog->now - replog->join.asked_at > JOIN_RETRY_NS)
+            join_ask(replog, leader);
         return;
     }
-    if ((!d->has_definitions && d->now - d->started_at < KAP_START_LEAD_NS) || standing_back_knows_better_view(d))
+    if ((!replog->has_definitions && replog->now - replog->started_at < KAP_START_LEAD_NS) ||
+        standing_back_knows_better_view(replog))
         return;
-    for (size_t i = 0; i < d->npeers; i++)
-        if (should_wait_for(d, &d->peers[i]))
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (should_wait_for(replog, &replog->peers[i]))
             return;
-    begin_view(d);
+    begin_view(replog);
 }
 
 /* --- Missing members and rival views --- */
 
 /* Returns whether a peer is missing: it is outside of the view, and may deliver events without our knowledge. */
-static bool may_have_delivered(const struct kap_replog *d, const struct peer *p)
+static bool may_have_delivered(const struct kap_replog *replog, const struct peer *p)
 {
     const bool has_sent_all = p->contact.has_left_cleanly ||
                               (p->sync.is_from_leader && p->sync.step && p->contact.status.role == ROLE_OUTSIDE);
     /* We know all that the peer has delivered if it has left in an orderly way, or has sent its changes in a join. */
-    const bool is_known = p->contact.status.is_ready_to_leave || (has_sent_all && is_fresh(d, p));
-    return p->is_listed && !view_has(d, p->contact.process) && peer_liveness(d, p) != KAP_DOWN && !is_known;
+    const bool is_known = p->contact.status.is_ready_to_leave || (has_sent_all && is_fresh(replog, p));
+    return p->is_listed && !view_has(replog, p->contact.process) && peer_liveness(replog, p) != KAP_DOWN && !is_known;
 }
 
-bool view_is_peer_missing(const struct kap_replog *d, const struct peer *p)
+bool view_is_peer_missing(const struct kap_replog *replog, const struct peer *p)
 {
-    return d->view.role == ROLE_LEADER && may_have_delivered(d, p);
+    return replog->view.role == ROLE_LEADER && may_have_delivered(replog, p);
 }
 
-bool view_has_missing_peers(const struct kap_replog *d)
+bool view_has_missing_peers(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        if (may_have_delivered(d, &d->peers[i]))
+    for (size_t i = 0; i < replog->npeers; i++)
+        if (may_have_delivered(replog, &replog->peers[i]))
             return true;
     return false;
 }
 
-bool view_is_cut_off(const struct kap_replog *d)
+bool view_is_cut_off(const struct kap_replog *replog)
 {
-    return 2 * d->view.n <= d->nlisted + 1 && view_has_missing_peers(d) && has_rule(d, KAP_REPLOG_WAIT_FOR_OTHERS);
+    return 2 * replog->view.n <= replog->nlisted + 1 && view_has_missing_peers(replog) &&
+           has_rule(replog, KAP_REPLOG_WAIT_FOR_OTHERS);
 }
 
-static bool is_rival(const struct kap_replog *d, const struct peer *p)
+static bool is_rival(const struct kap_replog *replog, const struct peer *p)
 {
-    return view_is_peer_missing(d, p) && is_fresh(d, p) && p->contact.status.role != ROLE_OUTSIDE &&
+    return view_is_peer_missing(replog, p) && is_fresh(replog, p) && p->contact.status.role != ROLE_OUTSIDE &&
            p->contact.status.view_size > 0;
 }
 
-void view_check_rivals(struct kap_replog *d)
+void view_check_rivals(struct kap_replog *replog)
 {
     bool found = false;
-    for (size_t i = 0; i < d->npeers; i++)
-        found |= is_rival(d, &d->peers[i]);
-    d->view.rival_since = !found ? 0 : d->view.rival_since ? d->view.rival_since : d->now;
+    for (size_t i = 0; i < replog->npeers; i++)
+        found |= is_rival(replog, &replog->peers[i]);
+    replog->view.rival_since = !found ? 0 : replog->view.rival_since ? replog->view.rival_since : replog->now;
 }
 
 /* Returns whether a member was just added to the cluster and has not reported its status yet. It still leads a view of
  * its own. */
-static bool awaits_new_member(const struct kap_replog *d)
+static bool awaits_new_member(const struct kap_replog *replog)
 {
     bool found = false;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
-        found |= !p->contact.status.is_known && d->now - p->listed_at < FIRST_CONTACT_NS && view_is_peer_missing(d, p);
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
+        found |= !p->contact.status.is_known && replog->now - p->listed_at < FIRST_CONTACT_NS &&
+                 view_is_peer_missing(replog, p);
     }
     return found;
 }
 
-bool view_awaits_rival(const struct kap_replog *d)
+bool view_awaits_rival(const struct kap_replog *replog)
 {
-    return d->view.rival_since && d->now - d->view.rival_since < RIVAL_WAIT_NS;
+    return replog->view.rival_since && replog->now - replog->view.rival_since < RIVAL_WAIT_NS;
 }
 
-int64_t view_delivery_delay_ns(const struct kap_replog *d)
+int64_t view_delivery_delay_ns(const struct kap_replog *replog)
 {
-    if (!has_rule(d, KAP_REPLOG_WAIT_FOR_OTHERS))
+    if (!has_rule(replog, KAP_REPLOG_WAIT_FOR_OTHERS))
         return 0;
-    if (view_awaits_rival(d) || awaits_new_member(d))
+    if (view_awaits_rival(replog) || awaits_new_member(replog))
         return INT64_MAX;
-    return view_has_missing_peers(d) && !view_is_cut_off(d) ? MISSING_WAIT_NS : 0;
+    return view_has_missing_peers(replog) && !view_is_cut_off(replog) ? MISSING_WAIT_NS : 0;
 }
 
 /* --- Yielding, leaving and the tick --- */
 
-static bool leader_is_incomplete(struct kap_replog *d)
+static bool leader_is_incomplete(struct kap_replog *replog)
 {
-    const struct peer *leader = view_leader(d);
-    return leader ? leader->contact.status.is_incomplete : d->log.is_incomplete;
+    const struct peer *leader = view_leader(replog);
+    return leader ? leader->contact.status.is_incomplete : replog->log.is_incomplete;
 }
 
 /* Returns whether a leader is shutting down. If its deliveries hang, it exits without a transfer, and reports its view
@@ -628,225 +637,228 @@ static bool is_exiting(const struct peer *p)
 /* Returns the leader of a view that ours has to yield to, or NULL. Small differences in points do not count, so
  * strength is not transitive: each of three views may be stronger than the best of the other two. In such a cycle a
  * view yields only to a leader with a higher process number, so that some views end, but not all. */
-static const struct peer *find_stronger_leader(struct kap_replog *d)
+static const struct peer *find_stronger_leader(struct kap_replog *replog)
 {
-    const struct peer *best = find_best_leader(d);
+    const struct peer *best = find_best_leader(replog);
     if (!best)
         return NULL;
-    const struct strength own = { leader_is_incomplete(d), view_size(d),   d->input.data_seconds,
-                                  d->view.number,          d->view.leader, d->weight.reported };
+    const struct strength own = { leader_is_incomplete(replog), view_size(replog),   replog->input.data_seconds,
+                                  replog->view.number,          replog->view.leader, replog->weight.reported };
     if (is_stronger(strength_of(best), own))
         return best;
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
-        if (is_other_leader(d, p) && p->contact.process > own.leader && is_stronger(strength_of(p), own))
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
+        if (is_other_leader(replog, p) && p->contact.process > own.leader && is_stronger(strength_of(p), own))
             return p;
     return NULL;
 }
 
 /* Returns whether a stronger view has existed for long enough that this member abandons its own. Updates
  * `stronger_since`. */
-static bool should_yield(struct kap_replog *d)
+static bool should_yield(struct kap_replog *replog)
 {
-    const struct peer *p = has_rule(d, KAP_REPLOG_ONE_VIEW) ? find_stronger_leader(d) : NULL;
+    const struct peer *p = has_rule(replog, KAP_REPLOG_ONE_VIEW) ? find_stronger_leader(replog) : NULL;
     if (!p || is_exiting(p)) {
-        d->view.stronger_since = 0;
+        replog->view.stronger_since = 0;
         return false;
     }
-    if (!d->view.stronger_since)
-        d->view.stronger_since = d->now;
+    if (!replog->view.stronger_since)
+        replog->view.stronger_since = replog->now;
     /* The last messages of a former leader that was killed may arrive late, all at once. One that is running sends
      * further ones. */
-    const bool may_be_dead = p->contact.status.view_number < d->view.number &&
-                             p->contact.received_at - d->view.stronger_since < YIELD_AFTER_NS / 2;
+    const bool may_be_dead = p->contact.status.view_number < replog->view.number &&
+                             p->contact.received_at - replog->view.stronger_since < YIELD_AFTER_NS / 2;
     /* A new member without data has nothing to lose, so it yields at once. The cluster's deliveries wait until it has
      * joined. */
-    const bool is_new = d->view.n == 1 && !d->input.data_seconds && p->contact.status.data_seconds;
-    return !may_be_dead && d->now - d->view.stronger_since >= (d->pending.nin_progress ? YIELD_BUSY_AFTER_NS
-                                                               : is_new                ? 0
-                                                                                       : YIELD_AFTER_NS);
+    const bool is_new = replog->view.n == 1 && !replog->input.data_seconds && p->contact.status.data_seconds;
+    return !may_be_dead &&
+           replog->now - replog->view.stronger_since >= (replog->pending.nin_progress ? YIELD_BUSY_AFTER_NS
+                                                         : is_new                     ? 0
+                                                                                      : YIELD_AFTER_NS);
 }
 
 /* On a follower: claims the lead if all members before this one in the view are gone. */
-static void claim_if_next(struct kap_replog *d)
+static void claim_if_next(struct kap_replog *replog)
 {
-    for (size_t i = 0; i < d->view.n; i++) {
-        if (d->view.members[i].process == d->process) {
-            claim_lead(d);
+    for (size_t i = 0; i < replog->view.n; i++) {
+        if (replog->view.members[i].process == replog->process) {
+            claim_lead(replog);
             return;
         }
-        if (!is_gone(d, &d->view.members[i]))
+        if (!is_gone(replog, &replog->view.members[i]))
             return;
     }
 }
 
 /* Returns whether this member has pending events or entries in its latest view, which others would have to take
  * over. */
-static bool has_news_for_successor(const struct kap_replog *d)
+static bool has_news_for_successor(const struct kap_replog *replog)
 {
-    return d->stats.pending > 0 || (d->log.nterms && d->log.last > d->log.terms[d->log.nterms - 1].first_index);
+    return replog->stats.pending > 0 ||
+           (replog->log.nterms && replog->log.last > replog->log.terms[replog->log.nterms - 1].first_index);
 }
 
 /* Returns whether a leaving leader that is alone should wait for another member to join and take over. Otherwise its
  * pending events would wait until it is back, and the delivered ones would be delivered again. */
-static bool awaits_successor(const struct kap_replog *d)
+static bool awaits_successor(const struct kap_replog *replog)
 {
     bool found = false;
-    for (size_t i = 0; i < d->npeers; i++) {
-        const struct peer *p = &d->peers[i];
-        found |= p->is_listed && peer_liveness(d, p) != KAP_DOWN && !p->contact.status.is_ready_to_leave &&
-                 (!p->failure.is_gone || is_fresh(d, p));
+    for (size_t i = 0; i < replog->npeers; i++) {
+        const struct peer *p = &replog->peers[i];
+        found |= p->is_listed && peer_liveness(replog, p) != KAP_DOWN && !p->contact.status.is_ready_to_leave &&
+                 (!p->failure.is_gone || is_fresh(replog, p));
     }
-    return found && has_news_for_successor(d) && d->now - d->view.leaving_at < SUCCESSOR_WAIT_NS;
+    return found && has_news_for_successor(replog) && replog->now - replog->view.leaving_at < SUCCESSOR_WAIT_NS;
 }
 
-bool view_is_ready_to_leave(const struct kap_replog *d)
+bool view_is_ready_to_leave(const struct kap_replog *replog)
 {
-    if (d->view.role == ROLE_FOLLOWER && d->pending.nin_progress)
+    if (replog->view.role == ROLE_FOLLOWER && replog->pending.nin_progress)
         return false; /* The leader would repeat the attempts that it has delegated to this member. */
-    return d->view.is_leaving && !d->proposals.first &&
-           (d->view.has_left || d->view.role == ROLE_FOLLOWER || d->view.n > 1);
+    return replog->view.is_leaving && !replog->proposals.first &&
+           (replog->view.has_left || replog->view.role == ROLE_FOLLOWER || replog->view.n > 1);
 }
 
 /* On a leaving leader: transfers the lead with a view that lacks this member, once its deliveries have ended and all
  * followers have the whole log. */
-static void transfer_lead(struct kap_replog *d)
+static void transfer_lead(struct kap_replog *replog)
 {
-    if (d->view.has_left || (d->pending.nin_progress && has_rule(d, KAP_REPLOG_HAND_OVER)))
+    if (replog->view.has_left || (replog->pending.nin_progress && has_rule(replog, KAP_REPLOG_HAND_OVER)))
         return;
-    const bool is_known = d->lead.stable_index >= d->log.last || !has_rule(d, KAP_REPLOG_HAND_OVER);
-    if (d->view.role == ROLE_LEADER && is_known && d->view.n > 1) {
-        d->stats.hand_overs += d->stats.pending;
-        view_append(d, d->view.members + 1, d->view.n - 1);
+    const bool is_known = replog->lead.stable_index >= replog->log.last || !has_rule(replog, KAP_REPLOG_HAND_OVER);
+    if (replog->view.role == ROLE_LEADER && is_known && replog->view.n > 1) {
+        replog->stats.hand_overs += replog->stats.pending;
+        view_append(replog, replog->view.members + 1, replog->view.n - 1);
     }
-    if (d->view.role == ROLE_LEADER && d->view.n == 1 && !awaits_successor(d))
-        d->view.has_left = true;
+    if (replog->view.role == ROLE_LEADER && replog->view.n == 1 && !awaits_successor(replog))
+        replog->view.has_left = true;
 }
 
-bool view_is_draining(const struct kap_replog *d)
+bool view_is_draining(const struct kap_replog *replog)
 {
-    return d->view.is_leaving || d->view.handing_over_since;
+    return replog->view.is_leaving || replog->view.handing_over_since;
 }
 
-bool view_is_passing_lead(const struct kap_replog *d)
+bool view_is_passing_lead(const struct kap_replog *replog)
 {
-    return view_is_draining(d) && d->view.n > 1;
+    return view_is_draining(replog) && replog->view.n > 1;
 }
 
 /* Appends a view in which the successor comes first and this member last, so that it is also the last to take over. */
-static void hand_over_to(struct kap_replog *d, const struct peer *successor)
+static void hand_over_to(struct kap_replog *replog, const struct peer *successor)
 {
     struct view_member members[KAP_MEMBERS_MAX];
     size_t n = 1;
-    for (size_t i = 1; i < d->view.n; i++)
-        members[d->view.members[i].process == successor->contact.process ? 0 : n++] = d->view.members[i];
-    members[n++] = d->view.members[0];
-    health_note_hand_over(d, successor);
-    d->view.handing_over_since = 0;
-    d->stats.hand_overs += d->stats.pending;
-    lead_end(d);
-    for (size_t i = 0; i < d->npeers; i++)
-        join_forget(&d->peers[i]); /* A member that is joining asks the successor. */
-    view_append(d, members, n);
+    for (size_t i = 1; i < replog->view.n; i++)
+        members[replog->view.members[i].process == successor->contact.process ? 0 : n++] = replog->view.members[i];
+    members[n++] = replog->view.members[0];
+    health_note_hand_over(replog, successor);
+    replog->view.handing_over_since = 0;
+    replog->stats.hand_overs += replog->stats.pending;
+    lead_end(replog);
+    for (size_t i = 0; i < replog->npeers; i++)
+        join_forget(&replog->peers[i]); /* A member that is joining asks the successor. */
+    view_append(replog, members, n);
 }
 
 /* Begins, cancels or completes the hand-over of an impaired leader. As before a shutdown, the leader first lets its
  * deliveries end, so that its successor repeats none. */
-static void advance_hand_over(struct kap_replog *d)
+static void advance_hand_over(struct kap_replog *replog)
 {
-    const bool leads_on = d->view.role == ROLE_LEADER && !d->view.is_leaving;
-    if (!leads_on || !health_should_hand_over(d)) {
-        const bool was_handing_over = d->view.handing_over_since;
-        d->view.handing_over_since = 0;
+    const bool leads_on = replog->view.role == ROLE_LEADER && !replog->view.is_leaving;
+    if (!leads_on || !health_should_hand_over(replog)) {
+        const bool was_handing_over = replog->view.handing_over_since;
+        replog->view.handing_over_since = 0;
         if (was_handing_over && leads_on)
-            lead_resume(d);
+            lead_resume(replog);
         return;
     }
-    if (!d->view.handing_over_since) {
-        d->view.handing_over_since = d->now;
-        lead_pause(d);
+    if (!replog->view.handing_over_since) {
+        replog->view.handing_over_since = replog->now;
+        lead_pause(replog);
     }
-    const bool is_drained = !d->pending.nin_progress && d->lead.stable_index >= d->log.last;
-    const struct peer *successor = health_find_successor(d);
+    const bool is_drained = !replog->pending.nin_progress && replog->lead.stable_index >= replog->log.last;
+    const struct peer *successor = health_find_successor(replog);
     /* The next tick of a starved leader will be about as late as this one. */
-    const int64_t next_tick_at = d->now + (d->now - d->ticked_at);
-    if (successor && (is_drained || next_tick_at - d->view.handing_over_since > HAND_OVER_WAIT_NS))
-        hand_over_to(d, successor);
+    const int64_t next_tick_at = replog->now + (replog->now - replog->ticked_at);
+    if (successor && (is_drained || next_tick_at - replog->view.handing_over_since > HAND_OVER_WAIT_NS))
+        hand_over_to(replog, successor);
 }
 
 /* Extends the timeouts after this process was suspended, as it could not receive messages meanwhile. After a long
  * suspension the others get the whole timeout: they have continued without this member, which alone would repeat all
  * that they have sent. */
-static void extend_timeouts(struct kap_replog *d)
+static void extend_timeouts(struct kap_replog *replog)
 {
-    const int64_t grace_ns = d->now - d->ticked_at > KAP_TAKEOVER_NS ? KAP_TAKEOVER_NS : 3 * KAP_HEARTBEAT_NS;
-    d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + grace_ns);
-    d->view.observing_since = d->view.changed_at;
+    const int64_t grace_ns = replog->now - replog->ticked_at > KAP_TAKEOVER_NS ? KAP_TAKEOVER_NS : 3 * KAP_HEARTBEAT_NS;
+    replog->view.changed_at = KAP_MAX(replog->view.changed_at, replog->now - KAP_TAKEOVER_NS + grace_ns);
+    replog->view.observing_since = replog->view.changed_at;
 }
 
-void view_tick(struct kap_replog *d)
+void view_tick(struct kap_replog *replog)
 {
-    if (d->now - d->ticked_at > KAP_S)
-        extend_timeouts(d);
-    if (d->view.role != ROLE_OUTSIDE && should_yield(d))
-        view_yield(d, "a stronger view exists");
-    view_check_rivals(d);
-    process_claims(d);
-    update_slow_peers(d);
-    if (d->view.role == ROLE_LEADER)
-        remove_gone_members(d);
-    if (d->view.role == ROLE_LEADER && !view_has_missing_peers(d))
-        log_set_incomplete(d, false); /* No member is missing, so none can have more than this log. */
-    if (d->view.role == ROLE_FOLLOWER)
-        claim_if_next(d);
-    if (d->view.role == ROLE_CANDIDATE)
-        lead_if_accepted(d);
-    if (d->view.role == ROLE_OUTSIDE)
-        join_or_begin(d);
-    if (d->view.is_leaving)
-        transfer_lead(d);
-    advance_hand_over(d);
+    if (replog->now - replog->ticked_at > KAP_S)
+        extend_timeouts(replog);
+    if (replog->view.role != ROLE_OUTSIDE && should_yield(replog))
+        view_yield(replog, "a stronger view exists");
+    view_check_rivals(replog);
+    process_claims(replog);
+    update_slow_peers(replog);
+    if (replog->view.role == ROLE_LEADER)
+        remove_gone_members(replog);
+    if (replog->view.role == ROLE_LEADER && !view_has_missing_peers(replog))
+        log_set_incomplete(replog, false); /* No member is missing, so none can have more than this log. */
+    if (replog->view.role == ROLE_FOLLOWER)
+        claim_if_next(replog);
+    if (replog->view.role == ROLE_CANDIDATE)
+        lead_if_accepted(replog);
+    if (replog->view.role == ROLE_OUTSIDE)
+        join_or_begin(replog);
+    if (replog->view.is_leaving)
+        transfer_lead(replog);
+    advance_hand_over(replog);
 }
 
-int64_t view_deadline(const struct kap_replog *d)
+int64_t view_deadline(const struct kap_replog *replog)
 {
-    if (d->nlisted == 0 && d->view.role == ROLE_LEADER)
+    if (replog->nlisted == 0 && replog->view.role == ROLE_LEADER)
         return INT64_MAX;
-    return d->ticked_at + (d->view.role == ROLE_OUTSIDE || d->view.role == ROLE_CANDIDATE || d->view.stronger_since
-                               ? 20 * KAP_MS
-                               : 100 * KAP_MS);
+    return replog->ticked_at +
+           (replog->view.role == ROLE_OUTSIDE || replog->view.role == ROLE_CANDIDATE || replog->view.stronger_since
+                ? 20 * KAP_MS
+                : 100 * KAP_MS);
 }
 
 /* --- Setup, and calls from the other files --- */
 
-void view_init(struct kap_replog *d)
+void view_init(struct kap_replog *replog)
 {
-    d->view.changed_at = d->now;
+    replog->view.changed_at = replog->now;
 }
 
-void view_raise_number(struct kap_replog *d, uint64_t number)
+void view_raise_number(struct kap_replog *replog, uint64_t number)
 {
-    d->view.number = KAP_MAX(d->view.number, number);
+    replog->view.number = KAP_MAX(replog->view.number, number);
 }
 
-void view_begin_leaving(struct kap_replog *d)
+void view_begin_leaving(struct kap_replog *replog)
 {
-    d->view.is_leaving = true;
-    d->view.has_left = false;
-    d->view.leaving_at = d->now;
-    if (d->view.role == ROLE_LEADER)
-        lead_pause(d);
+    replog->view.is_leaving = true;
+    replog->view.has_left = false;
+    replog->view.leaving_at = replog->now;
+    if (replog->view.role == ROLE_LEADER)
+        lead_pause(replog);
 }
 
-void view_cancel_leaving(struct kap_replog *d)
+void view_cancel_leaving(struct kap_replog *replog)
 {
-    d->view.is_leaving = d->view.has_left = false;
-    if (d->view.role == ROLE_LEADER)
-        lead_begin(d);
+    replog->view.is_leaving = replog->view.has_left = false;
+    if (replog->view.role == ROLE_LEADER)
+        lead_begin(replog);
 }
 
-void view_confirm(struct kap_replog *d, struct peer *p)
+void view_confirm(struct kap_replog *replog, struct peer *p)
 {
-    p->view.confirmed_at = d->now;
+    p->view.confirmed_at = replog->now;
 }
 
 void view_forget(struct peer *p)

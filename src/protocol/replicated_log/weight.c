@@ -12,59 +12,62 @@
 #include "protocol/replicated_log/impl.h"
 
 /* Returns whether all other members of the cluster are in our view, and have recently confirmed that. */
-static bool has_all_members(const struct kap_replog *d)
+static bool has_all_members(const struct kap_replog *replog)
 {
     size_t confirmed = 0;
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
-        confirmed += p->is_listed && view_has(d, p->contact.process) && d->now - p->view.confirmed_at < KAP_SILENCE_NS;
-    return confirmed == d->nlisted;
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
+        confirmed += p->is_listed && view_has(replog, p->contact.process) &&
+                     replog->now - p->view.confirmed_at < KAP_SILENCE_NS;
+    return confirmed == replog->nlisted;
 }
 
 /* Returns whether a member was added to the cluster since the count began. The count restarts then: a server that was
  * alone has no regular ticks, so its count may be old. */
-static bool has_new_member(const struct kap_replog *d)
+static bool has_new_member(const struct kap_replog *replog)
 {
-    for (const struct peer *p = d->peers; p < d->peers + d->npeers; p++)
-        if (p->is_listed && p->listed_at > d->weight.complete_at)
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
+        if (p->is_listed && p->listed_at > replog->weight.complete_at)
             return true;
     return false;
 }
 
 /* Returns the slot of the ring for a second of the monotonic clock. */
-static int64_t *find_recent(struct kap_replog *d, int64_t second)
+static int64_t *find_recent(struct kap_replog *replog, int64_t second)
 {
-    return &d->weight.recent[(uint64_t)second % KAP_COUNT(d->weight.recent)];
+    return &replog->weight.recent[(uint64_t)second % KAP_COUNT(replog->weight.recent)];
 }
 
-void weight_add(struct kap_replog *d, uint32_t points, int64_t arrived_at)
+void weight_add(struct kap_replog *replog, uint32_t points, int64_t arrived_at)
 {
-    const int64_t second = KAP_MIN(arrived_at / KAP_S, d->weight.second);
-    if (d->view.role != ROLE_LEADER || d->view.rival_since)
+    const int64_t second = KAP_MIN(arrived_at / KAP_S, replog->weight.second);
+    if (replog->view.role != ROLE_LEADER || replog->view.rival_since)
         return;
-    if (d->weight.second - second < (int64_t)KAP_COUNT(d->weight.recent))
-        *find_recent(d, second) += points;
+    if (replog->weight.second - second < (int64_t)KAP_COUNT(replog->weight.recent))
+        *find_recent(replog, second) += points;
     else
-        d->weight.reported.points += points;
+        replog->weight.reported.points += points;
 }
 
-void weight_tick(struct kap_replog *d)
+void weight_tick(struct kap_replog *replog)
 {
-    const struct peer *leader = view_leader(d);
-    const int64_t second = d->now / KAP_S;
-    if (has_all_members(d) || has_new_member(d) || d->view.role == ROLE_OUTSIDE) {
-        d->weight = (struct weight_count){ .reported.is_known = true, .complete_at = d->now, .second = second };
+    const struct peer *leader = view_leader(replog);
+    const int64_t second = replog->now / KAP_S;
+    if (has_all_members(replog) || has_new_member(replog) || replog->view.role == ROLE_OUTSIDE) {
+        replog->weight = (struct weight_count){ .reported.is_known = true,
+                                                .complete_at = replog->now,
+                                                .second = second };
     } else if (leader && leader->contact.status.role == ROLE_LEADER) {
-        d->weight.reported = leader->contact.status.weight;
-    } else if (d->view.role == ROLE_LEADER && !d->view.rival_since) {
+        replog->weight.reported = leader->contact.status.weight;
+    } else if (replog->view.role == ROLE_LEADER && !replog->view.rival_since) {
         /* The weight stands still while the messages of another view arrive, so that both sides compare the same
          * numbers. */
-        for (size_t i = 0; i < KAP_COUNT(d->weight.recent) && d->weight.second < second; i++) {
-            int64_t *oldest = find_recent(d, ++d->weight.second);
-            d->weight.reported.points += (uint64_t)*oldest;
+        for (size_t i = 0; i < KAP_COUNT(replog->weight.recent) && replog->weight.second < second; i++) {
+            int64_t *oldest = find_recent(replog, ++replog->weight.second);
+            replog->weight.reported.points += (uint64_t)*oldest;
             *oldest = 0;
         }
-        d->weight.reported.is_known = true;
-        d->weight.reported.is_long = second - d->weight.complete_at / KAP_S >= SIGNIFICANT_SECONDS;
+        replog->weight.reported.is_known = true;
+        replog->weight.reported.is_long = second - replog->weight.complete_at / KAP_S >= SIGNIFICANT_SECONDS;
     }
-    d->weight.second = second;
+    replog->weight.second = second;
 }

@@ -35,14 +35,14 @@ struct cluster_input_item {
 /* Allocates an item with a copy of `bytes`. `kind` is one of the ITEM_ constants. */
 struct cluster_input_item *cluster_input_item_new(int kind, struct kap_str bytes);
 /* Passes an item to the apply thread, and takes ownership of it. Runs on the control loop. */
-void cluster_input_queue_item(struct kap_cluster_input *o, struct cluster_input_item *item);
+void cluster_input_queue_item(struct kap_cluster_input *input, struct cluster_input_item *item);
 /* The main function of the apply thread. */
 void *cluster_input_run_apply_thread(void *cluster_input);
 /* Removes the copies from an entry, and passes it to the engine. `digest` is the hash of its write, and `at` its
  * position and time. Blocks while the engine has no space. */
-void cluster_input_apply_entry(struct kap_cluster_input *o, struct kap_str bytes, uint64_t digest,
+void cluster_input_apply_entry(struct kap_cluster_input *input, struct kap_str bytes, uint64_t digest,
                                const struct kap_entry_time *at);
 /* Sleeps for `ns`. Returns false if the apply thread is to end. */
-bool cluster_input_pause(struct kap_cluster_input *o, int64_t ns);
+bool cluster_input_pause(struct kap_cluster_input *input, int64_t ns);
 
 #endif

@@ -45,48 +45,48 @@ struct cluster_input_dedup_write {
 struct cluster_input_dated_line {
     /* The hash of the line without its time, and the `process_id` of the member that received it. */
     uint64_t hash, sender;
-    int64_t position_ns;
+    kap_position position;
 };
 
 /* --- dedup_writes.c: the dedup markers of a write (any thread but the control loop) --- */
 /* Computes the keys and markers for the points of a batch. The caller releases `ret->points` with
  * kap_dedup_write_done(). */
-void cluster_input_make_dedup_write(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_make_dedup_write(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                     const struct cluster_input_origin *from, struct cluster_input_dedup_write *ret);
 /* Gives each point its number among the equal points that this member has received. The caller must hold `lock` until
  * the write is queued, so that writes reach the log in the order of their numbers. */
-void cluster_input_number_dedup_write(struct kap_cluster_input *o, struct cluster_input_dedup_write *dedup);
+void cluster_input_number_dedup_write(struct kap_cluster_input *input, struct cluster_input_dedup_write *dedup);
 
 /* --- dedup_restore.c: the dedup window across restarts --- */
 /* Stores the dedup window on disk if the input log has had a new gap. The state transfer thread calls this
  * periodically. */
 void cluster_input_store_window(void *cluster_input);
-/* Calls `fn` with the points of each entry of the input log in the range (after_ns, until_ns], until it returns false.
- * Does nothing without an input log. Must not be called on the control loop. */
-void cluster_input_read_log(struct kap_cluster_input *o, int64_t after_ns, int64_t until_ns,
-                            bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *b), void *ctx);
+/* Calls `fn` with the points of each entry of the input log in the range (after_position, until_position], until it
+ * returns false. Does nothing without an input log. Must not be called on the control loop. */
+void cluster_input_read_log(struct kap_cluster_input *input, kap_position after_position, kap_position until_position,
+                            bool (*fn)(void *ctx, kap_position position, struct kap_line_batch *b), void *ctx);
 /* Does the same as cluster_input_store_window() once more, when the apply thread ends. The periodic calls must have
  * ended. */
-void cluster_input_store_window_at_stop(struct kap_cluster_input *o);
+void cluster_input_store_window_at_stop(struct kap_cluster_input *input);
 /* Rebuilds the dedup window up to that position from the stored window and the input log. Runs on the apply thread. */
-void cluster_input_restore_window(struct kap_cluster_input *o, int64_t position_ns);
+void cluster_input_restore_window(struct kap_cluster_input *input, kap_position position);
 
 /* --- copy_stats.c: statistics and warnings about copies --- */
 /* Adds `points`, the number of points that were left out of `entry`, to the counts of copies, unless they were
  * resubmitted or made by the server. May be called on any thread. */
-void cluster_input_count_copies(struct kap_cluster_input *o, struct kap_str entry, size_t points);
+void cluster_input_count_copies(struct kap_cluster_input *input, struct kap_str entry, size_t points);
 /* Reports a problem if equal lines without a time arrive at several members, as each of them counts. `sender` is the
  * `process_id` of the member that received the batch. Runs on the apply thread. */
-void cluster_input_check_dated_lines(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_check_dated_lines(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                      const struct kap_dedup_window_entry *e, uint64_t sender);
 
 /* --- databases.c: the settings of databases --- */
 /* Returns the settings of a database, or the defaults. Takes `lock`. */
-struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *o, struct kap_str database);
+struct kap_database_settings cluster_input_get_database(struct kap_cluster_input *input, struct kap_str database);
 void cluster_input_free_by_database(struct kap_map *map); /* Frees a map together with its values. Accepts NULL. */
 /* Loads the settings, and keeps them up to date when their definitions change. */
-enum kap_status cluster_input_watch_databases(struct kap_cluster_input *o, struct kap_error *err);
+enum kap_status cluster_input_watch_databases(struct kap_cluster_input *input, struct kap_error *err);
 /* Returns true if the clients of the database can use another member. Takes `lock`. */
-bool cluster_input_is_forwarded(struct kap_cluster_input *o, struct kap_str database);
+bool cluster_input_is_forwarded(struct kap_cluster_input *input, struct kap_str database);
 
 #endif

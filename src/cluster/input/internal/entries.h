@@ -58,12 +58,12 @@ struct kap_work cluster_input_describe_work(struct kap_str bytes, uint64_t diges
 /* Decodes the trailer of an entry. May be called on any thread. */
 struct cluster_input_trailer cluster_input_read_trailer(struct kap_str bytes);
 /* Appends the trailer to a write with points before it is proposed, and adjusts the write's digest. */
-void cluster_input_add_trailer(struct kap_cluster_input *o, struct cluster_input_write *w);
+void cluster_input_add_trailer(struct kap_cluster_input *input, struct cluster_input_write *w);
 /* Removes the trailer from a write that the replicated log has returned. Returns false if the write has none. */
-bool cluster_input_remove_trailer(struct kap_cluster_input *o, struct cluster_input_write *w);
+bool cluster_input_remove_trailer(struct kap_cluster_input *input, struct cluster_input_write *w);
 /* Sets CLUSTER_INPUT_RESENT in all proposed writes, after this member has left its view. */
-void cluster_input_flag_resent(struct kap_cluster_input *o);
+void cluster_input_flag_resent(struct kap_cluster_input *input);
 /* Sets `has_entry` in the proposed write from which the entry was made, if that write is this member's. */
-void cluster_input_note_entry(struct kap_cluster_input *o, const struct kap_replog_entry *e);
+void cluster_input_note_entry(struct kap_cluster_input *input, const struct kap_replog_entry *e);
 
 #endif

@@ -13,11 +13,12 @@
  * cluster_input_response_done(). */
 struct cluster_input_response {
     /* Position and time of the latest entry that the responding member had applied. */
-    int64_t position_ns, clock_ns;
+    kap_position position;
+    int64_t clock_ns;
     /* Up to this position both members have had the same input. */
-    int64_t common_until_ns;
+    kap_position common_position;
     /* The response has all points after this position. */
-    int64_t complete_after_ns;
+    kap_position complete_after;
     /* The encoded dedup window of the responding member. */
     struct kap_str window;
     /* The missed entries that cluster_input_next_entry() has not returned yet. */
@@ -31,11 +32,11 @@ enum { CLUSTER_INPUT_FORMER_MAX = 4 };
 
 /* The state of a merge (merge.c). It belongs to the apply thread. */
 struct cluster_input_merge {
-    /* The dedup window of the joined view, as it was at the position `view_window_ns`. It replaces this member's window
-     * when that position is reached. NULL afterwards, and if there is no merge. */
+    /* The dedup window of the joined view, as it was at the position `view_window_position`. It replaces this member's
+     * window when that position is reached. NULL afterwards, and if there is no merge. */
     struct kap_dedup_window *view_window;
     /* The position of `view_window`, and the position up to which this member and the view had the same input. */
-    int64_t view_window_ns, common_until_ns;
+    kap_position view_window_position, common_position;
     /* Selects the missing points while missed points are applied or own points are resubmitted. It is zeroed at other
      * times. */
     struct kap_dedup_window_exchange exchange;
@@ -59,13 +60,13 @@ struct cluster_input_merge {
  * and `scrape_duration_seconds`. May be called on any thread. */
 bool cluster_input_is_failed_scrape(const struct kap_line_batch *b, size_t i);
 /* Fetches the view's dedup window, and applies the missed points. `first` is the entry that will be applied next. */
-void cluster_input_begin_merge(struct kap_cluster_input *o, const struct kap_entry_time *first);
-/* Returns true if a merge has to begin before the entry at position `next_ns` is applied. */
-bool cluster_input_needs_merge(const struct cluster_input_merge *m, int64_t next_ns);
+void cluster_input_begin_merge(struct kap_cluster_input *input, const struct kap_entry_time *first);
+/* Returns true if a merge has to begin before the entry at position `position` is applied. */
+bool cluster_input_needs_merge(const struct cluster_input_merge *m, kap_position position);
 /* Performs the next step of a merge if its condition is met. It is called after each item. */
-void cluster_input_continue_merge(struct kap_cluster_input *o);
+void cluster_input_continue_merge(struct kap_cluster_input *input);
 /* Declares this member in sync for the epoch of the merge, and notifies the state transfer. */
-void cluster_input_end_merge(struct kap_cluster_input *o);
+void cluster_input_end_merge(struct kap_cluster_input *input);
 /* Frees the windows in `former_windows`, and empties that array. */
 void cluster_input_free_former_windows(struct cluster_input_merge *m);
 
@@ -75,11 +76,12 @@ void cluster_input_free_former_windows(struct cluster_input_merge *m);
 enum kap_status cluster_input_serve_merge_request(void *cluster_input, struct kap_str to, struct kap_str request,
                                                   struct kap_buf *out, struct kap_error *err);
 /* Requests the dedup window and the missed points from one member of the view after the other, until one that has
- * reached `position_ns` responds. Returns false, and zeroes `ret`, if none does. */
-bool cluster_input_request_input(struct kap_cluster_input *o, int64_t position_ns, struct cluster_input_response *ret);
+ * reached `position` responds. Returns false, and zeroes `ret`, if none does. */
+bool cluster_input_request_input(struct kap_cluster_input *input, kap_position position,
+                                 struct cluster_input_response *ret);
 /* Reads the next missed entry of a response. Returns false if there is no further entry up to the position
- * `until_ns`. */
-bool cluster_input_next_entry(struct cluster_input_response *r, int64_t until_ns, int64_t *ret_position_ns,
+ * `until_position`. */
+bool cluster_input_next_entry(struct cluster_input_response *r, kap_position until_position, kap_position *ret_position,
                               struct kap_str *ret);
 /* Frees the bytes of a response. */
 void cluster_input_response_done(struct cluster_input_response *r);

@@ -10,7 +10,7 @@
 /* --- sideloads.c: reloading the sources of sideload nodes --- */
 /* Proposes the entry at which all replicas switch to the reloaded values. `failures` lists the sources that keep their
  * old values. Defined in writes.c. */
-void cluster_input_propose_reload(struct kap_cluster_input *o, struct kap_str failures, kap_write_result_fn done,
+void cluster_input_propose_reload(struct kap_cluster_input *input, struct kap_str failures, kap_write_result_fn done,
                                   void *ctx);
 /* Serves the RPC that makes this member read its sideload sources. The response lists those that failed. */
 enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str from, const Kap__Rpc__PeerCall *call,
@@ -21,10 +21,10 @@ enum kap_status cluster_input_read_sideloads(void *cluster_input, struct kap_str
 /* Records in the input log that it will get the responses for all points from this position on. Position 0 withdraws
  * that promise. Like the next two functions, it does nothing without an input log or without the option
  * `stores_responses`. */
-void cluster_input_store_responses_from(struct kap_cluster_input *o, int64_t position_ns);
+void cluster_input_store_responses_from(struct kap_cluster_input *input, kap_position position);
 /* Adds the result `code` of the request `key` to the input log. */
 void cluster_input_store_response(void *cluster_input, uint64_t key, int64_t code);
 /* Loads the recent responses from the input log into the replicated log when the server starts. */
-void cluster_input_load_responses(struct kap_cluster_input *o);
+void cluster_input_load_responses(struct kap_cluster_input *input);
 
 #endif

@@ -52,26 +52,26 @@ struct cluster_input_write {
 _Static_assert(offsetof(struct cluster_input_write, proposal) == 0, "its address is cast to the struct");
 
 /* --- writes.c: proposing writes (any thread, unless noted) --- */
-/* Proposes points that only this member has, during a merge. Takes ownership of `markers`. `done` gets `o` as its
+/* Proposes points that only this member has, during a merge. Takes ownership of `markers`. `done` gets `input` as its
  * context. */
-void cluster_input_resubmit(struct kap_cluster_input *o, const struct kap_line_batch *b,
+void cluster_input_resubmit(struct kap_cluster_input *input, const struct kap_line_batch *b,
                             struct kap_dedup_marker *markers, kap_write_result_fn done);
 /* Reports that the merge has resubmitted all points, so that the newer writes of this member may follow. */
-void cluster_input_end_resubmission(struct kap_cluster_input *o);
+void cluster_input_end_resubmission(struct kap_cluster_input *input);
 /* Waits up to 2 s until the kapacitorLoopback writes queued so far have completed. Returns false on a timeout. */
 bool cluster_input_await_looped(void *cluster_input);
 /* Proposes a tick, unless one is pending. */
 void cluster_input_propose_tick(void *cluster_input);
 /* Proposes a control entry. */
 void cluster_input_propose_control_entry(void *cluster_input, struct kap_control_entry control);
-/* Proposes the entry at which the replicas of a task change to the run `run_ns`. */
-void cluster_input_propose_change(void *cluster_input, int64_t run_ns);
+/* Proposes the entry at which the replicas of a task change to the run `run_id`. */
+void cluster_input_propose_change(void *cluster_input, kap_run_id run_id);
 /* Frees a write that was committed or refused. After the last write of a client, it reports the result to that
  * client. */
-void cluster_input_complete_write(struct kap_cluster_input *o, struct cluster_input_write *w, bool is_committed);
+void cluster_input_complete_write(struct kap_cluster_input *input, struct cluster_input_write *w, bool is_committed);
 /* Handles a committed write whose entry this member has skipped. Queues it again if its origin (a subscription, a
  * datagram or a scrape) will not repeat it, and refuses it otherwise. Takes ownership of `w`. */
-void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *o, struct cluster_input_write *w);
+void cluster_input_repeat_or_refuse_write(struct kap_cluster_input *input, struct cluster_input_write *w);
 /* Proposes all queued writes to the replicated log, or refuses them after kap_cluster_input_refuse_writes(). Runs on
  * the control loop. */
 void cluster_input_propose_all(void *cluster_input);

@@ -55,14 +55,14 @@ struct transfer_session {
 /* Fetches from `member` the next piece of a state or of missed input, as `kind` selects, and appends it to `bytes`. The
  * piece may be empty. The session number, the total size and the description of the state are stored in `request`,
  * which is reused for the next piece. The transfer is complete when `bytes` has that size. */
-enum kap_status transfer_fetch_piece(struct kap_transfer *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
+enum kap_status transfer_fetch_piece(struct kap_transfer *transfer, const char *member, Kap__Rpc__PeerCall__Kind kind,
                                      Kap__Rpc__TaskPiece *request, struct kap_buf *bytes, struct kap_error *err);
 
 /* Registers the RPC handlers of transfer_send.c. */
-void transfer_register_handlers(struct kap_transfer *h);
+void transfer_register_handlers(struct kap_transfer *transfer);
 /* Frees the sessions that have expired, or with `all` every session. One that is still growing is only marked as
  * abandoned. Takes the lock. */
-void transfer_expire_sessions(struct kap_transfer *h, bool all);
+void transfer_expire_sessions(struct kap_transfer *transfer, bool all);
 /* Frees a session that is on no list, with its remaining data. Accepts NULL. */
 void transfer_session_free(struct transfer_session *t);
 /* The next three functions need the lock. This one adds a new session to the list, and returns NULL if the list is
@@ -79,9 +79,9 @@ void transfer_session_unlink(struct transfer_session **at, const struct transfer
 enum kap_status transfer_receive_checkpoint(void *state_transfer, struct kap_str from, const Kap__Rpc__PeerCall *call,
                                             struct kap_arena *arena, Kap__Rpc__PeerAnswer *response,
                                             struct kap_error *err);
-/* Fits a checkpoint to the input log of a member that got in sync at the position `merged_ns`, by raising its position
- * to at least `merged_ns`. Returns false if the checkpoint's input ends before that. The checkpoint of a batch task
- * always fits, and is not changed. */
-bool transfer_fit_checkpoint(struct kap_saved_task *copy, int64_t merged_ns);
+/* Fits a checkpoint to the input log of a member that got in sync at the position `merged_position`, by raising its
+ * position to at least `merged_position`. Returns false if the checkpoint's input ends before that. The checkpoint of a
+ * batch task always fits, and is not changed. */
+bool transfer_fit_checkpoint(struct kap_saved_task *copy, kap_position merged_position);
 
 #endif

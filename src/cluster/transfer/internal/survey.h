@@ -21,30 +21,31 @@ struct replica_report {
     bool is_backfilling, is_starting;
     /* Position of that member's checkpoint, or 0 if it has none. It is set only if the replica is absent or awaits its
      * state. */
-    int64_t saved_ns;
-    /* That member's `state_ns` in struct kap_transfer: the position up to which it had input before a restart. */
-    int64_t state_ns;
+    kap_position saved_position;
+    /* That member's `restart_position` in struct kap_transfer: the position up to which it had input before a restart.
+     */
+    kap_position restart_position;
     /* That member has all input of a view that contains this one. */
     bool is_in_sync;
     /* Position of the first entry that the process of that member has received. */
-    int64_t running_since_ns;
+    kap_position first_position;
 };
 
-/* Returns what to report about the local replica `here` to a member that asks for the run `run_ns` and the fingerprint
+/* Returns what to report about the local replica `here` to a member that asks for the run `run_id` and the fingerprint
  * `graph` (a hash of the task's script, variables and graph). For both, 0 matches any value. A replica that awaits its
  * state is reported for any run. Any other replica that does not match is reported as absent, with `is_starting` set if
  * it has the state of another run. */
-struct replica_report transfer_report_replica(struct kap_task_replica here, int64_t run_ns, uint64_t graph);
+struct replica_report transfer_report_replica(struct kap_task_replica here, kap_run_id run_id, uint64_t graph);
 
 /* Asks a member about its replicas of `n` tasks, and sets reports[i] for tasks[i]. Returns false if it does not
  * respond. */
-bool transfer_request_status(struct kap_transfer *h, const char *member, struct waiting_task *const *tasks, size_t n,
-                             int64_t timeout_ns, struct replica_report *reports);
+bool transfer_request_status(struct kap_transfer *transfer, const char *member, struct waiting_task *const *tasks,
+                             size_t n, int64_t timeout_ns, struct replica_report *reports);
 /* Finds another member that runs this run of the task. Returns false if none responds that it does. */
-bool transfer_find_replica(struct kap_transfer *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
+bool transfer_find_replica(struct kap_transfer *transfer, struct kap_str task, kap_run_id run_id, int64_t timeout_ns,
                            kap_uuid ret_member);
 
 /* Asks all live members about the tasks, and updates each task's `source`, `donor`, `has_next_donor` and `wait`. */
-void transfer_choose_sources(struct kap_transfer *h, struct waiting_task *const *tasks, size_t n);
+void transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n);
 
 #endif

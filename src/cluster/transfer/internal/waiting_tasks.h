@@ -21,7 +21,7 @@ struct incoming_state {
     kap_uuid donor;
     /* The position at which this member had last got in sync when the transfer began. If that changes, the state is
      * useless. */
-    int64_t merged_ns;
+    kap_position merged_position;
     /* When to log a warning if no piece arrives. */
     int64_t warn_at_ns;
 };
@@ -35,11 +35,11 @@ struct waiting_task {
     char *id;
     /* The current run of the task, and the run with which it began to wait. They differ if the task was changed
      * meanwhile. */
-    int64_t run_ns, first_run_ns;
+    kap_run_id run_id, first_run_id;
     /* Wall-clock time at which the task's state began. A change of the task keeps it. */
     int64_t state_since_ns;
     /* The input after this position of the input log is buffered. */
-    int64_t buffered_after_ns;
+    kap_position buffered_after;
     /* The task has started or no longer waits, and is removed from the list at the end of the round. */
     bool is_done;
     /* A copy of the task's definition. It is valid only if `has_definition` is set. */
@@ -51,7 +51,7 @@ struct waiting_task {
     bool is_restart;
     /* The cluster knows which alerts and requests were made for the points from this position on. It is 0 if that is
      * not known for any point. */
-    int64_t outputs_known_ns;
+    kap_position outputs_known_from;
     /* The buffered input. It is NULL if the definition does not evaluate, so that the task cannot start anyway. */
     struct kap_input_buffer *buffer;
     /* The logged points to replay after a restart. It is NULL if `is_restart` is not set, and also if there is no input
@@ -78,19 +78,19 @@ struct waiting_task {
 
 /* Performs one round for all waiting tasks: finds their donors, fetches states, and starts the tasks that can start.
  * Runs on the transfer thread. */
-void transfer_advance_waiting_tasks(struct kap_transfer *h);
-void transfer_adopt_new_tasks(struct kap_transfer *h); /* Moves the tasks from `new_tasks` to `waiting_tasks`. */
+void transfer_advance_waiting_tasks(struct kap_transfer *transfer);
+void transfer_adopt_new_tasks(struct kap_transfer *transfer); /* Moves the tasks from `new_tasks` to `waiting_tasks`. */
 /* Begins to buffer the input of the waiting tasks, and marks those that no longer wait as done. Returns the others in
  * an array that the caller frees. */
-struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *h, size_t *ret_n);
+struct waiting_task **transfer_prepare_waiting_tasks(struct kap_transfer *transfer, size_t *ret_n);
 /* Releases one reference, and frees the task with the last one. */
 void transfer_waiting_task_free(struct waiting_task *s);
 
 /* When the server starts, reads what the previous process has recorded about its stop, and plans the recovery of the
  * waiting tasks from the input log. */
-void transfer_plan_restart(struct kap_transfer *h);
+void transfer_plan_restart(struct kap_transfer *transfer);
 /* If `has_missed_input` is set, stops the tasks that also run on another member, so that they await their state from
  * there. */
-void transfer_handle_missed_input(struct kap_transfer *h);
+void transfer_handle_missed_input(struct kap_transfer *transfer);
 
 #endif

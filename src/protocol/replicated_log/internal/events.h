@@ -71,24 +71,25 @@ struct proposals {
 
 /* --- sources.c: the table of sources --- */
 /* Schedules the first search for unused sources. */
-void sources_init(struct kap_replog *d);
+void sources_init(struct kap_replog *replog);
 /* Frees all sources and their table. */
-void sources_done(struct kap_replog *d);
+void sources_done(struct kap_replog *replog);
 /* Returns whether an event is a duplicate or out of date, by its output ID or because the source already has its level.
  * Use it only for the oldest event of a replica that is not accepted yet. */
-bool source_is_event_old(const struct kap_replog *d, const struct source *s, const struct kap_replog_event *ev,
+bool source_is_event_old(const struct kap_replog *replog, const struct source *s, const struct kap_replog_event *ev,
                          const struct event_report *report);
 /* Returns the source with this key, which is created if necessary, and marks it as used. */
-struct source *source_get(struct kap_replog *d, struct kap_replog_key key);
+struct source *source_get(struct kap_replog *replog, struct kap_replog_key key);
 /* Is called for each accepted event, whose log entry is `index`. If the event is a recovery (an OK event) which the
  * driver has raised on behalf of a source, resets the level in the record of that source. */
-void sources_note_recovery(struct kap_replog *d, const struct kap_replog_event *ev, const struct event_report *report,
-                           uint64_t index);
+void sources_note_recovery(struct kap_replog *replog, const struct kap_replog_event *ev,
+                           const struct event_report *report, uint64_t index);
 /* Periodically deletes the sources that are OK and have had no event for the configured time. Also frees the idle alert
  * queues of grouped notifications, which are messages that combine several alerts. */
-void sources_expire(struct kap_replog *d);
+void sources_expire(struct kap_replog *replog);
 /* Assigns the output ID to the next event of this member's replica, and returns the event's report. */
-struct event_report source_make_report(const struct kap_replog *d, struct source *s, const struct kap_replog_event *ev);
+struct event_report source_make_report(const struct kap_replog *replog, struct source *s,
+                                       const struct kap_replog_event *ev);
 /* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. The
  * replica's own output IDs count as uncertain afterwards. */
 void source_set_record(struct source *s, const struct source_record *record, uint64_t index);
@@ -96,27 +97,27 @@ void source_set_record(struct source *s, const struct source_record *record, uin
 /* --- proposals.c: events that are not accepted yet --- */
 /* Takes an event of this member's replica, with its decoded event. The event is dropped if it is retracted or *old*
  * (the log has it or a later one), accepted if this member leads, and otherwise kept as a proposal. */
-void proposal_new(struct kap_replog *d, struct source *s, const struct kap_replog_event *ev,
+void proposal_new(struct kap_replog *replog, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report);
 /* Is called after the record of a source has changed. Drops its proposals that have become old. Accepts the others if
  * this member leads, and otherwise offers them if they are due. */
-void proposals_resolve(struct kap_replog *d, struct source *s);
+void proposals_resolve(struct kap_replog *replog, struct source *s);
 /* Offers all proposals again after a change of the leader, or accepts them if this member is the new one. */
-void proposals_offer_again(struct kap_replog *d);
+void proposals_offer_again(struct kap_replog *replog);
 /* Periodically drops the proposals that are old or retracted. The leader accepts the remaining ones, and any other
  * member offers those that have waited long enough. */
-void proposals_tick(struct kap_replog *d);
+void proposals_tick(struct kap_replog *replog);
 /* Offers all proposals that were not offered yet, without the usual wait. */
-void proposals_flush(struct kap_replog *d);
+void proposals_flush(struct kap_replog *replog);
 /* Returns when the proposals are next checked. */
-int64_t proposals_deadline(const struct kap_replog *d);
+int64_t proposals_deadline(const struct kap_replog *replog);
 /* Removes the proposal whose offer `serial` the leader has accepted or rejected. */
-void proposals_remove_offered(struct kap_replog *d, const struct source *s, uint64_t serial);
+void proposals_remove_offered(struct kap_replog *replog, const struct source *s, uint64_t serial);
 /* Removes a proposal from its lists, and frees it together with its decoded event. */
-void proposal_free(struct kap_replog *d, struct proposal *p);
+void proposal_free(struct kap_replog *replog, struct proposal *p);
 /* Removes the proposal that equals an event in the log, and returns its decoded event, which the caller owns. Returns
  * NULL if there is no such proposal. `from` is the process that has offered the event, or 0 for the leader's own
  * replica. */
-void *proposals_take(struct kap_replog *d, struct source *s, const struct event_report *report, uint64_t from);
+void *proposals_take(struct kap_replog *replog, struct source *s, const struct event_report *report, uint64_t from);
 
 #endif

@@ -91,28 +91,28 @@ struct standing_back {
 
 /* --- health.c: when an impaired leader hands over --- */
 /* Measures how late this member is, and looks for a healthier follower. */
-void health_tick(struct kap_replog *d);
+void health_tick(struct kap_replog *replog);
 /* Returns what our headers say about this member's health. */
-struct health_report health_make_report(const struct kap_replog *d);
+struct health_report health_make_report(const struct kap_replog *replog);
 /* Returns whether the peer reports that it is slow, while this member is prompt. */
-bool health_is_peer_starved(const struct kap_replog *d, const struct peer *p);
+bool health_is_peer_starved(const struct kap_replog *replog, const struct peer *p);
 /* Returns the healthiest follower if this member leads and is less healthy. Otherwise returns NULL. */
-const struct peer *health_find_successor(struct kap_replog *d);
+const struct peer *health_find_successor(struct kap_replog *replog);
 /* Returns whether there has been such a follower for long enough to hand over. */
-bool health_should_hand_over(const struct kap_replog *d);
+bool health_should_hand_over(const struct kap_replog *replog);
 /* Reports the hand-over to the driver, and keeps this member from getting the lead back soon. */
-void health_note_hand_over(struct kap_replog *d, const struct peer *successor);
+void health_note_hand_over(struct kap_replog *replog, const struct peer *successor);
 
 /* --- standing_back.c: leaving the work to a view that cannot be joined --- */
 /* Decides whether this member stands back, and updates its beacon. */
-void standing_back_tick(struct kap_replog *d);
+void standing_back_tick(struct kap_replog *replog);
 /* Returns whether beacons show a working view that ranks above ours. Any view does if this member is in none. */
-bool standing_back_knows_better_view(const struct kap_replog *d);
+bool standing_back_knows_better_view(const struct kap_replog *replog);
 /* Returns whether the peer's beacons say that it stands back. */
-bool standing_back_is_reported_by(const struct kap_replog *d, const struct peer *p);
+bool standing_back_is_reported_by(const struct kap_replog *replog, const struct peer *p);
 /* Notes that data from outside have arrived at this member, whether or not it accepts them. */
-void standing_back_note_data(struct kap_replog *d);
+void standing_back_note_data(struct kap_replog *replog);
 /* Frees our beacon. */
-void standing_back_done(struct kap_replog *d);
+void standing_back_done(struct kap_replog *replog);
 
 #endif

@@ -54,9 +54,10 @@ struct input {
     /* A message has arrived that may let a write be appended or committed, so a tick is due. */
     bool has_news;
     /* Position of the latest input entry, and its time by the cluster's clock. */
-    int64_t position_ns, clock_ns;
+    kap_position position;
+    int64_t clock_ns;
     /* Position of the latest entry with points, which may be from before this member's start. */
-    int64_t latest_points_ns;
+    kap_position points_position;
     /* How far the cluster's clock is ahead of our monotonic clock, and when that offset was last adjusted. */
     int64_t ahead_ns, slewed_at;
     /* On the leader: its wall clock minus its monotonic clock at the latest entry. A change shows that the clock was
@@ -104,36 +105,36 @@ struct input {
 
 /* --- input.c: writes of points --- */
 /* Creates the sets of digests, and sets the cluster's clock to our wall clock. */
-void input_init(struct kap_replog *d);
+void input_init(struct kap_replog *replog);
 /* Frees the digests and the writes received from peers. This member's own writes belong to the driver. */
-void input_done(struct kap_replog *d);
+void input_done(struct kap_replog *replog);
 /* Sends, appends, commits or refuses the waiting writes. */
-void input_tick(struct kap_replog *d);
+void input_tick(struct kap_replog *replog);
 /* Returns when the waiting writes are next checked. */
-int64_t input_deadline(const struct kap_replog *d);
+int64_t input_deadline(const struct kap_replog *replog);
 /* Notes that the log has got the result of a query, which adds one point to the weight of the view. If there were no
  * recent writes, it also shows an isolated member that its network works. */
-void input_note_rows(struct kap_replog *d);
+void input_note_rows(struct kap_replog *replog);
 /* Notes that our log has entries that the log of the leader which we join lacks. */
-void input_note_partitioned(struct kap_replog *d);
+void input_note_partitioned(struct kap_replog *replog);
 /* Returns whether this member has points from another view that it has still to get into the log. */
-bool input_is_resubmitting(const struct kap_replog *d);
+bool input_is_resubmitting(const struct kap_replog *replog);
 /* Adjusts the writes when this member begins, joins or leaves a view, and notifies the driver. */
-void input_note_step(struct kap_replog *d, enum kap_replog_step step);
+void input_note_step(struct kap_replog *replog, enum kap_replog_step step);
 /* Prepares the clock and the wait for older writes when this member begins to lead. */
-void input_begin_leading(struct kap_replog *d);
+void input_begin_leading(struct kap_replog *replog);
 /* On the leader: appends the first input entry for a member that has just joined, and whose own input ends at
- * `position_ns`. */
-void input_admit(struct kap_replog *d, int64_t position_ns);
+ * `position`. */
+void input_admit(struct kap_replog *replog, kap_position position);
 void input_forget(struct peer *p); /* Drops the peer's writes that are not in the log. */
 /* Processes the header of a peer's message. `committed` is the entry up to which that peer considers writes
  * committed. */
-void input_note_status(struct kap_replog *d, struct peer *p, uint64_t committed);
+void input_note_status(struct kap_replog *replog, struct peer *p, uint64_t committed);
 /* Applies a LOG_INPUT entry: takes over its position and the cluster's clock, and passes the write to the driver. */
-void input_on_entry(struct kap_replog *d, struct reader *r);
+void input_on_entry(struct kap_replog *replog, struct reader *r);
 /* On the leader: queues a follower's PART_WRITE, which input_tick() appends to the log. */
-void input_on_write(struct kap_replog *d, struct peer *from, struct reader *r);
+void input_on_write(struct kap_replog *replog, struct peer *from, struct reader *r);
 /* Handles PART_WRITE_IN_LOG: counts our write with that digest as logged, so that it only awaits the commit. */
-void input_on_write_in_log(struct kap_replog *d, const struct peer *from, struct reader *r);
+void input_on_write_in_log(struct kap_replog *replog, const struct peer *from, struct reader *r);
 
 #endif

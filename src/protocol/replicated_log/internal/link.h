@@ -73,7 +73,7 @@ struct contact {
         /* Number of seconds in which its log got points. */
         uint64_t data_seconds;
         /* Position of its latest points while it is in no view, and otherwise 0. */
-        int64_t latest_points_ns;
+        kap_position points_position;
         /* How much data its view has received. */
         struct weight weight;
         struct health_report health;
@@ -99,9 +99,10 @@ struct peer_relay {
 };
 
 /* --- link.c: reliable messages --- */
-struct peer *peer_by_id(struct kap_replog *d, struct kap_str id); /* Returns the peer with this member ID, or NULL. */
+struct peer *peer_by_id(struct kap_replog *replog,
+                        struct kap_str id); /* Returns the peer with this member ID, or NULL. */
 /* Returns the peer that currently runs as this process, or NULL. This member is not a peer. */
-struct peer *peer_by_process(struct kap_replog *d, uint64_t process);
+struct peer *peer_by_process(struct kap_replog *replog, uint64_t process);
 /* Queues a copy of `bytes` as a part for the peer. It is sent by link_flush(). */
 void link_add_part(struct peer *p, enum part part, struct kap_str bytes);
 void link_reset(struct link *l); /* Drops all queued packets, and begins a new stream. It also initializes a link. */
@@ -110,29 +111,29 @@ void link_free(struct link *l);
 /* Makes the next tick send the peer a message with our status, even if no part is queued. */
 void link_schedule_header(struct peer *p);
 /* Sends the queued parts and scheduled headers to all listed peers, as far as flow control allows. */
-void link_flush(struct kap_replog *d);
+void link_flush(struct kap_replog *replog);
 /* Resends overdue packets, and schedules heartbeats. */
-void link_tick(struct kap_replog *d);
+void link_tick(struct kap_replog *replog);
 /* Returns whether so few bytes are unacknowledged that bulk data may be added. */
 bool link_has_capacity(const struct peer *p);
 /* Returns whether a peer that has sent a message in the last second has not acknowledged all parts yet. */
-bool link_is_busy(const struct kap_replog *d);
+bool link_is_busy(const struct kap_replog *replog);
 /* Returns when a message, a heartbeat or a resend through a relay is next due. */
-int64_t link_deadline(const struct kap_replog *d);
+int64_t link_deadline(const struct kap_replog *replog);
 /* Processes a message of a peer: its header, and then its parts. `direct` is false if it came through a relay. */
-void link_receive(struct kap_replog *d, struct peer *p, struct kap_str bytes, bool direct);
+void link_receive(struct kap_replog *replog, struct peer *p, struct kap_str bytes, bool direct);
 
 /* --- relay.c: forwarding through a third member --- */
 /* Sends a message to a peer, and a copy through a third member if the direct connection is down or stalls. With
  * `was_sent`, the packet has been sent directly before and is overdue, so only the copy is sent. */
-void relay_send(struct kap_replog *d, struct peer *to, struct kap_str bytes, bool was_sent);
+void relay_send(struct kap_replog *replog, struct peer *to, struct kap_str bytes, bool was_sent);
 /* Appends to a header the list of the peers that this member reaches directly. */
-void relay_put_reached(const struct kap_replog *d, struct kap_buf *b);
+void relay_put_reached(const struct kap_replog *replog, struct kap_buf *b);
 /* Reads that list from the header of a peer. */
-void relay_get_reached(struct kap_replog *d, struct peer *p, struct reader *r);
+void relay_get_reached(struct kap_replog *replog, struct peer *p, struct reader *r);
 /* Processes a message of the type MESSAGE_RELAYED: reads it if it is for this member, and otherwise forwards it. */
-void relay_receive(struct kap_replog *d, struct kap_str bytes);
+void relay_receive(struct kap_replog *replog, struct kap_str bytes);
 /* Notes that the direct connection to the peer stalls, so that messages are relayed for a while. */
-void relay_note_stall(struct kap_replog *d, struct peer *p);
+void relay_note_stall(struct kap_replog *replog, struct peer *p);
 
 #endif

@@ -70,53 +70,53 @@ struct log {
 
 /* --- log.c: log entries --- */
 /* Frees the entries in memory and the list of deleted topics. */
-void log_done(struct kap_replog *d);
+void log_done(struct kap_replog *replog);
 /* Uses up one index without writing an entry, when no other member reads the log. */
-void log_skip(struct kap_replog *d);
+void log_skip(struct kap_replog *replog);
 /* Discards all entries and terms. The next entry follows the index `last`. */
-void log_restart_at(struct kap_replog *d, uint64_t last);
+void log_restart_at(struct kap_replog *replog, uint64_t last);
 /* Replaces the terms by those from the disk or from the leader, and sets the log's `is_incomplete` to `incomplete`. */
-void log_set_terms(struct kap_replog *d, const struct term *terms, size_t n, bool incomplete);
+void log_set_terms(struct kap_replog *replog, const struct term *terms, size_t n, bool incomplete);
 /* Sets whether our log may lack events or points (`is_incomplete` of struct log). */
-void log_set_incomplete(struct kap_replog *d, bool incomplete);
+void log_set_incomplete(struct kap_replog *replog, bool incomplete);
 /* Adds the term of a view that has just begun. */
-void log_begin_term(struct kap_replog *d, struct term term);
+void log_begin_term(struct kap_replog *replog, struct term term);
 /* Notes that this member's state was loaded from disk. */
-void log_note_restart(struct kap_replog *d);
+void log_note_restart(struct kap_replog *replog);
 /* Notes the wall-clock time at which the previous process last stored its progress. */
-void log_note_stop(struct kap_replog *d, int64_t wall_ns);
+void log_note_stop(struct kap_replog *replog, int64_t wall_ns);
 /* Samples the last index once a second, for log_last_at(). */
-void log_tick(struct kap_replog *d);
+void log_tick(struct kap_replog *replog);
 /* Returns an index such that all later entries were written after the time `at`, or UINT64_MAX if none is known. */
-uint64_t log_last_at(const struct kap_replog *d, int64_t at);
+uint64_t log_last_at(const struct kap_replog *replog, int64_t at);
 /* Drops all pending events when this member leaves. The other members have them, and deliver them. */
-void log_drop_pending(struct kap_replog *d);
+void log_drop_pending(struct kap_replog *replog);
 /* Appends a term to an array of TERMS_MAX terms. If that is full, the oldest term is dropped. */
 void terms_add(struct term *terms, size_t *n, struct term term);
 /* Encodes the terms of our log. */
-void put_terms(const struct kap_replog *d, struct kap_buf *b);
+void put_terms(const struct kap_replog *replog, struct kap_buf *b);
 /* Decodes at most TERMS_MAX terms into `ret`, and returns their number. */
 size_t get_terms(struct reader *r, struct term *ret);
 /* On the leader: appends an entry, and queues it for the followers. The caller has to apply the change on this
  * member. */
-void log_append(struct kap_replog *d, enum log_kind kind, struct kap_str body);
+void log_append(struct kap_replog *replog, enum log_kind kind, struct kap_str body);
 /* Does the same as log_append() in two steps. The caller adds the body to the returned buffer, and calls
  * log_end_entry(). Returns NULL if no other member reads the log. The index is used up all the same, and the caller
  * neither writes a body nor calls log_end_entry(). */
-struct kap_buf *log_begin_entry(struct kap_replog *d, enum log_kind kind);
-void log_end_entry(struct kap_replog *d);
+struct kap_buf *log_begin_entry(struct kap_replog *replog, enum log_kind kind);
+void log_end_entry(struct kap_replog *replog);
 /* Queues for a peer all entries after `index` that are still in memory, each as a part of the type `part`. */
-void log_send_after(struct kap_replog *d, struct peer *to, enum part part, uint64_t index);
+void log_send_after(struct kap_replog *replog, struct peer *to, enum part part, uint64_t index);
 /* Applies a received entry if it comes from our leader, from the leader that is admitting this member, or, on a
  * candidate, from a member of its view. If earlier entries are missing, this member abandons its view. */
-void log_on_entry(struct kap_replog *d, const struct peer *from, struct kap_str log_entry);
+void log_on_entry(struct kap_replog *replog, const struct peer *from, struct kap_str log_entry);
 /* Applies the entry of a leadership transfer that another member has forwarded. */
-void log_on_leader_transfer(struct kap_replog *d, struct reader *r);
+void log_on_leader_transfer(struct kap_replog *replog, struct reader *r);
 /* Frees the blocks that have no entry after `upto`. */
-void log_trim(struct kap_replog *d, uint64_t upto);
+void log_trim(struct kap_replog *replog, uint64_t upto);
 /* Decodes a list of handlers into an array of interned names, and sets `*ret_n` to their number. The caller frees
  * the array, which is never NULL. */
-const char **get_handlers(struct kap_replog *d, struct reader *r, size_t *ret_n);
+const char **get_handlers(struct kap_replog *replog, struct reader *r, size_t *ret_n);
 /* Appends the data time and the output ID of an alert's latest event to a message. */
 void put_latest(struct kap_buf *b, struct latest_event_state latest);
 /* Decodes what put_latest() has written. */
@@ -127,6 +127,6 @@ void put_event(struct kap_buf *b, const struct kap_replog_event *ev, const struc
  * `ev->decoded` is NULL. */
 void get_event(struct reader *r, struct kap_replog_event *ev, struct event_report *report);
 /* Applies the deletion of a topic at the log entry `index`. `is_ours` means that our driver has deleted it already. */
-void log_drop_topic(struct kap_replog *d, struct kap_str topic, uint64_t index, bool is_ours);
+void log_drop_topic(struct kap_replog *replog, struct kap_str topic, uint64_t index, bool is_ours);
 
 #endif

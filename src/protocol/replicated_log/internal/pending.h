@@ -190,63 +190,65 @@ struct pending_events {
 
 /* --- pending.c: pending events, alert queues and the disk --- */
 /* Notes that no write to disk is due yet. */
-void pending_init(struct kap_replog *d);
+void pending_init(struct kap_replog *replog);
 /* Frees all pending events and alert queues. The disk is not changed. */
-void pending_done(struct kap_replog *d);
+void pending_done(struct kap_replog *replog);
 /* Makes sure that the event is decoded. Returns false if it cannot be read. */
-bool pending_decode(struct kap_replog *d, struct pending_event *e);
+bool pending_decode(struct kap_replog *replog, struct pending_event *e);
 /* Marks a delivery as in progress. `peer_process` is the follower to which it is delegated, or 0. */
-void delivery_start(struct kap_replog *d, struct pending_delivery *delivery, uint64_t peer_process);
+void delivery_start(struct kap_replog *replog, struct pending_delivery *delivery, uint64_t peer_process);
 /* Marks a delivery that was in progress as waiting again. */
-void delivery_stop(struct kap_replog *d, struct pending_delivery *delivery);
+void delivery_stop(struct kap_replog *replog, struct pending_delivery *delivery);
 /* Makes the event of the log entry `index` pending, with a delivery for each of the `handlers`, which are names from
  * intern_handler(). `aq` is its alert queue, or NULL to look it up. Always takes ownership of the decoded event.
  * Returns NULL if there are no handlers or the event is pending already. */
-struct pending_event *pending_new(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+struct pending_event *pending_new(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
 /* Does the same as pending_new() for an event that is certainly not pending. `aq` must not be NULL. */
-struct pending_event *pending_add(struct kap_replog *d, struct alert_queue *aq, const struct kap_replog_event *ev,
+struct pending_event *pending_add(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev,
                                   const struct event_report *report, uint64_t index, const char *const *handlers,
                                   size_t nhandlers);
 /* Applies the end of a delivery at the log entry `index`, and reports it to the driver. `wall_ns` is the leader's wall
  * clock at that end. Frees the event if that was its last delivery. */
-void pending_end_delivery(struct kap_replog *d, struct pending_event *e, const char *handler, uint64_t index,
+void pending_end_delivery(struct kap_replog *replog, struct pending_event *e, const char *handler, uint64_t index,
                           enum kap_delivery_verdict verdict, int64_t wall_ns);
 /* Removes an event from memory, but not from the disk. */
-void pending_free(struct kap_replog *d, struct pending_event *e);
+void pending_free(struct kap_replog *replog, struct pending_event *e);
 /* Notes that the event is on disk. */
-void pending_mark_stored(struct kap_replog *d, struct pending_event *e);
+void pending_mark_stored(struct kap_replog *replog, struct pending_event *e);
 /* Returns the delivery of the event with this key to `handler`, which must be interned. The delivery may have ended.
  * Returns NULL if the event is not pending, or is not for that handler. */
-struct pending_delivery *delivery_find(const struct kap_replog *d, struct kap_replog_key key, const char *handler);
+struct pending_delivery *delivery_find(const struct kap_replog *replog, struct kap_replog_key key, const char *handler);
 /* Returns the pending event with this key, or NULL if there is none. */
-struct pending_event *pending_find(const struct kap_replog *d, struct kap_replog_key key);
-void pending_drop(struct kap_replog *d, struct pending_event *e); /* Removes an event from memory and from the disk. */
+struct pending_event *pending_find(const struct kap_replog *replog, struct kap_replog_key key);
+void pending_drop(struct kap_replog *replog,
+                  struct pending_event *e); /* Removes an event from memory and from the disk. */
 /* Prefetches the table slots of the event's source, key and alert queue, so that their cache misses overlap. */
-void pending_prefetch(const struct kap_replog *d, const struct kap_replog_event *ev);
+void pending_prefetch(const struct kap_replog *replog, const struct kap_replog_event *ev);
 /* Returns the alert queue of a topic and event ID, or NULL if there is none. */
-struct alert_queue *alert_queue_find(const struct kap_replog *d, struct kap_str topic, struct kap_str id);
+struct alert_queue *alert_queue_find(const struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Returns the alert queue of a topic and event ID, which is created if necessary. */
-struct alert_queue *alert_queue_get(struct kap_replog *d, struct kap_str topic, struct kap_str id);
+struct alert_queue *alert_queue_get(struct kap_replog *replog, struct kap_str topic, struct kap_str id);
 /* Removes an alert queue from the table, and frees it. It must have no pending events, must not be dirty, and no
  * scheduled check or sync may refer to it. */
-void alert_queue_free(struct kap_replog *d, struct alert_queue *aq);
-void alert_queues_shrink(struct kap_replog *d); /* Shrinks the table after alert queues were freed. */
+void alert_queue_free(struct kap_replog *replog, struct alert_queue *aq);
+void alert_queues_shrink(struct kap_replog *replog); /* Shrinks the table after alert queues were freed. */
 /* Notes that the entry `index` has changed the alert's state, whose latest event is `latest`. Clears `is_muted`, and
  * schedules the state for storing. */
-void alert_queue_note_change(struct kap_replog *d, struct alert_queue *aq, uint64_t index,
+void alert_queue_note_change(struct kap_replog *replog, struct alert_queue *aq, uint64_t index,
                              struct latest_event_state latest);
 /* Schedules the alert's state for the next write to disk. */
-void alert_queue_mark_dirty(struct kap_replog *d, struct alert_queue *aq);
+void alert_queue_mark_dirty(struct kap_replog *replog, struct alert_queue *aq);
 /* Stores this event and all earlier ones at once. */
-void store_through(struct kap_replog *d, const struct pending_event *e);
+void store_through(struct kap_replog *replog, const struct pending_event *e);
 /* Stores the progress of the log: the entry up to which the disk has all undelivered events, and the terms. */
-void store_progress(struct kap_replog *d);
-void store_soon(struct kap_replog *d); /* Makes the next tick store the changed states and the progress of the log. */
+void store_progress(struct kap_replog *replog);
+void store_soon(
+    struct kap_replog *replog); /* Makes the next tick store the changed states and the progress of the log. */
 /* Stores the events and states whose time has come. */
-void store_tick(struct kap_replog *d);
+void store_tick(struct kap_replog *replog);
 /* Returns when store_tick() next has to store something. */
-int64_t store_deadline(const struct kap_replog *d);
+int64_t store_deadline(const struct kap_replog *replog);
 
 #endif

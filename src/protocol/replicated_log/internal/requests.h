@@ -55,28 +55,28 @@ struct calls {
 /* --- commands.c: requests to the driver of the leader --- */
 /* Sends this member's commands to the leader, and sends them again in each new view. If this member no longer leads, it
  * drops the commands that it has received. */
-void commands_tick(struct kap_replog *d);
+void commands_tick(struct kap_replog *replog);
 /* On the leader: queues a PART_COMMAND, which the driver then fetches with kap_replog_next_command(). */
-void commands_on_command(struct kap_replog *d, const struct peer *from, struct reader *r);
+void commands_on_command(struct kap_replog *replog, const struct peer *from, struct reader *r);
 /* Handles PART_EXECUTED: drops this member's commands up to the confirmed one, and notifies the driver. */
-void commands_on_executed(struct kap_replog *d, struct reader *r);
+void commands_on_executed(struct kap_replog *replog, struct reader *r);
 /* Frees both queues of commands, without executing or confirming them. */
-void commands_done(struct kap_replog *d);
+void commands_done(struct kap_replog *replog);
 
 /* --- calls.c: shared calls --- */
 /* Applies a LOG_CALL entry, which assigns or releases a call. */
-void calls_on_owner(struct kap_replog *d, struct reader *in);
+void calls_on_owner(struct kap_replog *replog, struct reader *in);
 /* Applies a LOG_RESPONSE entry, or a PART_RESPONSE from the leader. */
-void calls_on_response(struct kap_replog *d, struct reader *in);
+void calls_on_response(struct kap_replog *replog, struct reader *in);
 /* Queues a PART_RESPONSE for a peer. */
 void calls_send_response(struct peer *to, const struct response *r);
 /* Handles any part that is about shared calls. */
-void calls_on_part(struct kap_replog *d, struct peer *from, enum part part, struct reader *in);
+void calls_on_part(struct kap_replog *replog, struct peer *from, enum part part, struct reader *in);
 /* Expires old responses, reports finished calls to the leader, and advances the waiting ones. */
-void calls_tick(struct kap_replog *d);
+void calls_tick(struct kap_replog *replog);
 /* Returns when a waiting call may next be able to advance. */
-int64_t calls_deadline(const struct kap_replog *d);
+int64_t calls_deadline(const struct kap_replog *replog);
 /* Frees the table of responses and the unreported outcomes. The calls themselves belong to the driver. */
-void calls_done(struct kap_replog *d);
+void calls_done(struct kap_replog *replog);
 
 #endif

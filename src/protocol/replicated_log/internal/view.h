@@ -110,75 +110,75 @@ struct weight_count {
 
 /* --- view.c: views and leadership --- */
 /* Returns whether the process is a member of our view. */
-bool view_has(const struct kap_replog *d, uint64_t process);
+bool view_has(const struct kap_replog *replog, uint64_t process);
 /* Returns the leader if this member follows one that accepts requests. Returns NULL on the leader itself, outside of a
  * view, and while a candidate is still collecting entries. */
-struct peer *view_leader(struct kap_replog *d);
+struct peer *view_leader(struct kap_replog *replog);
 /* Returns whether the peer responds slowly while another member does not. Commits do not wait for such a peer. */
-bool view_is_peer_lagging(const struct kap_replog *d, const struct peer *p);
+bool view_is_peer_lagging(const struct kap_replog *replog, const struct peer *p);
 /* Returns the end of the lease that the follower `p` grants us. Before that time it does not take the lead without our
  * consent. */
-int64_t view_lease_until(const struct kap_replog *d, const struct peer *p);
+int64_t view_lease_until(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether this member leads and the peer is missing: outside of the view, but possibly running and
  * delivering. */
-bool view_is_peer_missing(const struct kap_replog *d, const struct peer *p);
+bool view_is_peer_missing(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether any peer is missing, whatever this member's role is. */
-bool view_has_missing_peers(const struct kap_replog *d);
+bool view_has_missing_peers(const struct kap_replog *replog);
 /* Returns whether peers are missing and the view has at most half of the members, so that this side may be cut off. */
-bool view_is_cut_off(const struct kap_replog *d);
+bool view_is_cut_off(const struct kap_replog *replog);
 /* Updates `rival_since`, which shows whether this leader receives messages from another view. */
-void view_check_rivals(struct kap_replog *d);
+void view_check_rivals(struct kap_replog *replog);
 /* Returns whether another view was discovered less than five seconds ago, so that one of the two is about to end. */
-bool view_awaits_rival(const struct kap_replog *d);
+bool view_awaits_rival(const struct kap_replog *replog);
 /* Returns whether this member starts no deliveries, because it is leaving or handing over the lead. */
-bool view_is_draining(const struct kap_replog *d);
+bool view_is_draining(const struct kap_replog *replog);
 /* Returns whether this member is draining and has a follower, to which it leaves new writes and decisions. */
-bool view_is_passing_lead(const struct kap_replog *d);
+bool view_is_passing_lead(const struct kap_replog *replog);
 /* Returns whether this member is leaving and no longer needed, because the others have all that it knows. */
-bool view_is_ready_to_leave(const struct kap_replog *d);
+bool view_is_ready_to_leave(const struct kap_replog *replog);
 /* Returns how long a delivery waits before it starts, in case a member of another view makes it. Returns INT64_MAX if
  * no delivery may start, because two views are about to merge. */
-int64_t view_delivery_delay_ns(const struct kap_replog *d);
+int64_t view_delivery_delay_ns(const struct kap_replog *replog);
 /* Returns the number of members of the view that respond to the leader, including the leader. */
-size_t view_size(const struct kap_replog *d);
+size_t view_size(const struct kap_replog *replog);
 /* Detects failed members and stronger views, and advances claims, joins and leadership transfers. */
-void view_tick(struct kap_replog *d);
+void view_tick(struct kap_replog *replog);
 /* Returns when view_tick() is next due, which is at most 100 ms after the latest tick. Returns INT64_MAX on a single
  * server that leads. */
-int64_t view_deadline(const struct kap_replog *d);
+int64_t view_deadline(const struct kap_replog *replog);
 /* Copies the members of the view except `id` to `ret`, and returns their number. */
-size_t view_list_without(const struct kap_replog *d, const char *id, struct view_member *ret);
+size_t view_list_without(const struct kap_replog *replog, const char *id, struct view_member *ret);
 /* On the leader: appends a view without the peer. It does nothing if the peer is not in the view. */
-void view_remove(struct kap_replog *d, const struct peer *p);
+void view_remove(struct kap_replog *replog, const struct peer *p);
 /* Takes this member out of its view, after which it joins or begins another one. `why` is for the server's log. */
-void view_abandon(struct kap_replog *d, const char *why);
+void view_abandon(struct kap_replog *replog, const char *why);
 /* Does the same as view_abandon() when another view has won against ours. */
-void view_yield(struct kap_replog *d, const char *why);
+void view_yield(struct kap_replog *replog, const char *why);
 /* On the leader: appends the next view to the log, and applies it. */
-void view_append(struct kap_replog *d, const struct view_member *members, size_t n);
+void view_append(struct kap_replog *replog, const struct view_member *members, size_t n);
 /* Applies the view that begins at the log entry `index`, and takes the role that this member has in it. */
-void view_set(struct kap_replog *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
+void view_set(struct kap_replog *replog, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
 /* Handles PART_CLAIM: this member follows the candidate once its own leader is gone, unless the claim is outdated. */
-void view_on_claim(struct kap_replog *d, struct peer *from, struct reader *r);
+void view_on_claim(struct kap_replog *replog, struct peer *from, struct reader *r);
 /* Handles PART_CLAIM_ACCEPTED: notes that the peer follows this candidate, and where its log ends. */
-void view_on_claim_accepted(struct kap_replog *d, struct peer *from, struct reader *r);
+void view_on_claim_accepted(struct kap_replog *replog, struct peer *from, struct reader *r);
 /* Starts the timeouts of a new member, which is in no view yet. */
-void view_init(struct kap_replog *d);
+void view_init(struct kap_replog *replog);
 /* Makes sure that the next view that this member begins or appends has a higher number than `number`. */
-void view_raise_number(struct kap_replog *d, uint64_t number);
+void view_raise_number(struct kap_replog *replog, uint64_t number);
 /* Marks this member as leaving, for kap_replog_leave(). A leader withdraws the deliveries that were not sent yet. */
-void view_begin_leaving(struct kap_replog *d);
+void view_begin_leaving(struct kap_replog *replog);
 /* Undoes view_begin_leaving(). A leader schedules its pending deliveries again. */
-void view_cancel_leaving(struct kap_replog *d);
+void view_cancel_leaving(struct kap_replog *replog);
 /* Notes that a message has just shown the peer to be in our view. */
-void view_confirm(struct kap_replog *d, struct peer *p);
+void view_confirm(struct kap_replog *replog, struct peer *p);
 void view_forget(struct peer *p); /* Forgets the claims and confirmations of a peer that has restarted. */
 
 /* --- weight.c: how much data a view has received --- */
 /* On the leader: adds points of the log to the weight of our view. `arrived_at` is when they arrived, by the monotonic
  * clock. */
-void weight_add(struct kap_replog *d, uint32_t points, int64_t arrived_at);
+void weight_add(struct kap_replog *replog, uint32_t points, int64_t arrived_at);
 /* Resets the weight while the view has all members. Otherwise updates it, or copies it from the leader. */
-void weight_tick(struct kap_replog *d);
+void weight_tick(struct kap_replog *replog);
 
 #endif

@@ -15,8 +15,8 @@ static struct cluster_input_entry encode_and_decode(struct cluster_input_entry e
 TEST(each_kind_is_decoded_as_it_was_encoded)
 {
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    const struct cluster_input_entry change = { CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_ns = 77 };
-    assert_int_equal(encode_and_decode(change, &bytes).run_ns, 77);
+    const struct cluster_input_entry change = { CLUSTER_INPUT_ENTRY_TASK_CHANGE, .run_id = 77 };
+    assert_int_equal(encode_and_decode(change, &bytes).run_id, 77);
     const struct cluster_input_entry reload = { CLUSTER_INPUT_ENTRY_SIDELOAD_RELOAD, .failed_sources = KAP_STR("a") };
     assert_true(kap_str_is(encode_and_decode(reload, &bytes).failed_sources, "a"));
     for (enum kap_control_entry_kind kind = 0; kind < KAP_CONTROL_ENTRY_KINDS; kind++) {
