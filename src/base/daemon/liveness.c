@@ -1,27 +1,34 @@
-/* Implements the failure detector of base/daemon/liveness.h, which decides whether another member of the cluster is
- * alive. The evidence is the member's gossip status, failures of the RPC connection to it, and the time of its latest
- * message. */
+/* Decides whether another member of the cluster is alive. liveness.h describes the exported functions.
+ *
+ * Gossip needs several seconds to declare a member failed, and alerts should not wait that long. So two faster signs
+ * count too. If a process is killed, its machine resets our connection and refuses the next one within milliseconds.
+ * If a machine is cut off, the heartbeats of the replicated log stop. */
 #include "base/daemon/liveness.h"
 
 #include "base/daemon/timeouts.h"
 
+/* One reset connection may be an accident of the network. A second sign, such as a refused connection or a failed probe
+ * of gossip, shows that the process has ended. */
+enum { SIGNS_OF_EXIT = 2 };
+
+/* --- Step 1: from gossip and the RPC connection --- */
+
 /* Returns whether gossip can still be expected to declare the member failed. Gossip never does that for a member that
  * it has not seen, but shortly after our start it may yet see the member. */
-static bool should_wait_for_gossip(struct kap_life_signs s)
+static bool should_wait_for_gossip(struct kap_life_signs signs)
 {
-    return s.gossip != KAP_GOSSIP_UNSEEN || s.is_starting;
+    return signs.gossip != KAP_GOSSIP_UNSEEN || signs.is_starting;
 }
 
 /* Classifies a member by its gossip status and the failures of its connection. */
-static enum kap_life classify_life(struct kap_life_signs s)
+static enum kap_life classify_life(struct kap_life_signs signs)
 {
-    if (s.gossip == KAP_GOSSIP_GONE)
+    if (signs.gossip == KAP_GOSSIP_GONE)
         return KAP_LIFE_DEAD;
-    /* A reset followed by a refused connection means that the process has ended. So does one of them together with a
-     * failed gossip probe. */
-    if (!s.link_is_up && s.hard_failures + (s.gossip == KAP_GOSSIP_SUSPECT) >= 2)
-        return should_wait_for_gossip(s) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
-    return s.gossip != KAP_GOSSIP_UNSEEN || s.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
+    const unsigned failures = signs.hard_failures + (signs.gossip == KAP_GOSSIP_SUSPECT ? 1 : 0);
+    if (!signs.link_is_up && failures >= SIGNS_OF_EXIT)
+        return should_wait_for_gossip(signs) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
+    return signs.gossip != KAP_GOSSIP_UNSEEN || signs.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
 }
 
 struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_signs signs)
@@ -30,7 +37,7 @@ struct kap_member_life kap_life_evaluate(struct kap_str id, struct kap_life_sign
     return (struct kap_member_life){ .id = id,
                                      .life = classify_life(signs),
                                      .linked = signs.link_is_up,
-                                     .refuses = link_is_down && signs.hard_failures >= 2,
+                                     .refuses = link_is_down && signs.hard_failures >= SIGNS_OF_EXIT,
                                      .silent = link_is_down && signs.hard_failures == 0,
                                      .gossips = signs.gossip == KAP_GOSSIP_ALIVE ||
                                                 signs.gossip == KAP_GOSSIP_SUSPECT };
@@ -46,10 +53,16 @@ bool kap_life_keeps_tasks(enum kap_life life, bool is_starting)
     return life == KAP_LIFE_PRESUMED || !kap_life_is_gone(life, is_starting);
 }
 
-void kap_failure_report_update(struct kap_failure_report *r, const struct kap_member_life *life, int64_t now_ns)
+/* --- Step 2: combined with the heartbeats of the replicated log --- */
+
+void kap_failure_report_update(struct kap_failure_report *report, const struct kap_member_life *life, int64_t now_ns)
 {
-    const bool is_gone = life->refuses || kap_life_is_gone(life->life, true);
-    *r = (struct kap_failure_report){ is_gone, life->refuses, is_gone && !r->is_gone ? now_ns : r->since_ns };
+    /* A member that was never seen does not count as gone here, as the log has its own timeouts for a start. */
+    const bool is_gone = life->refuses || life->life == KAP_LIFE_PRESUMED || life->life == KAP_LIFE_DEAD;
+    if (is_gone && !report->is_gone)
+        report->since_ns = now_ns;
+    report->is_gone = is_gone;
+    report->refuses = life->refuses;
 }
 
 enum kap_liveness kap_liveness_by_time(int64_t heard_ns, int64_t now_ns)
@@ -59,9 +72,10 @@ enum kap_liveness kap_liveness_by_time(int64_t heard_ns, int64_t now_ns)
     return now_ns - heard_ns < KAP_FRESH_NS ? KAP_HEARD : KAP_QUIET;
 }
 
-enum kap_liveness kap_liveness_of(const struct kap_failure_report *r, int64_t heard_ns, int64_t now_ns)
+enum kap_liveness kap_liveness_of(const struct kap_failure_report *report, int64_t heard_ns, int64_t now_ns)
 {
-    if (r->is_gone && heard_ns <= r->since_ns)
-        return r->refuses ? KAP_DOWN : KAP_FAILED;
+    /* A message that has arrived after the report proves the report wrong. */
+    if (report->is_gone && heard_ns <= report->since_ns)
+        return report->refuses ? KAP_DOWN : KAP_FAILED;
     return kap_liveness_by_time(heard_ns, now_ns);
 }

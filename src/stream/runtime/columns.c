@@ -1,5 +1,8 @@
-/* Implements columns.h: the sets of fields and tags that the nodes of a task read, from which a window derives what it
- * has to store. */
+/* Finds out which fields and tags (columns) a window has to store. For example, in `window()|mean('usage')` the window
+ * keeps only the field `usage` of each point, which saves most of its memory.
+ *
+ * The list of stored fields is saved with the window's points. If the script is then edited to read another field,
+ * that list shows that the saved points are of no use. columns.h describes the exported functions. */
 #include "stream/runtime/columns.h"
 #include "base/memory/mem.h"
 #include "base/containers/sym.h"
@@ -8,6 +11,8 @@
 #include "stream/runtime/snapshot.h"
 
 enum { SNAPSHOT_VERSION = 1 };
+
+/* --- Sets of columns --- */
 
 void kap_columns_done(struct kap_columns *c)
 {
@@ -56,8 +61,11 @@ static void add_all(struct kap_columns *c, const struct kap_columns *more)
         kap_columns_add(c, more->names[i]);
 }
 
+/* --- The columns that later nodes of the pipeline read --- */
+
 void kap_columns_below(const struct kap_graph_node *node, struct kap_columns *c)
 {
+    /* The task's plan caches the result for the nodes that it has visited. */
     if (kap_plan(node)->columns_below) {
         add_all(c, kap_plan(node)->columns_below);
         return;
@@ -67,7 +75,7 @@ void kap_columns_below(const struct kap_graph_node *node, struct kap_columns *c)
         if (child->type->run && child->type->run->needed_columns)
             child->type->run->needed_columns(child, c);
         else
-            c->all = c->tags = true;
+            c->all = c->tags = true; /* A node that does not declare its columns may read any. */
     }
 }
 
@@ -83,6 +91,8 @@ void kap_columns_pass(const struct kap_graph_node *node, struct kap_columns *c, 
     kap_columns_done(&below);
 }
 
+/* --- The columns in the saved state of a window --- */
+
 void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out)
 {
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
@@ -93,9 +103,6 @@ void kap_columns_save(const struct kap_columns *kept, struct kap_buf *out)
         kap_snap_sym(&w, kept->names[i]);
 }
 
-/* A window that stored points for a selector has all values of only the selected field, so it fits only the same
- * selector or a reader of that field. For other windows one field in common suffices, because the other names may be
- * tags, or belong to a new branch of the script. */
 bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str saved)
 {
     struct kap_snap r;
@@ -103,14 +110,19 @@ bool kap_columns_were_kept(const struct kap_columns *needed, struct kap_str save
         return true;
     const enum kap_rank rank = (enum kap_rank)kap_snap_get_byte(&r);
     const struct kap_sym *selected = kap_snap_get_sym(&r);
+    /* A window before a selector such as max('usage') has stored all values of `usage`, but the other fields only of
+     * the points that max() could pick. That suits the same selector, or a node that reads only `usage`. */
     if (selected && needed->all)
         return needed->selected == selected && needed->rank == rank;
     if (selected)
         return needed->n == 1 && needed->names[0] == selected;
+    /* Otherwise one field in common is enough. The other needed names may be tags, or be read by a new branch of the
+     * script, which must not cost the existing branches their points. */
     for (size_t left = kap_snap_get_count(&r); left > 0; left--) {
         const struct kap_sym *name = kap_snap_get_sym(&r);
         if (needed->selected ? name == needed->selected : kap_columns_has(needed, name))
             return true;
     }
+    /* Without a common field, the points are only of use to nodes that read no field. */
     return !needed->all && needed->n == 0;
 }
