@@ -103,6 +103,7 @@ docs: debug
 	@$(DEBUG)/tests/docs/docs_permissions docs/reference/permissions.md
 	@$(DEBUG)/tests/docs/docs_config docs/reference/configuration.md etc/kapacitor.conf
 	@scripts/problems-page
+	@scripts/test-index
 	@scripts/help-pages reference $(DEBUG)/cmd docs/reference/commands.md
 	@python3 -B tests/docs/screenshots.py $(DEBUG) docs/images
 format: setup-all

@@ -16,5 +16,6 @@ test('docs/permissions', docs_permissions, args: [meson.project_source_root() / 
 test('docs/commands', find_program('../../scripts/help-pages'), suite: 'docs', timeout: 60, depends: user_programs,
      args: ['check', meson.project_build_root() / 'cmd', meson.project_source_root() / 'docs/reference/commands.md'])
 test('docs/problems', find_program('../../scripts/problems-page'), args: ['--check'], suite: 'docs')
+test('docs/test-index', find_program('../../scripts/test-index'), args: ['--check'], suite: 'docs')
 test('docs/links', find_program('links.py'), suite: 'docs')
 test('docs/names', find_program('names.py'), suite: 'docs')

@@ -421,7 +421,7 @@ static enum kap_status check_section(const void *config, struct kap_error *err)
 }
 
 #define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_opentsdb_config, member, NULL, option, text)
-#define UNUSED_OPTION_DOC "Accepted, without effect: what has come is taken at once."
+#define UNUSED_OPTION_DOC "Accepted, without effect: points are processed as they arrive."
 static const struct kap_prop props[] = {
     AT(BOOL, enabled, "enabled", "Receive this protocol."),
     AT(STRING, bind_address, "bind-address", "Address that receives lines and HTTP requests."),
