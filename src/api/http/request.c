@@ -85,8 +85,7 @@ void kap_request_free(struct kap_request *rq)
         rq->stream.done(rq->stream.ctx);
     kap_buf_done(&rq->joined);
     kap_unpacker_free(rq->unpacker);
-    if (rq->intake)
-        rq->route->intake->done(rq->intake);
+    kap_request_free_intake(rq);
     kap_httpd_release_body(rq->server, &rq->body);
     (void)kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, 0);
     kap_buf_done(&rq->out);

@@ -66,8 +66,11 @@ struct kap_request {
     /* The state of the route's callbacks that process the body as it arrives (struct kap_intake), or NULL if the body
      * is buffered. */
     void *intake;
-    /* Decompressed bytes that were passed to the intake. */
+    /* Decompressed bytes that have arrived for the intake. */
     uint64_t intake_bytes;
+    /* The blocks of text that the intake gets only when the body has ended within its limit. */
+    struct kap_buf *deferred;
+    size_t ndeferred;
     /* Bytes of the body received so far, before decompression. */
     uint64_t received_bytes;
     /* Why decompression failed, or NULL. */
@@ -172,6 +175,8 @@ bool kap_request_add_body_piece(struct kap_request *rq, const char *data, size_t
 void kap_request_end_body(struct kap_request *rq);
 /* Frees the body and releases its memory charge early, while the request waits for its response. */
 void kap_request_drop_body(struct kap_request *rq);
+/* Frees the intake, if there is one, and the text that it has not been given yet. */
+void kap_request_free_intake(struct kap_request *rq);
 /* Returns the error message for a complete body that cannot be used, and stores its HTTP status. Returns NULL if the
  * body is good. */
 const char *kap_request_body_error(struct kap_request *rq, int *ret_status);

@@ -12,6 +12,11 @@
  * pieces are joined up to this size. Like the decompressor, that buffer is not charged to the budget. */
 enum { JOINED_BYTES = 16000 };
 
+/* Parsed points can take many times the memory of their text. So if a body may still turn out to be too large, only its
+ * first EAGER_BYTES go to the intake at once. The rest is deferred in blocks, each of which is freed once it is parsed.
+ */
+enum { EAGER_BYTES = 1 << 20, DEFERRED_BLOCK_BYTES = (1 << 18) - 64 };
+
 /* Starts the route's intake, if it has one. The body is buffered instead if access has not been granted yet, or if it
  * has a Content-Encoding other than gzip. */
 static void begin_intake(struct kap_request *rq)
@@ -21,10 +26,17 @@ static void begin_intake(struct kap_request *rq)
         rq->intake = intake->begin(rq->route_ctx, rq);
 }
 
-void kap_request_drop_body(struct kap_request *rq)
+void kap_request_free_intake(struct kap_request *rq)
 {
     if (rq->intake)
         rq->route->intake->done(KAP_STEAL(rq->intake));
+    while (rq->ndeferred)
+        kap_buf_done(&rq->deferred[--rq->ndeferred]);
+}
+
+void kap_request_drop_body(struct kap_request *rq)
+{
+    kap_request_free_intake(rq);
     kap_buf_done(&rq->body);
     (void)kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, 0);
 }
@@ -36,7 +48,8 @@ static void charge_body_memory(struct kap_request *rq)
     const size_t intake_bytes = rq->intake && rq->route->intake->get_memory_bytes
                                     ? rq->route->intake->get_memory_bytes(rq->intake)
                                     : 0;
-    if (kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, rq->body.cap + intake_bytes))
+    const size_t text_bytes = rq->body.cap + rq->ndeferred * DEFERRED_BLOCK_BYTES;
+    if (kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, text_bytes + intake_bytes))
         return;
     rq->is_body_refused = true;
     kap_request_report_overload(rq);
@@ -48,6 +61,34 @@ bool kap_request_charge_memory(struct kap_request *rq, size_t bytes)
     return rq->is_from_member || kap_bodies_set_charge(kap_httpd_bodies(rq->server), &rq->share, rq->body.cap + bytes);
 }
 
+static void defer_text(struct kap_request *rq, struct kap_str text)
+{
+    if (rq->ndeferred == 0 || rq->deferred[rq->ndeferred - 1].n + text.n > DEFERRED_BLOCK_BYTES) {
+        rq->deferred = KAP_ARENA_GROW(rq->arena, rq->deferred, rq->ndeferred);
+        rq->deferred[rq->ndeferred] = (struct kap_buf){ 0 };
+        (void)kap_buf_reserve(&rq->deferred[rq->ndeferred++], DEFERRED_BLOCK_BYTES);
+    }
+    kap_buf_add(&rq->deferred[rq->ndeferred - 1], text);
+}
+
+static void pass_deferred_text(struct kap_request *rq)
+{
+    while (rq->ndeferred) {
+        KAP_AUTO_BUF struct kap_buf block = *rq->deferred++;
+        rq->ndeferred--;
+        rq->route->intake->piece(rq->intake, kap_buf_str(&block));
+        charge_body_memory(rq);
+    }
+}
+
+static void pass_or_defer_text(struct kap_request *rq, struct kap_str text)
+{
+    if (rq->intake_bytes > EAGER_BYTES && (rq->is_gzipped || kap_request_header(rq, "Transfer-Encoding")))
+        defer_text(rq, text);
+    else
+        rq->route->intake->piece(rq->intake, text);
+}
+
 /* Passes decompressed data to the intake or appends it to the body, and checks the limits. */
 static void add_text(struct kap_request *rq, struct kap_str text)
 {
@@ -55,7 +96,7 @@ static void add_text(struct kap_request *rq, struct kap_str text)
         rq->intake_bytes += text.n;
         rq->too_large = rq->intake_bytes > rq->max_body;
         if (!rq->too_large && text.n)
-            rq->route->intake->piece(rq->intake, text);
+            pass_or_defer_text(rq, text);
     } else {
         kap_buf_add(&rq->body, text);
         rq->too_large = rq->body.failed;
@@ -108,6 +149,8 @@ void kap_request_end_body(struct kap_request *rq)
 {
     decompress_joined(rq);
     kap_buf_done(&rq->joined);
+    if (!rq->too_large && !rq->unpack_error)
+        pass_deferred_text(rq);
 }
 
 /* Even a body that is too large is read to its end, up to this limit, because a client that is still sending would not
