@@ -72,6 +72,17 @@ class Test(Scripts):
             self.assertEqual(self.run_client('test', path).returncode, 1)
 
 
+class BacktestFiles(Scripts):
+    def test_a_byte_order_mark_and_the_head_of_an_export_change_nothing(self):
+        rule = self.script("dbrp \"d\".\"r\"\nstream|from().measurement('m')|alert().crit(lambda: TRUE)")
+        results = []
+        for head in '', '\ufeff', '# DDL\nCREATE DATABASE d WITH NAME r\n# DML\n':
+            done = self.run_client('backtest', rule, '-json', '-data', self.script(head + 'm v=1 1\nm v=2 2\n', 'points'))
+            results.append(json.loads(done.stdout))
+            self.assertNotIn('CREATE', done.stdout)
+        self.assertEqual([(result['rules'][0]['events'], result.get('bad-lines', 0)) for result in results], [(2, 0)] * 3)
+
+
 class Check(Scripts):
     def test_options_that_an_alert_lacks_are_warnings(self):
         def options(text, *args):

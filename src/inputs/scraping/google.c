@@ -141,7 +141,7 @@ enum kap_status kap_google_fetch_token(struct kap_str scope, const struct kap_cl
     KAP_AUTO_FREE char *url = kap_asprintf("http://%s/computeMetadata/v1/instance/service-accounts/default/token",
                                            host ? host : "metadata.google.internal");
     if (request_token(&f, url, "Metadata-Flavor", KAP_STR(""), err) != KAP_OK)
-        return kap_wrap(err, "no credentials for Google's cloud: GOOGLE_APPLICATION_CREDENTIALS is not set, and no "
-                             "instance tells");
+        return kap_wrap(err, "no credentials for Google's cloud: GOOGLE_APPLICATION_CREDENTIALS is not set, and "
+                             "the metadata server gave no token");
     return KAP_OK;
 }

@@ -67,6 +67,8 @@ static void buffer_point(struct line_loader *l, const struct kap_point *p)
 static void on_bad_line(void *ctx, size_t number, struct kap_str line, const char *why)
 {
     struct line_loader *l = ctx;
+    if (kap_str_has_prefix(line, KAP_STR("CREATE DATABASE "))) /* An export of InfluxDB begins with such lines. */
+        return;
     if (l->feed->bad_lines++ == 0)
         (void)kap_fail(&l->first_bad, KAP_EINVAL, "\"%.*s\": %s", (int)KAP_MIN(line.n, 200), line.p, why);
 }
@@ -108,8 +110,10 @@ static enum kap_status read_file(struct line_loader *l, const char *path, struct
         return kap_fail(err, KAP_EIO, "%s", strerror(errno));
     KAP_AUTO_FREE char *chunk = kap_alloc(CHUNK_BYTES);
     int n;
-    while ((n = gzread(gz, chunk, CHUNK_BYTES)) > 0)
-        parse_chunk(l, chunk, (size_t)n);
+    for (bool is_first = true; (n = gzread(gz, chunk, CHUNK_BYTES)) > 0; is_first = false) {
+        const size_t bom_bytes = is_first ? kap_utf8_bom_length(kap_strn(chunk, (size_t)n)) : 0;
+        parse_chunk(l, chunk + bom_bytes, (size_t)n - bom_bytes);
+    }
     parse_lines(l, kap_buf_str(&l->unparsed));
     gzclose(gz);
     return n < 0 ? kap_fail(err, KAP_EIO, "the file cannot be read, or its gzip is damaged") : KAP_OK;
