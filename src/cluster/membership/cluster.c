@@ -265,6 +265,15 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
     kap_cluster_schedule_update(c);
 }
 
+/* Ends a clone while it starts, before it can lead alone and repeat alerts. A process that has run for longer is the
+ * original, whose link a clone has taken while it was cut off. Gossip then ends the clone. */
+static void on_refused_as_clone(void *ctx, const char *other_ip)
+{
+    const struct kap_cluster *c = ctx;
+    if (kap_clock_mono(c->opts.clock) < c->grace_until_ns)
+        c->io.replaced(c->io.ctx, other_ip);
+}
+
 static void log_rpc_warning(void *ctx, const char *text, struct kap_str peer)
 {
     if (kap_cluster_may_log(ctx, text, peer))
@@ -576,6 +585,7 @@ static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
                                        .request = on_rpc_request,
                                        .link = on_rpc_link,
                                        .notice = log_rpc_warning,
+                                       .refused_as_clone = on_refused_as_clone,
                                        .trace = rpc->enable_grpc_logging ? log_rpc_connection : NULL,
                                        .ctx = c };
     enum kap_status status = kap_rpc_net_new(&config, &io, &c->rpc, err);

@@ -200,13 +200,15 @@ enum kap_status kap_swim_enable(struct kap_swim *s, const char *cluster_id, int6
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
     KAP_TRY(encode_own_tags(s, s->own_tags, s->n_own_tags, cluster_id, &meta, err));
-    if (s->is_enabled)
-        kap_swim_disable(s);
+    /* The process keeps its age within a cluster, as the age decides a conflict with a clone. */
+    if (!s->is_enabled || strcmp(s->cluster_id, cluster_id) != 0)
+        s->enabled_ns = now_ns;
+    kap_swim_disable(s);
     char *const copy = kap_strdup(cluster_id);
     kap_free(s->cluster_id);
     s->cluster_id = copy;
     s->is_enabled = true;
-    s->now_ns = s->enabled_ns = now_ns;
+    s->now_ns = now_ns;
     s->leave = LEAVE_NO;
     s->health = 0;
     s->rival.claims = 0;

@@ -39,6 +39,10 @@ enum {
 /* How long the member with the larger ID waits before it dials, so that the other one dials first. */
 #define KAP_RPC_DIAL_SECOND_NS (200 * KAP_MS)
 
+/* The status of a goodbye frame to a clone. Its text is this prefix and the IP address of the other process. */
+#define KAP_RPC_GOODBYE_CLONE KAP_EEXIST
+#define KAP_RPC_CLONE_PREFIX "refused: another process runs as this member at "
+
 /* One TCP connection, incoming or outgoing. */
 struct conn {
     struct kap_rpc_net *net;
@@ -92,6 +96,8 @@ struct conn {
     size_t unsent_bytes;
     /* Earliest time for a queued close, or 0 if it may happen at once. */
     int64_t close_at_ns;
+    /* Time since which the connection has waited to replace a link to another process of its member, or 0. */
+    int64_t waiting_since_ns;
 };
 
 /* Another member, to which a link is kept. The struct lives as long as the service. */
@@ -228,6 +234,8 @@ void kap_rpc_net_unref(struct kap_rpc_net *net);
 struct peer *kap_rpc_peer_find(const struct kap_rpc_net *net, struct kap_str id);
 /* Starts an attempt to get a link to the peer. */
 void kap_rpc_dial_peer(struct kap_rpc_net *net, struct peer *p);
+/* Makes a connection with `waiting_since_ns` the link of its member, if the former link has ended or is silent. */
+void kap_rpc_retry_link(struct conn *c);
 void kap_rpc_read_frames(struct conn *c); /* Handles all complete frames in `c->in`, and removes them. */
 /* Counts and reports a protocol violation, and closes the connection. */
 void kap_rpc_conn_reject(struct conn *c, const char *why);

@@ -12,6 +12,7 @@
  * an attempt to get a link. */
 #include "net/rpc/impl.h"
 
+#include "base/daemon/timeouts.h"
 #include "base/version.h"
 #include "net/rpc/tls.h"
 
@@ -72,13 +73,45 @@ static void store_version(const struct conn *c)
     memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 
-/* Makes `c` the link of the peer, unless the peer already has a link to the same process and `c` is not the preferred
- * one. The connection that loses is closed later. Reports the link if it is the first to that process. */
+/* Returns true if `c` must wait, because `link` leads to another process of the same member that may still run. The
+ * first call pings that process. The ping's ID names the waiting process, so the pong proves that both run at once. */
+static bool wait_for_former_process(struct conn *c, struct conn *link)
+{
+    const int64_t now_ns = kap_rpc_now_ns();
+    if (!c->waiting_since_ns) {
+        c->waiting_since_ns = now_ns;
+        kap_rpc_conn_send(link, KAP_RPC_PING, KAP_RPC_NONE, c->hello.boot_id, KAP_STR(""));
+    }
+    return now_ns - KAP_MAX(c->waiting_since_ns, link->active_ns) < KAP_SILENCE_NS;
+}
+
+/* Handles a pong on a link. If it responds to the ping of wait_for_former_process(), the waiting process is a clone. */
+static void refuse_clone(const struct conn *link, uint64_t boot_id)
+{
+    struct kap_rpc_net *net = link->net;
+    struct conn *c = link->linked_peer ? net->conns : NULL;
+    while (c && !(c->waiting_since_ns && c->hello.boot_id == boot_id))
+        c = c->next;
+    if (!c)
+        return;
+    char ip[KAP_IP_BYTES];
+    kap_rpc_conn_get_ip(link, false, ip);
+    KAP_AUTO_FREE char *why = kap_asprintf(KAP_RPC_CLONE_PREFIX "%s", ip);
+    net->stats.refused++;
+    net->io.notice(net->io.ctx, why, kap_str(c->address));
+    kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_RPC_GOODBYE_CLONE, why);
+    kap_rpc_conn_close(c, false, why);
+}
+
+/* Makes `c` the link of the peer, unless the peer has a link to another process that still responds, or a preferred
+ * link to the same process. The connection that loses is closed later. Reports the link if it is the first to that
+ * process. */
 static void make_link(struct conn *c, struct peer *p)
 {
     struct conn *old = p->link;
-    if (old == c)
+    if (old == c || (old && old->hello.boot_id != c->hello.boot_id && wait_for_former_process(c, old)))
         return;
+    c->waiting_since_ns = 0;
     if (old && old->hello.boot_id == c->hello.boot_id && !is_preferred(c)) {
         close_later(c);
         return;
@@ -99,6 +132,15 @@ static void make_link(struct conn *c, struct peer *p)
     }
     if (!old || old->hello.boot_id != c->hello.boot_id)
         c->net->io.link(c->net->io.ctx, kap_str(p->id), true, false, NULL);
+}
+
+void kap_rpc_retry_link(struct conn *c)
+{
+    struct peer *p = kap_rpc_peer_find(c->net, kap_str(c->hello.member_id));
+    if (p && c->welcome == KAP_WELCOME_MEMBER)
+        make_link(c, p);
+    else
+        c->waiting_since_ns = 0;
 }
 
 /* Asks the `hello` callback whether the other side is a member, and acts on the result: makes the connection a link,
@@ -245,7 +287,11 @@ static void on_response(struct conn *c, const struct kap_rpc_frame *f)
 static void on_goodbye(struct conn *c, struct kap_str body)
 {
     struct kap_error err;
-    kap_rpc_failure_get(body, &err);
+    const struct kap_rpc_net_io *io = &c->net->io;
+    const enum kap_status status = kap_rpc_failure_get(body, &err);
+    if (status == KAP_RPC_GOODBYE_CLONE && c->linked_peer && io->refused_as_clone &&
+        kap_str_has_prefix(kap_str(err.msg), KAP_STR(KAP_RPC_CLONE_PREFIX)))
+        io->refused_as_clone(io->ctx, err.msg + strlen(KAP_RPC_CLONE_PREFIX));
     kap_rpc_conn_close(c, false, err.msg);
 }
 
@@ -281,8 +327,9 @@ static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
     case KAP_RPC_RESPONSE:
     case KAP_RPC_ERROR: on_response(c, f); break;
     case KAP_RPC_PING: kap_rpc_conn_send(c, KAP_RPC_PONG, KAP_RPC_NONE, f->id, KAP_STR("")); break;
+    case KAP_RPC_PONG: refuse_clone(c, f->id); break;
     case KAP_RPC_GOODBYE: on_goodbye(c, f->body); break;
-    default: break; /* Ignore pongs, whose arrival is all that counts, and frame types of newer versions. */
+    default: break; /* Ignore the frame types of newer versions. */
     }
 }
 

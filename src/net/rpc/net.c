@@ -48,6 +48,8 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
         kap_rpc_conn_close(c, false, "no hello in time");
     } else if (c->is_close_queued && c->close_at_ns <= now && !c->open_requests && !kap_rpc_conn_find_call(net, c)) {
         kap_rpc_conn_shutdown(c, "not needed any more");
+    } else if (c->waiting_since_ns) {
+        kap_rpc_retry_link(c);
     } else if (c->dialled_peer && c->has_received_hello && !c->linked_peer && now - c->opened_ns > NOT_ADMITTED_NS) {
         kap_rpc_conn_shutdown(c, "not admitted as a member");
     } else if (c->linked_peer && now - c->active_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep_alive_ns) {

@@ -6,6 +6,9 @@
  * pause. Each connection begins with a hello, which identifies the sender. A process that is not a member is a
  * stranger.
  *
+ * A second process with a member's identity is either that member after a restart, or a clone of its machine. It gets
+ * the link only if the first process no longer responds.
+ *
  * A message is one-way, and may be lost if the link breaks or its queue is full. A call always ends with a response, an
  * error or a timeout. The channel of a message or call selects the subsystem that handles it.
  *
@@ -45,6 +48,9 @@ struct kap_rpc_net_io {
     /* Reports the first hello on each connection (`why` is NULL), and the end of each connection. May be NULL. */
     void (*trace)(void *ctx, struct kap_str address, struct kap_str member, bool dialled, const char *why);
     void *ctx;
+    /* Reports that a member has refused this process, because another one with our identity responds to it from the IP
+     * address `other_ip`. May be NULL. */
+    void (*refused_as_clone)(void *ctx, const char *other_ip);
 };
 
 struct kap_rpc_net_config {

@@ -24,7 +24,7 @@ struct node {
     struct kap_tls *tls;
     int number;
     const char *cluster_id;
-    bool linked, went_hard;
+    bool linked, went_hard, is_clone;
     int ups, downs, messages, requests;
     char last[64];
     char notice[256];
@@ -90,6 +90,12 @@ static void on_notice(void *ctx, const char *text, struct kap_str peer)
     snprintf(n->notice, sizeof n->notice, "%s", text);
 }
 
+static void on_refused_as_clone(void *ctx, const char *other_ip)
+{
+    assert_string_equal(other_ip, "127.0.0.1");
+    ((struct node *)ctx)->is_clone = true;
+}
+
 static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
     struct node *n = ctx;
@@ -113,7 +119,8 @@ static void node_open_with(struct node *n, int number, const char *cluster_id, s
 {
     struct kap_error err;
     *n = (struct node){ .number = number, .cluster_id = cluster_id, .tls = tls };
-    const struct kap_rpc_net_io io = { on_hello, on_message, on_request, on_link, on_notice, NULL, n };
+    const struct kap_rpc_net_io io = { on_hello,  on_message, on_request, on_link,
+                                       on_notice, NULL,       n,          on_refused_as_clone };
     const struct kap_rpc_net_config config = { .loop = &loop,
                                                .bind_address = KAP_STR("127.0.0.1:0"),
                                                .self = kap_str(ids[number]),
@@ -462,6 +469,24 @@ TEST_WITH(test_a_member_that_comes_back_is_linked_again, set_up, tear_down)
     kap_rpc_net_close(b.net);
 }
 
+TEST_WITH(a_clone_is_refused_and_the_original_keeps_its_link, set_up, tear_down)
+{
+    static struct node a, b, clone;
+    open_linked(&a, &b);
+    node_open(&clone, 1, cluster);
+    know(&clone, &a);
+    run_until(&clone.is_clone);
+    assert_false(b.is_clone);
+    assert_int_equal(a.ups, 1);
+    assert_int_equal(a.downs + b.downs, 0);
+    kap_rpc_net_call(a.net, kap_str(ids[1]), KAP_RPC_CATALOG, KAP_STR("who"), KAP_MINUTE, on_answer, &a);
+    run_until(&a.answered);
+    assert_int_equal(b.requests, 1);
+    kap_rpc_net_close(a.net);
+    kap_rpc_net_close(b.net);
+    kap_rpc_net_close(clone.net);
+}
+
 static int dial_node(const struct node *n)
 {
     const int s = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -746,6 +771,24 @@ TEST_WITH(test_what_a_newer_member_says_does_no_harm, set_up, tear_down)
     assert_true(a.linked);
     close(s);
     kap_rpc_net_close(a.net);
+}
+
+/* After a power failure the old connection stays open, so the restarted member looks like a clone at first. */
+TEST_WITH(a_restarted_member_replaces_the_link_to_its_silent_process, set_up, tear_down)
+{
+    static struct node a, restarted;
+    keep_alive_ns = KAP_HOUR;
+    node_open_with(&a, 0, cluster, NULL);
+    keep_alive_ns = 0;
+    const int s = link_by_hand(&a);
+    a.linked = false;
+    node_open_with(&restarted, 1, cluster, NULL);
+    know(&restarted, &a);
+    run_until(&a.linked);
+    assert_false(restarted.is_clone);
+    close(s);
+    kap_rpc_net_close(a.net);
+    kap_rpc_net_close(restarted.net);
 }
 
 /* A machine that lost its power resets no connection. */
