@@ -38,6 +38,8 @@ struct kap_cluster_link {
     enum kap_member_condition condition;
     /* The member is leaving, and gets no tasks. */
     bool is_leaving;
+    /* Time at which the latest view of the replicated log with both members ended here, or 0. */
+    int64_t left_view_ns;
     kap_uuid id;
     /* The error of the latest connection if a certificate or key was refused, or else "". */
     char refusal[256];

@@ -75,8 +75,20 @@ static struct kap_placement get_working_members(struct kap_cluster *c)
     return p;
 }
 
+/* Returns true if a member is in this member's view. Only the loop changes the view, so it needs no lock to read it. */
+static bool is_in_view(const struct kap_cluster *c, const char *id)
+{
+    for (size_t i = 0; i < c->nalert_members; i++)
+        if (strcmp(c->alert_members[i], id) == 0)
+            return true;
+    return false;
+}
+
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n)
 {
+    for (struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++)
+        if (is_in_view(c, link->id))
+            link->left_view_ns = kap_clock_mono(c->opts.clock);
     kap_lock(&c->lock);
     c->nalert_members = KAP_MIN(n, (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < c->nalert_members; i++)
@@ -231,7 +243,7 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
                              (!seen && link && now_ns - link->down_since_ns < KAP_START_ABSENT_NS);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     append_status_age(c, seen, &time);
-    if (strcmp(status, "left") == 0)
+    if (strcmp(status, "left") == 0 && !linked)
         raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
                       KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
     else if (linked)
@@ -316,6 +328,25 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
         raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions",
                       m->id, KAP_STR_ARG(m->rpc_address),
                       (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
+}
+
+/* Connected members may be in different views for this long. The delays of the periodic check and of the problem's
+ * kind add up to 15 s, so `status` reports them within 30 s. */
+#define APART_TO_REPORT_NS (15 * KAP_S)
+
+/* Raises a problem if a connected member stays outside of this member's view, and the replicated log knows no reason.
+ */
+static void check_view(struct status_query *l, const struct kap_member_info *m)
+{
+    const struct kap_cluster_link *link = kap_cluster_find_link(l->c, kap_str(m->id));
+    if (!link || !link->is_up || link->condition != KAP_MEMBER_WELL || l->c->condition != KAP_MEMBER_WELL ||
+        is_in_view(l->c, m->id))
+        return;
+    if (kap_clock_mono(l->c->opts.clock) - KAP_MAX(link->up_since_ns, link->left_view_ns) > APART_TO_REPORT_NS)
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
+                      "member %s (%.*s) is connected, but shares no leader with this one, so alerts may be repeated or "
+                      "wrong: check the network between them, or restart one",
+                      m->id, KAP_STR_ARG(m->rpc_address));
 }
 
 /* A clock that differs from the median by this much is reported. */
@@ -427,8 +458,10 @@ static void problems_on_loop(void *arg)
     struct status_query *l = arg;
     struct kap_cluster *c = l->c;
     const struct kap_member_info *self = kap_members_at(c->members, 0);
-    for (size_t i = 1; i < kap_members_count(c->members); i++)
+    for (size_t i = 1; i < kap_members_count(c->members); i++) {
         check_member(l, kap_members_at(c->members, i));
+        check_view(l, kap_members_at(c->members, i));
+    }
     check_clocks(l);
     l->result.clock_spread_ns = measure_clock_spread(c);
     kap_members_each_join_problem(c->members, kap_clock_mono(c->opts.clock), note_outsider, l);
