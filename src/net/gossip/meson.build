@@ -2,6 +2,7 @@ sources += files(
     'addr.c',
     'broadcast.c',
     'lzw.c',
+    'name_lookup.c',
     'net.c',
     'seal.c',
     'swim.c',

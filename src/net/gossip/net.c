@@ -8,6 +8,7 @@
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
 #include "net/gossip/addr.h"
+#include "net/gossip/name_lookup.h"
 #include <netinet/in.h>
 #include <stdio.h>
 
@@ -35,6 +36,8 @@ struct seed {
     struct kap_swim_addr resolved;
     /* A join with this address has succeeded. Used only for seeds without a name. */
     bool was_joined;
+    /* A look-up of `addr` is in progress. */
+    bool is_resolving;
 };
 
 /* A TCP connection, which carries one request and its response. The core calls it a stream. */
@@ -63,7 +66,6 @@ enum lookup_kind { LOOKUP_SELF, LOOKUP_JOIN, LOOKUP_SEED };
 
 /* A host name that is being resolved. */
 struct lookup {
-    uv_getaddrinfo_t req;
     struct kap_gossip_net *net;
     enum lookup_kind kind;
     uint16_t port;
@@ -524,7 +526,7 @@ static void report_join_failed(struct kap_gossip_net *net, const struct lookup *
     io_event(net, &ev);
 }
 
-static void handle_lookup_failure(struct kap_gossip_net *net, const struct lookup *lookup, int status)
+static void handle_lookup_failure(struct kap_gossip_net *net, const struct lookup *lookup, const char *why)
 {
     net->stats.resolve_errors++;
     if (lookup->kind == LOOKUP_SELF) {
@@ -532,18 +534,20 @@ static void handle_lookup_failure(struct kap_gossip_net *net, const struct looku
         choose_own_addr(net);
     }
     if (lookup->kind != LOOKUP_SEED)
-        report_join_failed(net, lookup, uv_strerror(status));
+        report_join_failed(net, lookup, why);
 }
 
-static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void on_resolved(void *ctx, const struct addrinfo *list, const char *why)
 {
-    struct lookup *lookup = req->data;
+    struct lookup *lookup = ctx;
     struct kap_gossip_net *net = lookup->net;
     net->lookups--;
     if (lookup->kind == LOOKUP_SELF)
         net->is_resolving_self = false;
-    if (!net->is_stopping && (status < 0 || !list)) {
-        handle_lookup_failure(net, lookup, status < 0 ? status : UV_EAI_NODATA);
+    if (lookup->kind == LOOKUP_SEED && lookup->seeds_generation == net->seeds_generation)
+        net->seeds[lookup->seed].is_resolving = false;
+    if (!net->is_stopping && !list) {
+        handle_lookup_failure(net, lookup, why);
     } else if (!net->is_stopping) {
         struct kap_swim_addr addr = kap_gossip_addr_pick(list);
         addr.port = lookup->port;
@@ -556,7 +560,6 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         else
             kap_swim_join(net->core, &addr, get_now_ns(net));
     }
-    uv_freeaddrinfo(list);
     kap_free(lookup);
     if (net->is_stopping)
         finish_stop_if_idle(net);
@@ -578,14 +581,7 @@ static enum kap_status start_lookup(struct kap_gossip_net *net, const char *text
         .net = net, .kind = kind, .seed = seed, .port = (uint16_t)number, .seeds_generation = net->seeds_generation
     };
     snprintf(lookup->text, sizeof lookup->text, "%s", text);
-    lookup->req.data = lookup;
-    const struct addrinfo hints = { .ai_socktype = SOCK_DGRAM,
-                                    .ai_family = net->family == AF_INET ? AF_INET : AF_UNSPEC };
-    const int status = uv_getaddrinfo(net->loop, &lookup->req, on_resolved, host, NULL, &hints);
-    if (status < 0) {
-        kap_free(lookup);
-        return kap_fail(err, KAP_EIO, "%s: %s", text, uv_strerror(status));
-    }
+    kap_name_lookup_start(net->loop, host, port, net->family == AF_INET ? AF_INET : AF_UNSPEC, on_resolved, lookup);
     net->lookups++;
     return KAP_OK;
 }
@@ -627,9 +623,9 @@ static void try_seed(struct kap_gossip_net *net)
     net->seed_ns = get_now_ns(net) + SEED_EVERY_NS;
     for (size_t i = 0; i < net->n_seeds; i++) {
         const size_t at = net->seed_next++ % net->n_seeds;
-        if (is_seed_present(net, &net->seeds[at]))
+        if (net->seeds[at].is_resolving || is_seed_present(net, &net->seeds[at]))
             continue;
-        start_lookup(net, net->seeds[at].addr, LOOKUP_SEED, at, NULL);
+        net->seeds[at].is_resolving = start_lookup(net, net->seeds[at].addr, LOOKUP_SEED, at, NULL) == KAP_OK;
         return;
     }
 }

@@ -65,8 +65,8 @@ enum kap_status kap_gossip_enable(struct kap_gossip_net *net, const char *cluste
 /* Stops gossip and forgets all members, without notifying them. */
 void kap_gossip_disable(struct kap_gossip_net *net);
 /* Resolves `addr` and makes one attempt to join the process there. The result is the event KAP_SWIM_EV_JOINED or
- * KAP_SWIM_EV_JOIN_FAILED, except during a leave or stop. Returns KAP_EINVAL if `addr` is not "host:port", and KAP_EIO
- * if the look-up cannot be started. Attempts to join seeds cause the same events, and a failed look-up of our own name
+ * KAP_SWIM_EV_JOIN_FAILED, except during a leave or stop. Returns KAP_EINVAL if `addr` is not "host:port".
+ * Attempts to join seeds cause the same events, and a failed look-up of our own name
  * causes KAP_SWIM_EV_JOIN_FAILED too. */
 enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, struct kap_error *err);
 /* Replaces the list of seeds. The strings are copied. */

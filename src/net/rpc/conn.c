@@ -11,6 +11,7 @@
 #include "net/rpc/impl.h"
 
 #include "base/network/address.h"
+#include "net/gossip/name_lookup.h"
 #include "net/rpc/tls.h"
 #include <stdio.h>
 
@@ -142,8 +143,6 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
         schedule_redial(dialling, c);
     }
     uv_close((uv_handle_t *)&c->tcp, on_closed);
-    if (c->is_resolving)
-        uv_cancel((uv_req_t *)&c->resolve);
     fail_calls(net, c, &err);
     if (net->is_closing)
         return;
@@ -279,7 +278,7 @@ struct conn *kap_rpc_conn_new(struct kap_rpc_net *net)
     struct conn *c = KAP_NEW(struct conn);
     c->net = net;
     c->refs = 1;
-    c->tcp.data = c->connect.data = c->resolve.data = c->write.data = c;
+    c->tcp.data = c->connect.data = c->write.data = c;
     c->opened_ns = c->active_ns = kap_rpc_now_ns();
     c->welcome = KAP_WELCOME_STRANGER;
     uv_tcp_init(net->config.loop, &c->tcp);
@@ -451,20 +450,29 @@ static const struct addrinfo *pick_address(struct conn *c, const struct addrinfo
     return at;
 }
 
-static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
+/* Lets the time limits of the connection and of its call begin now, so that a slow name server does not use them up. */
+static void restart_time_limits(struct conn *c)
 {
-    struct conn *c = req->data;
+    const int64_t lookup_ns = kap_rpc_now_ns() - c->opened_ns;
+    struct call *call = kap_rpc_conn_find_call(c->net, c);
+    if (call)
+        call->deadline_ns += lookup_ns;
+    c->opened_ns += lookup_ns;
+}
+
+static void on_resolved(void *conn, const struct addrinfo *found, const char *failure)
+{
+    struct conn *c = conn;
     c->is_resolving = false;
-    if (!c->is_closing && status < 0) {
-        KAP_AUTO_FREE char *why = kap_asprintf("the name cannot be resolved on this machine (%s)",
-                                               status == UV_EAI_NONAME ? "unknown host" : uv_strerror(status));
+    if (!c->is_closing && !found) {
+        KAP_AUTO_FREE char *why = kap_asprintf("the name cannot be resolved on this machine (%s)", failure);
         kap_rpc_conn_close(c, false, why);
     } else if (!c->is_closing) {
+        restart_time_limits(c);
         const int code = uv_tcp_connect(&c->connect, &c->tcp, pick_address(c, found)->ai_addr, on_connected);
         if (code != 0 && !kap_rpc_conn_dial_next(c))
             kap_rpc_conn_close(c, false, uv_strerror(code));
     }
-    uv_freeaddrinfo(found);
     conn_release(c);
 }
 
@@ -477,9 +485,9 @@ struct conn *kap_rpc_dial(struct kap_rpc_net *net, const char *address, struct k
     c->attempt = attempt;
     c->address = kap_strdup(address);
     kap_buf_add(&c->expected_key, expected);
-    const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM };
-    c->is_resolving = to.port.n && uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL,
-                                                  to.port.p, &hints) == 0;
+    c->is_resolving = to.port.n > 0;
+    if (c->is_resolving)
+        kap_name_lookup_start(net->config.loop, host, to.port.p, AF_UNSPEC, on_resolved, c);
     c->refs += c->is_resolving;
     return c;
 }

@@ -49,7 +49,6 @@ struct conn {
     struct conn *prev, *next;
     uv_tcp_t tcp;
     uv_connect_t connect;
-    uv_getaddrinfo_t resolve;
     uv_write_t write;
     /* The dialled "host:port". For an incoming connection, the remote IP address, or "?" if that is unknown. */
     char *address;
@@ -90,7 +89,8 @@ struct conn {
     struct kap_buf in, out, on_wire;
     /* Number of received requests that await our response. */
     size_t open_requests;
-    /* Times at which the connection was created or opened, last showed a sign of life, and was last pinged. */
+    /* Times at which the connection was created, resolved or opened, last showed a sign of life, and was last pinged.
+     */
     int64_t opened_ns, active_ns, pinged_ns;
     /* Size of libuv's write queue at the previous check. */
     size_t unsent_bytes;
@@ -106,6 +106,8 @@ struct peer {
     char *id, *address;
     /* An alternative address, which is dialled in turn with `address`, or NULL. */
     char *hint;
+    /* The remote IP address of the latest link, or "" if there was none. */
+    char linked_ip[KAP_IP_BYTES];
     /* Number of dial attempts since the last link came up. */
     unsigned attempts;
     /* The member's public key. If it is empty, any key is accepted. */

@@ -13,6 +13,7 @@
 #include "net/rpc/impl.h"
 
 #include "base/daemon/timeouts.h"
+#include "base/network/address.h"
 #include "base/version.h"
 #include "net/rpc/tls.h"
 
@@ -122,6 +123,7 @@ static void make_link(struct conn *c, struct peer *p)
     }
     p->link = c;
     c->linked_peer = p;
+    kap_rpc_conn_get_ip(c, false, p->linked_ip);
     store_version(c); /* The peer may not have been listed yet when its hello arrived. */
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
     p->attempts = 0;
@@ -371,11 +373,21 @@ void kap_rpc_read_frames(struct conn *c)
         kap_rpc_conn_shutdown(c, "not needed any more");
 }
 
+/* Returns true if this attempt is to dial the peer's hint instead of its listed address. The two take turns. The hint
+ * is first, as it needs no name server, unless the latest link shows that RPC uses another address. */
+static bool should_dial_hint(const struct peer *p, unsigned attempt)
+{
+    if (!p->hint)
+        return false;
+    const bool is_first = !p->linked_ip[0] || kap_str_is(kap_address_split(kap_str(p->hint)).name, p->linked_ip);
+    return (attempt % 2 == 0) == is_first;
+}
+
 void kap_rpc_dial_peer(struct kap_rpc_net *net, struct peer *p)
 {
     p->dial_at_ns = INT64_MAX;
     const unsigned attempt = p->attempts++;
-    struct conn *c = p->hint && attempt % 2
+    struct conn *c = should_dial_hint(p, attempt)
                          ? kap_rpc_dial(net, p->hint, kap_buf_str(&p->key), 0)
                          : kap_rpc_dial(net, p->address, kap_buf_str(&p->key), p->hint ? attempt / 2 : attempt);
     c->dialled_peer = p;

@@ -21,6 +21,8 @@ enum { TICK_MS = 250, BACKLOG = 128 };
 /* Time limit for a connection that we dialled to a member to become its link. */
 #define NOT_ADMITTED_NS (10 * KAP_S)
 #define HELLO_NS (5 * KAP_S) /* Time limit for the TLS handshake and the other side's hello. */
+/* Time limit for resolving a name. The C library waits 5 s for the first name server before it asks the second. */
+#define LOOKUP_NS (7 * KAP_S)
 
 /* --- Timer --- */
 
@@ -41,7 +43,10 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
     if (c->is_closing)
         return;
     note_write_progress(c, now);
-    if (!c->is_open) {
+    if (c->is_resolving) {
+        if (now - c->opened_ns > LOOKUP_NS)
+            kap_rpc_conn_close(c, false, "the name cannot be resolved on this machine (no name server responds)");
+    } else if (!c->is_open) {
         if (now - c->opened_ns > net->config.connect_ns && !kap_rpc_conn_dial_next(c))
             kap_rpc_conn_close(c, false, "no connection in time");
     } else if (!c->has_received_hello && now - c->opened_ns > HELLO_NS) {

@@ -65,7 +65,7 @@ struct kap_rpc_net_config {
     struct kap_tls *tls;
     /* Idle time after which a link is pinged, or 0 for 2 s. A link that is silent three times as long is closed. */
     int64_t keep_alive_ns;
-    /* Time limit for establishing a TCP connection, or 0 for 2 s. */
+    /* Time limit for establishing a TCP connection once the name is resolved, or 0 for 2 s. */
     int64_t connect_ns;
 };
 
@@ -108,7 +108,7 @@ struct kap_rpc_version {
 
 /* Gets the versions of a member. Returns false if it is not listed, or has not connected since this process started. */
 bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, struct kap_rpc_version *ret);
-/* Sets an alternative address for a member, which is dialled in turn with the listed one. */
+/* Sets an IP address and port at which a member was last seen, which is dialled in turn with the listed one. */
 void kap_rpc_net_hint_address(struct kap_rpc_net *net, struct kap_str member, const char *address);
 /* Gets the IP address at which a linked member reaches this machine. Returns false if that is not known. */
 bool kap_rpc_net_get_own_ip(const struct kap_rpc_net *net, struct kap_str member, char ret[KAP_IP_BYTES]);
