@@ -58,6 +58,7 @@ metadata:
 spec:
   serviceName: kapacitor-members
   replicas: 3
+  minReadySeconds: 30 # name servers may keep the former address of a pod for this long
   podManagementPolicy: Parallel # updates still replace one pod after the other
   persistentVolumeClaimRetentionPolicy:
     whenScaled: Delete # a removed member must return empty, or it stays out of the cluster

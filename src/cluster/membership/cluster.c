@@ -375,9 +375,7 @@ static void update_links(struct kap_cluster *c)
 {
     struct kap_cluster_link links[KAP_MEMBERS_MAX] = { 0 };
     struct kap_rpc_peer peers[KAP_MEMBERS_MAX];
-    struct kap_gossip_seed seeds[KAP_MEMBERS_MAX + KAP_CLUSTER_OBSERVERS_MAX];
     struct kap_str ids[KAP_MEMBERS_MAX];
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const size_t n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
     size_t others = 0;
     for (size_t i = 0; i < n; i++) {
@@ -391,7 +389,6 @@ static void update_links(struct kap_cluster *c)
         links[others] = known ? *known : (struct kap_cluster_link){ .down_since_ns = kap_clock_mono(c->opts.clock) };
         memcpy(links[others].id, m->id, sizeof links[others].id);
         peers[others] = (struct kap_rpc_peer){ kap_str(m->id), m->rpc_address, m->key };
-        seeds[others] = (struct kap_gossip_seed){ m->id, kap_arena_str(arena, m->gossip_address).p };
         others++;
     }
     log_list_changes(c, links, others);
@@ -399,11 +396,7 @@ static void update_links(struct kap_cluster *c)
     c->nlinks = others;
     kap_catalog_set_members(c->catalog, ids, n);
     kap_rpc_net_set_peers(c->rpc, peers, others);
-    const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
-    size_t nseeds = others;
-    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS_MAX; i++)
-        seeds[nseeds++] = (struct kap_gossip_seed){ NULL, kap_arena_str(arena, config->gossip_join.v[i]).p };
-    kap_gossip_set_seeds(c->gossip, seeds, nseeds);
+    kap_cluster_pass_addresses(c);
 }
 
 /* Continues a rotation of the gossip key when all reachable members have completed its last step. It also waits for a
@@ -505,10 +498,14 @@ static void run_update(void *arg)
         c->liveness_dirty = true;
         if (!c->has_lost_identity)
             kap_members_claim_own_entry(c->members);
-        kap_cluster_save_member_list(c);
+        c->member_file_dirty = true;
         kap_cluster_announce_addresses(c);
         update_links(c);
         kap_cluster_update_gossip(c);
+    }
+    if (c->member_file_dirty && !kap_disk_is_stalled()) {
+        c->member_file_dirty = false;
+        kap_cluster_save_member_file(c);
     }
     publish_clock_bounds(c);
     if (!c->has_synced_definitions && (c->nlinks == 0 ? !c->is_joining : kap_catalog_has_agreed_peer(c->catalog)))

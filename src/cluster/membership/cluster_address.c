@@ -1,11 +1,12 @@
 /* Keeps the network addresses of the cluster up to date. It announces this member's addresses by RPC and gossip,
- * corrects them when the machine gets another IP address, and gives RPC the addresses that gossip has learned. It also
+ * corrects them when the machine gets another IP address, and remembers the IP addresses of the others. It also
  * keeps a table of all members' API addresses, in which any thread may look up an address. cluster_impl.h and cluster.h
  * document the exported functions. */
 #include "cluster/membership/cluster_impl.h"
 
 #include "base/memory/mem.h"
 #include "base/network/address.h"
+#include "cluster/membership/member_file.h"
 #include "net/gossip/addr.h"
 
 #include <strings.h>
@@ -67,19 +68,81 @@ void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member)
         kap_members_set_own_ip(c->members, kap_str(ip));
 }
 
-void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen)
+/* Writes a member's last IP address with the port of its `listed` address. Returns false if either is unknown. */
+static bool format_last_address(const struct kap_cluster_link *link, struct kap_str listed,
+                                char ret[KAP_SWIM_ADDR_TEXT])
 {
-    const struct kap_member_info *m = kap_members_find(c->members, kap_str(seen->name));
-    char host[KAP_GOSSIP_HOST_BYTES], port[KAP_GOSSIP_PORT_BYTES], text[KAP_SWIM_ADDR_TEXT];
-    int64_t number;
-    if (!m)
+    struct kap_swim_addr address = link->last_ip;
+    const int port = kap_address_read_port(listed);
+    if (address.n == 0 || port < 1)
+        return false;
+    address.port = (uint16_t)port;
+    kap_swim_addr_text(&address, ret);
+    return true;
+}
+
+static void pass_ip_to_rpc(struct kap_cluster *c, const struct kap_cluster_link *link)
+{
+    const struct kap_member_info *m = kap_members_find(c->members, kap_str(link->id));
+    char address[KAP_SWIM_ADDR_TEXT];
+    if (m && format_last_address(link, m->rpc_address, address))
+        kap_rpc_net_hint_address(c->rpc, kap_str(link->id), address);
+}
+
+void kap_cluster_note_member_ip(struct kap_cluster *c, const struct kap_swim_member *seen)
+{
+    struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(seen->name));
+    struct kap_swim_addr ip = seen->addr;
+    ip.port = 0;
+    if (!link || kap_swim_addr_eq(&link->last_ip, &ip))
         return;
-    KAP_AUTO_FREE char *rpc_address = kap_strndup(m->rpc_address.p, m->rpc_address.n);
-    if (!kap_gossip_addr_split(rpc_address, host, port) || !kap_str_to_i64(kap_str(port), &number))
-        return;
-    struct kap_swim_addr at = seen->addr;
-    at.port = (uint16_t)number;
-    kap_rpc_net_hint_address(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
+    link->last_ip = ip;
+    pass_ip_to_rpc(c, link);
+    c->member_file_dirty = true;
+    kap_cluster_schedule_update(c);
+}
+
+static void load_ips(struct kap_cluster *c)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_member_file file = kap_member_file_read(c->opts.data_dir, arena);
+    for (size_t i = 0; i < file.nips; i++) {
+        struct kap_cluster_link *link = kap_cluster_find_link(c, file.ips[i].member);
+        if (link)
+            link->last_ip = file.ips[i].ip;
+    }
+    c->has_loaded_ips = true;
+}
+
+void kap_cluster_pass_addresses(struct kap_cluster *c)
+{
+    const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
+    struct kap_gossip_seed seeds[2 * KAP_MEMBERS_MAX + KAP_CLUSTER_OBSERVERS_MAX];
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    size_t n = 0;
+    if (!c->has_loaded_ips)
+        load_ips(c);
+    for (const struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++) {
+        const struct kap_str listed = kap_members_find(c->members, kap_str(link->id))->gossip_address;
+        char last[KAP_SWIM_ADDR_TEXT];
+        if (format_last_address(link, listed, last) && !kap_str_is(listed, last))
+            seeds[n++] = (struct kap_gossip_seed){ link->id, kap_arena_str(arena, kap_str(last)).p };
+        seeds[n++] = (struct kap_gossip_seed){ link->id, kap_arena_str(arena, listed).p };
+        pass_ip_to_rpc(c, link);
+    }
+    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS_MAX; i++)
+        seeds[n++] = (struct kap_gossip_seed){ NULL, kap_arena_str(arena, config->gossip_join.v[i]).p };
+    kap_gossip_set_seeds(c->gossip, seeds, n);
+}
+
+void kap_cluster_save_member_file(struct kap_cluster *c)
+{
+    struct kap_member_ip ips[KAP_MEMBERS_MAX];
+    size_t n = 0;
+    for (const struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++)
+        if (link->last_ip.n)
+            ips[n++] = (struct kap_member_ip){ kap_str(link->id), link->last_ip };
+    kap_member_file_write(c->opts.data_dir, c->catalog, ips, n);
 }
 
 /* Returns true unless the member with this index in the list is dead or presumed dead. The caller holds the lock. */

@@ -77,7 +77,7 @@ static void on_gossip_event(void *ctx, const struct kap_swim_event *ev)
                 "cluster", gossip_texts[ev->kind], kap_kv_s("member", ev->member ? ev->member->name : ""),
                 kap_kv_s("addr", kap_swim_addr_text(&ev->addr, addr)), kap_kv_s("detail", ev->text));
     if (ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_UPDATED)
-        kap_cluster_hint_address(c, ev->member);
+        kap_cluster_note_member_ip(c, ev->member);
     if (ev->kind == KAP_SWIM_EV_UPDATED && kap_cluster_read_beacon(c, ev->member))
         return; /* Beacons change twice a second, and do not affect the liveness. */
     if ((ev->kind == KAP_SWIM_EV_ALIVE || ev->kind == KAP_SWIM_EV_RECOVERED) && !c->is_closed)

@@ -41,6 +41,9 @@ struct kap_cluster_link {
     /* Time at which the latest view of the replicated log with both members ended here, or 0. */
     int64_t left_view_ns;
     kap_uuid id;
+    /* The address at which gossip has last seen the member alive, also before a restart. Its port is 0, and so is its
+     * `n` if the address is unknown. */
+    struct kap_swim_addr last_ip;
     /* The error of the latest connection if a certificate or key was refused, or else "". */
     char refusal[256];
 };
@@ -125,6 +128,8 @@ struct kap_cluster {
     /* The dirty flags are work for the next update: the member list or the gossip keys have changed, liveness has
      * changed, and `io.removed` is due. `is_update_posted` is set while that update waits in the loop's queue. */
     bool list_dirty, liveness_dirty, removed_dirty, is_update_posted, is_closed, is_started;
+    /* Whether the links have been given the IP addresses in the file `members`, and whether that file is outdated. */
+    bool has_loaded_ips, member_file_dirty;
     /* The most recent token that was given to a change of the catalog or to an operator's command. */
     uint64_t last_token;
     /* The function that kap_cluster_on_durable() has set. */
@@ -211,8 +216,6 @@ void kap_cluster_forget_former(struct kap_cluster *c);
 /* Restarts the server with a new identity, because the process at `address` has its ID. Returns false if that decision
  * cannot be stored. */
 bool kap_cluster_renew_identity(void *cluster, struct kap_str address);
-/* Writes a copy of the member list to the file `members`, or deletes that file if this member is alone. */
-void kap_cluster_save_member_list(struct kap_cluster *c);
 /* Ends the recovery from a loss once the server works. It uses its former definitions if it has received no others. */
 void kap_cluster_end_recovery(struct kap_cluster *c);
 /* --- cluster_join.c --- */
@@ -239,9 +242,13 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c);
 /* Learns from a new link at which IP address `member` reaches us, and corrects our entry if it has an IP address that
  * this machine no longer has. */
 void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member);
-/* Gives RPC the IP address at which gossip sees a member, which works even if the member's name does not resolve
- * here. */
-void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen);
+/* Remembers the IP address at which gossip sees a member, and passes it to RPC. */
+void kap_cluster_note_member_ip(struct kap_cluster *c, const struct kap_swim_member *seen);
+/* Gives gossip the addresses of all members and observers, and gives gossip and RPC the members' last IP addresses.
+ * Those work even if a name is outdated or does not resolve. Call it after the links have been rebuilt. */
+void kap_cluster_pass_addresses(struct kap_cluster *c);
+/* Writes the membership and the members' last IP addresses to the file `members`. */
+void kap_cluster_save_member_file(struct kap_cluster *c);
 /* --- cluster_conditions.c --- */
 /* Passes the beacon in a member's tags to the replicated log. Returns false if the member has none. */
 bool kap_cluster_read_beacon(struct kap_cluster *c, const struct kap_swim_member *from);

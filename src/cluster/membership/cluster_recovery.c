@@ -2,8 +2,8 @@
  * ID. Most of this runs while the server starts, in kap_cluster_repair_catalog() and kap_cluster_recover(), before the
  * cluster is created. cluster.h and cluster_impl.h document the exported functions.
  *
- * The file "members" has a copy of the member list. With it, a member that has lost its catalog still reaches the
- * others, and receives the definitions from them.
+ * The file "members" has a copy of the membership (member_file.h). With it, a member that has lost its catalog still
+ * reaches the others, and receives the definitions from them. A restored backup gets its membership from there too.
  *
  * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
  * identity and joins like an empty one. Its definitions are kept in catalog.db.former, and are used only if no other
@@ -19,7 +19,7 @@
 #include "base/daemon/shadow.h"
 #include "base/memory/mem.h"
 #include "base/system/files.h"
-#include "base/text/text.h"
+#include "cluster/membership/member_file.h"
 #include "net/rpc/rpc.pb-c.h"
 #include "net/rpc/wire.h"
 #include "storage/damage.h"
@@ -31,8 +31,6 @@
 
 /* This file has an ID that another server uses too. The server replaces that ID when it next starts. */
 #define COPIED_ID_FILE "server.id.copied"
-/* The largest size of the file "members". */
-enum { LIST_BYTES = 1 << 20 };
 
 static char *make_path(const char *data_dir, const char *name)
 {
@@ -45,81 +43,13 @@ static bool file_exists(const char *data_dir, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* --- The file "members": a CatalogMessage with the member entries, and their checksum in `digest` --- */
-
-/* Returns the checksum of the message without its `digest`. It is never 0. */
-static uint64_t compute_checksum(const Kap__Rpc__CatalogMessage *m)
-{
-    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    Kap__Rpc__CatalogMessage plain = *m;
-    plain.digest = 0;
-    kap_rpc_pack(&bytes, &plain.base);
-    return kap_str_hash(kap_buf_str(&bytes)) | 1;
-}
-
-/* The member entries to be written, with the array of pointers that protobuf-c needs. */
-struct member_entries {
-    Kap__Rpc__CatalogEntry entries[KAP_MEMBERS_MAX], *refs[KAP_MEMBERS_MAX];
-    size_t n;
-};
-
-static bool add_entry(void *ctx, const struct kap_catalog_entry *e)
-{
-    struct member_entries *l = ctx;
-    Kap__Rpc__CatalogEntry *to = l->refs[l->n] = &l->entries[l->n];
-    *to = (Kap__Rpc__CatalogEntry)KAP__RPC__CATALOG_ENTRY__INIT;
-    to->id = kap_pb(e->id);
-    to->blob = kap_pb(e->blob);
-    to->origin = kap_pb(e->origin);
-    to->stamp = e->stamp;
-    return ++l->n < KAP_MEMBERS_MAX;
-}
-
-void kap_cluster_save_member_list(struct kap_cluster *c)
-{
-    KAP_AUTO_FREE char *path = make_path(c->opts.data_dir, "members");
-    KAP_AUTO_FREE struct member_entries *l = KAP_NEW(struct member_entries);
-    KAP_AUTO_BUF struct kap_buf bytes = { 0 }, stored = { 0 };
-    Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
-    if (kap_members_count(c->members) == 1) {
-        (void)unlink(path);
-        return;
-    }
-    kap_catalog_each(c->catalog, KAP_CATALOG_MEMBER, add_entry, l);
-    m.entries = l->refs;
-    m.n_entries = l->n;
-    m.digest = compute_checksum(&m);
-    kap_rpc_pack(&bytes, &m.base);
-    if (kap_data_read_file(path, LIST_BYTES, &stored, NULL) == KAP_OK &&
-        kap_str_eq(kap_buf_str(&stored), kap_buf_str(&bytes)))
-        return;
-    (void)kap_file_replace(path, kap_buf_str(&bytes), NULL);
-}
-
-/* Reads the file "members", and returns a message that the caller frees. Returns NULL if the file is missing or
- * damaged; a damaged one is moved away. */
-static Kap__Rpc__CatalogMessage *read_member_list(const char *data_dir)
-{
-    KAP_AUTO_FREE char *path = make_path(data_dir, "members");
-    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    if (kap_data_read_file(path, LIST_BYTES, &bytes, NULL) == KAP_ENOTFOUND)
-        return NULL;
-    Kap__Rpc__CatalogMessage *m = kap__rpc__catalog_message__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
-    if (m && m->digest == compute_checksum(m))
-        return m;
-    if (m)
-        kap__rpc__catalog_message__free_unpacked(m, NULL);
-    kap_damage_move(path, "nothing is lost: it is a copy of the list of members in catalog.db");
-    return NULL;
-}
-
 /* --- Before the cluster is created --- */
 
 /* What the stored catalog says about the members. */
 struct catalog_scan {
     /* ID of this server. */
     const char *self;
-    /* The set of member IDs, including removed ones. */
+    /* The set of the IDs of all members, removed members and gossip keys. */
     struct kap_map *listed;
     /* Number of members that were not removed. */
     size_t nmembers;
@@ -131,10 +61,12 @@ struct catalog_scan {
     struct kap_buf key;
 };
 
-/* Adds a row of the catalog to the scan, if it is a member's. */
+/* Adds a row of the catalog to the scan, if it belongs to the membership. */
 static void note_member(void *ctx, const struct kap_catalog_row *row)
 {
     struct catalog_scan *f = ctx;
+    if (row->kind == KAP_CATALOG_KEYRING)
+        kap_map_put(f->listed, row->id, f);
     if (row->kind != KAP_CATALOG_MEMBER || !kap_uuid_valid(row->id))
         return;
     kap_map_put(f->listed, row->id, f);
@@ -151,43 +83,36 @@ static void note_member(void *ctx, const struct kap_catalog_row *row)
     kap__rpc__member_info__free_unpacked(own, NULL);
 }
 
-/* Writes the members from the file "members" that the catalog lacks back into the catalog. `copy` may be NULL. */
-static void restore_member_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct catalog_scan *f)
+/* Writes the rows of the file "members" that the catalog lacks back into the catalog. */
+static void restore_member_list(struct kap_catalog_db *db, const struct kap_member_file *file, struct catalog_scan *f)
 {
-    for (size_t i = 0; copy && i < copy->n_entries; i++) {
-        const Kap__Rpc__CatalogEntry *e = copy->entries[i];
-        const struct kap_catalog_row row = { .kind = KAP_CATALOG_MEMBER,
-                                             .id = kap_pb_str(e->id),
-                                             .blob = kap_pb_str(e->blob),
-                                             .origin = kap_pb_str(e->origin),
-                                             .stamp = e->stamp };
-        if (kap_map_get(f->listed, row.id))
+    for (size_t i = 0; i < file->nrows; i++) {
+        if (kap_map_get(f->listed, file->rows[i].id))
             continue;
-        kap_catalog_db_put(db, &row, NULL, NULL, 0);
-        note_member(f, &row);
+        kap_catalog_db_put(db, &file->rows[i], NULL, NULL, 0);
+        note_member(f, &file->rows[i]);
     }
 }
 
-/* Scans the members in catalog.db into `f`. If rows were lost, it restores the member list from its copy, and marks the
- * catalog as incomplete. */
-static enum kap_status repair_member_list(const struct kap_cluster_options *opts, bool has_lost_rows,
-                                          struct catalog_scan *f, struct kap_error *err)
+/* Scans the members in catalog.db into `f`. A catalog that has lost rows is marked as incomplete. Such a catalog gets
+ * its membership from `file`, and so does one without members, which is what a restore leaves. */
+static enum kap_status repair_member_list(const struct kap_cluster_options *opts, const struct kap_member_file *file,
+                                          bool has_lost_rows, struct catalog_scan *f, struct kap_error *err)
 {
     struct kap_catalog_db *db;
     uint64_t watermark;
     KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
     enum kap_status st = kap_catalog_db_load(db, note_member, f, &watermark, err);
     f->is_incomplete = has_lost_rows || kap_catalog_db_is_incomplete(db);
-    Kap__Rpc__CatalogMessage *copy = read_member_list(opts->data_dir);
-    if (st == KAP_OK && has_lost_rows && !kap_is_shadow()) {
-        restore_member_list(db, copy, f);
+    const bool needs_file = (has_lost_rows && file->nmembers > 1) ||
+                            (f->nmembers == 0 && kap_member_file_has_member(file, f->self));
+    if (st == KAP_OK && needs_file && !kap_is_shadow())
+        restore_member_list(db, file, f);
+    if (st == KAP_OK && has_lost_rows && !kap_is_shadow())
         kap_catalog_db_set_incomplete(db, true);
-    }
     if (st == KAP_OK && opts->identity->is_lost && f->nmembers == 1 && strcmp(f->last_id, f->self) != 0)
         /* The only entry is this server's own, under the ID that it has lost. */
         kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last_id));
-    if (copy)
-        kap__rpc__catalog_message__free_unpacked(copy, NULL);
     kap_catalog_db_close(db);
     return st;
 }
@@ -214,7 +139,7 @@ static enum kap_status start_with_new_identity(const struct kap_cluster_options 
                                                struct kap_error *err)
 {
     KAP_AUTO_FREE char *catalog = make_path(opts->data_dir, "catalog.db"), *former = kap_asprintf("%s.former", catalog);
-    KAP_AUTO_FREE char *list = make_path(opts->data_dir, "members");
+    KAP_AUTO_FREE char *list = make_path(opts->data_dir, KAP_MEMBER_FILE);
     kap_log(KAP_LOG_WARN, "cluster", "this server takes a new identity, and joins its cluster like an empty one",
             kap_kv_s("why", why), kap_kv_s("former_server_id", opts->identity->server_id));
     if (rename(catalog, former) != 0)
@@ -280,8 +205,13 @@ enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_l
     const struct kap_config_cluster *config = kap_config_section(opts->config, "cluster");
     KAP_TRY(replace_copied_identity(opts, err));
     struct catalog_scan f = { .self = opts->identity->server_id, .listed = kap_map_new() };
-    const bool had_others = file_exists(opts->data_dir, "members");
-    const enum kap_status st = repair_member_list(opts, has_lost_rows, &f, err);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_member_file file = kap_member_file_read(opts->data_dir, arena);
+    if (file.is_damaged)
+        kap_damage_move(kap_arena_printf(arena, "%s/" KAP_MEMBER_FILE, opts->data_dir),
+                        "nothing is lost: it is a copy of the list of members in catalog.db");
+    const bool had_others = file.nmembers > 1 || file.is_damaged;
+    const enum kap_status st = repair_member_list(opts, &file, has_lost_rows, &f, err);
     const bool has_lost_identity = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) &&
                                    f.nmembers > 1;
     kap_map_free(f.listed);
@@ -307,7 +237,8 @@ enum kap_status kap_cluster_accept_loss(const char *data_dir, struct kap_error *
     KAP_AUTO_FREE char *path = make_path(data_dir, "catalog.db");
     struct kap_catalog_db *db = NULL;
     struct stat file;
-    if (file_exists(data_dir, "members"))
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    if (kap_member_file_read(data_dir, arena).nmembers > 1)
         return kap_fail(err, KAP_ESTATE, "%s/members lists other members, from which this one takes lost definitions",
                         data_dir);
     /* Opening the file would hide from the server's next start that it is missing, empty or a backup. */

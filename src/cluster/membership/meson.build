@@ -11,6 +11,7 @@ sources += files(
     'cluster_status.c',
     'definitions.c',
     'http_client.c',
+    'member_file.c',
     'open_port.c',
     'peers.c',
 )

@@ -615,7 +615,14 @@ static bool is_seed_present(const struct kap_gossip_net *net, const struct seed 
     return m && (m->status == KAP_SWIM_ALIVE || m->status == KAP_SWIM_SUSPECT || m == kap_swim_self(net->core));
 }
 
-/* Starts to join the next missing seed, if an attempt is due. Only one seed is tried in each interval. */
+/* Returns true if the seed after the one at index `i` is another address of the same member. */
+static bool has_further_address(const struct kap_gossip_net *net, size_t i)
+{
+    return i + 1 < net->n_seeds && net->seeds[i].name && net->seeds[i + 1].name &&
+           strcmp(net->seeds[i].name, net->seeds[i + 1].name) == 0;
+}
+
+/* Starts to join the next missing member at all its addresses, if an attempt is due. */
 static void try_seed(struct kap_gossip_net *net)
 {
     if (net->n_seeds == 0 || !net->cluster_id || get_now_ns(net) < net->seed_ns)
@@ -623,10 +630,12 @@ static void try_seed(struct kap_gossip_net *net)
     net->seed_ns = get_now_ns(net) + SEED_EVERY_NS;
     for (size_t i = 0; i < net->n_seeds; i++) {
         const size_t at = net->seed_next++ % net->n_seeds;
-        if (net->seeds[at].is_resolving || is_seed_present(net, &net->seeds[at]))
+        struct seed *seed = &net->seeds[at];
+        if (seed->is_resolving || is_seed_present(net, seed))
             continue;
-        net->seeds[at].is_resolving = start_lookup(net, net->seeds[at].addr, LOOKUP_SEED, at, NULL) == KAP_OK;
-        return;
+        seed->is_resolving = start_lookup(net, seed->addr, LOOKUP_SEED, at, NULL) == KAP_OK;
+        if (!has_further_address(net, at))
+            return;
     }
 }
 

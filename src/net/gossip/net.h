@@ -69,7 +69,7 @@ void kap_gossip_disable(struct kap_gossip_net *net);
  * Attempts to join seeds cause the same events, and a failed look-up of our own name
  * causes KAP_SWIM_EV_JOIN_FAILED too. */
 enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, struct kap_error *err);
-/* Replaces the list of seeds. The strings are copied. */
+/* Replaces the list of seeds, in which the addresses of one member follow each other. The strings are copied. */
 void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_seed *seeds, size_t n);
 /* Reports that another member has reached this machine at `ip`, which may change the advertised address. An invalid or
  * loopback address is ignored. */

@@ -801,20 +801,33 @@ static int compare_ids(const void *a, const void *b)
     return kap_str_cmp((*x)->e.id, (*y)->e.id);
 }
 
-void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
-                      bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx)
+/* Calls `fn` for either the tombstones or the other entries of a kind, in the order of their IDs. */
+static void visit_sorted(struct kap_catalog *c, enum kap_catalog_kind kind, bool wants_tombstones,
+                         bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx)
 {
     const size_t most = kap_map_len(c->kinds[kind]);
     struct entry **sorted = KAP_ARRAY(struct entry *, most + 1);
     size_t n = 0, i = 0;
     void *p;
     while (kap_map_next(c->kinds[kind], &i, NULL, &p))
-        if (!((struct entry *)p)->e.deleted)
+        if (((struct entry *)p)->e.deleted == wants_tombstones)
             sorted[n++] = p;
     qsort(sorted, n, sizeof(struct entry *), compare_ids);
     for (i = 0; i < n && fn(ctx, &sorted[i]->e); i++)
         ;
     kap_free(sorted);
+}
+
+void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
+                      bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx)
+{
+    visit_sorted(c, kind, false, fn, ctx);
+}
+
+void kap_catalog_each_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind,
+                                bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx)
+{
+    visit_sorted(c, kind, true, fn, ctx);
 }
 
 int64_t kap_catalog_deadline(const struct kap_catalog *c)

@@ -183,6 +183,9 @@ bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind
 /* Calls `fn` for each entry of a kind except tombstones, in byte order of the IDs, until `fn` returns false. */
 void kap_catalog_each(struct kap_catalog *c, enum kap_catalog_kind kind,
                       bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx);
+/* Like kap_catalog_each(), for the tombstones of a kind. */
+void kap_catalog_each_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind,
+                                bool (*fn)(void *ctx, const struct kap_catalog_entry *e), void *ctx);
 
 /* Handles a message from the catalog of another member. It is ignored if that member is not listed. */
 void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct kap_str bytes);
