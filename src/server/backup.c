@@ -9,14 +9,13 @@
 #include "base/logging/log.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
-#include "base/numbers/uuid.h"
 #include "protocol/catalog/catalog.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
+#include "cluster/membership/member_file.h"
 #include "storage/alert_db.h"
 #include "storage/backup_alerts.h"
 #include "storage/backup_audit.h"
-#include "storage/catalog_db.h"
 #include "storage/damage.h"
 #include "storage/restore.h"
 
@@ -131,7 +130,7 @@ struct alert_restore {
     /* The alerts that alert.db already has. Maps the key of make_key() to a struct kap_row_times. */
     struct kap_map *existing;
     /* alert.db has all changes of the backup's alerts up to this time. If it lacks an alert that last changed before
-     * then, the alert has ended and was deleted. The value is INT64_MIN if the backup is from another server, or if
+     * then, the alert has ended and was deleted. The value is INT64_MIN if the backup is from another cluster, or if
      * alert.db has lost rows. */
     int64_t complete_until_ns;
     /* Number of alerts that were restored. */
@@ -227,7 +226,7 @@ static int64_t find_latest_write(const char *data_dir)
     return latest_ns;
 }
 
-/* Merges the backup's open alerts into alert.db. `is_own` says that the backup lists this server as a member. */
+/* Merges the backup's open alerts into alert.db. `is_own` says that the backup is from this server or its cluster. */
 static enum kap_status restore_alerts(const char *data_dir, bool is_own, struct kap_error *err)
 {
     struct alert_restore t = { .data_dir = data_dir,
@@ -246,36 +245,28 @@ static enum kap_status restore_alerts(const char *data_dir, bool is_own, struct 
     return st;
 }
 
-/* The number of members that the catalog lists, and the ID of the last one seen. */
-struct members {
-    size_t n;
-    kap_uuid latest;
-};
-
-static void count_member(void *ctx, const struct kap_catalog_row *row)
+/* Returns true if the backup at the path `catalog` lists this server, or a present or former member of its cluster. */
+static bool is_own_backup(const char *catalog, const char *server_id, const struct kap_member_file *present)
 {
-    struct members *m = ctx;
-    if (row->kind != KAP_CATALOG_MEMBER || row->deleted || !kap_uuid_valid(row->id))
-        return;
-    m->n++;
-    memcpy(m->latest, row->id.p, row->id.n);
+    bool is_own = kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, server_id);
+    for (size_t i = 0; i < present->nrows && !is_own; i++)
+        is_own = kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, present->rows[i].id.p);
+    return is_own;
 }
 
-/* Removes the catalog's only member if that is another server. This happens when the backup of a single server is
- * restored on a new machine, which would otherwise have the old one as a second member. */
-static enum kap_status remove_former_server(const struct kap_backup_restore_options *r, struct kap_error *err)
+/* Deletes the members and gossip keys of the backup, because members that have changed since would split the cluster.
+ */
+static enum kap_status delete_membership(const char *catalog, bool is_own, const struct kap_member_file *present,
+                                         struct kap_error *err)
 {
-    struct kap_catalog_db *db;
-    struct members m = { .n = 0 };
-    uint64_t watermark;
-    KAP_TRY(kap_catalog_db_open(r->data_dir, &db, err));
-    enum kap_status st = kap_catalog_db_load(db, count_member, &m, &watermark, err);
-    if (st == KAP_OK && m.n == 1 && strcmp(m.latest, r->server_id) != 0) {
-        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(m.latest));
-        st = kap_catalog_db_flush(db, err);
-    }
-    kap_catalog_db_close(db);
-    return st;
+    const bool has_others = present->nmembers > 1;
+    if (is_own && present->nmembers == 0)
+        return KAP_OK; /* The server has lost the file "members", so only the backup knows its cluster. */
+    /* Version 0 of that file has no gossip keys. */
+    if (!is_own || !has_others || present->nrows > present->nmembers)
+        KAP_TRY(kap_restore_delete_kind(catalog, KAP_CATALOG_KEYRING, false, err));
+    /* With the watermark of another cluster, the members would take the backup's definitions for deleted ones. */
+    return kap_restore_delete_kind(catalog, KAP_CATALOG_MEMBER, has_others && !is_own, err);
 }
 
 /* Copies the audit records of the backup at the path `catalog` into this server's audit, and records the restore
@@ -299,12 +290,14 @@ enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_option
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", r->data_dir);
     if (!kap_restore_is_backup(catalog))
         return KAP_OK;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_member_file present = kap_member_file_read(r->data_dir, arena);
+    const bool is_own = is_own_backup(catalog, r->server_id, &present);
     if (r->restores_alerts)
-        KAP_TRY(restore_alerts(r->data_dir, kap_restore_has_entry(catalog, KAP_CATALOG_MEMBER, r->server_id), err));
+        KAP_TRY(restore_alerts(r->data_dir, is_own, err));
     kap_backup_alerts_drop(r->data_dir);
     KAP_TRY(restore_audit(r, catalog, err));
-    /* This opens the database, which ends its status as an unopened backup. So it has to be the last step. */
-    return remove_former_server(r, err);
+    return delete_membership(catalog, is_own, &present, err);
 }
 
 /* --- the route --- */

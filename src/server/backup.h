@@ -23,8 +23,7 @@ struct kap_backup_restore_options {
  * the main thread before the databases are opened.
  *
  * Copies the backup's open alerts to alert.db, except those that have changed or ended there since, and restores its
- * audit. If the backup is from another single server, that server is removed from the list of members, so that it does
- * not count as a second member beside this one. */
+ * audit. Deletes the backup's members and gossip keys, in whose place kap_cluster_recover() puts the present ones. */
 enum kap_status kap_backup_finish_restore(const struct kap_backup_restore_options *r, struct kap_error *err);
 
 #endif

@@ -108,6 +108,19 @@ bool kap_restore_has_entry(const char *path, int kind, const char *id)
     return found[0];
 }
 
+enum kap_status kap_restore_delete_kind(const char *path, int kind, bool resets_watermark, struct kap_error *err)
+{
+    sqlite3 *db = NULL;
+    KAP_AUTO_FREE char *sql = kap_asprintf("BEGIN; DELETE FROM entry WHERE kind = %d;"
+                                           "DELETE FROM setting WHERE name = 'watermark' AND %d AND changes(); COMMIT",
+                                           kind, resets_watermark);
+    int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, sql, NULL, NULL, NULL);
+    sqlite3_close(db);
+    return code == SQLITE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "cannot change %s: %s", path, sqlite3_errstr(code));
+}
+
 bool kap_restore_finish(const char *data_dir)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir), *log = kap_asprintf("%s-wal", catalog),

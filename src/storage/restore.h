@@ -22,5 +22,8 @@ bool kap_restore_is_backup(const char *path);
 /* Returns whether a backup has a catalog entry of this kind and ID that is not deleted. The file still counts as an
  * unopened backup afterwards. */
 bool kap_restore_has_entry(const char *path, int kind, const char *id);
+/* Deletes all entries of a kind from a backup. With `resets_watermark`, the backup's watermark is deleted too, if it
+ * had such entries. The file still counts as an unopened backup afterwards. */
+enum kap_status kap_restore_delete_kind(const char *path, int kind, bool resets_watermark, struct kap_error *err);
 
 #endif

@@ -208,7 +208,7 @@ class Repair(unittest.TestCase):
             host.is_well()
 
     def new_machines(self, a, others, e):
-        (backup,), (restore, remove) = commands('Taking a backup'), commands('Restoring a cluster on new machines')
+        (backup,), (restore, add) = commands('Taking a backup'), commands('Restoring a cluster on new machines')
         a.types(backup)
         for host in (a, *others):
             host.end('kill')
@@ -219,12 +219,9 @@ class Repair(unittest.TestCase):
         self.address((e, f), 1)
         shutil.copy(a.folder / 'kapacitor.db', e.folder / 'kapacitor.db')
         listed = e.types(restore)
-        self.assertEqual(listed.count(' failed'), 4, listed)
-        for name, member in self.ids(e).items():
-            if member not in listed.splitlines()[2]:
-                e.types(remove[:1], member)
+        self.assertEqual(list(self.ids(e)), [e.name], listed)
         f.start()
-        e.types([line.replace('serverE', f.name) for line in remove[1:]])
+        e.types([line.replace('serverE', f.name) for line in add])
         self.has_task(e)
         self.has_task(f)
 
