@@ -74,12 +74,18 @@ void kap_format_added_member(const json_t *member, struct kap_buf *out)
 
 void kap_format_removed_member(const json_t *member, struct kap_buf *out)
 {
+    if (!json_object_get(member, "id")) {
+        kap_buf_adds(out, "removed already: a new server has replaced that member\n");
+        return;
+    }
     kap_buf_addf(out, "removed %s (%s): ", kap_json_get_cstr(member, "rpc-address"), kap_json_get_cstr(member, "id"));
     if (json_is_true(json_object_get(member, "heard")))
         kap_buf_adds(out, "it is now");
     else
         kap_buf_addf(out, "it cannot be reached (%s); when it comes back it becomes", kap_json_get_cstr(member, "why"));
     kap_buf_adds(out, " a cluster of its own, with its tasks kept and disabled\n");
+    if (!json_is_true(json_object_get(member, "heard")))
+        kap_buf_adds(out, "if it still runs, stop it: until then its tasks may send alerts\n");
 }
 
 /* Appends a line with `label` for each text in the array `key`, which is "problems" or "warnings". A text is followed

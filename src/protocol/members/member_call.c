@@ -231,10 +231,12 @@ static void list_and_adopt(struct kap_members *m, const struct pending_call *a, 
     const struct kap_member_info *known = kap_members_find(m, kap_str(info->id));
     if (m->manages_keyring && kap_keyring_blob(m->catalog).n == 0)
         kap_keyring_rotate(m->catalog, true, m->random);
-    if (!known)
+    if (!known) {
         members_put(m, info, members_next_added_seq(m));
-    else if (!members_info_equal(known, info))
+        members_drop_predecessors(m, info);
+    } else if (!members_info_equal(known, info)) {
         members_put(m, info, members_get_added_seq(m, kap_str(info->id)));
+    }
     members_join_note_added(m);
     if (!members_is_adopting(m, info->id) && m->n_adopting < KAP_MEMBERS_MAX)
         memcpy(m->adopting[m->n_adopting++], info->id, sizeof info->id);
@@ -320,6 +322,10 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
 {
     struct kap_error err;
     const struct kap_member_info *info = kap_members_find(m, id);
+    if (!info && id.n && kap_str_is(id, m->last_replaced)) {
+        finish_command(m, token, KAP_OK, m->last_replaced, NULL);
+        return;
+    }
     if (!info) {
         finish_command(m, token,
                        kap_fail(&err, KAP_ENOTFOUND, "no member has the ID '%.*s'; 'member list' shows the members",

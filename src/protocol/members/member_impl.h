@@ -3,6 +3,7 @@
  * - member.c: the list, and which peers are accepted.
  * - member_call.c: the RPC calls that add and remove members.
  * - member_addresses.c: checking addresses, and finding one that reaches a member.
+ * - member_replacement.c: removing members whose machines have returned empty.
  * - member_join.c, member_seeds.c and member_joiners.c: joining by configuration. A seed is an address in [cluster]
  *   join.
  *
@@ -99,6 +100,8 @@ struct kap_members {
     /* Members that we have listed, and that are not known to have adopted our cluster ID. */
     kap_uuid adopting[KAP_MEMBERS_MAX];
     size_t n_adopting;
+    /* The member that this one has last replaced by a new server, or "". An operator may still ask to remove it. */
+    kap_uuid last_replaced;
     /* State of joining by configuration (member_join_impl.h). Never NULL. */
     struct join *join;
     /* A random number that distinguishes this process from one that runs on a copy of its data. */
@@ -223,6 +226,18 @@ void members_join_on_request(struct kap_members *m, const Kap__Rpc__MemberCall *
 /* Handles the result of an add whose token has MEMBERS_JOINER_FLAG, and responds to the server that requested it. */
 void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum kap_status status,
                                   const struct kap_error *err);
+
+/* --- member_replacement.c --- */
+
+/* Removes the member `old` from the list, because it has lost its data, and the server with the ID `by` has its
+ * address. */
+void members_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by);
+/* Removes the members that no longer run, and have the address or the configured name of the server that was just
+ * listed. `added` must not point into the list. */
+void members_drop_predecessors(struct kap_members *m, const struct kap_member_info *added);
+/* Handles that the server with this ID and key has responded at `address`. If that is the configured address of another
+ * member, which was listed by its IP address because its name did not resolve yet, it is now listed by its name. */
+void members_relist_by_name(struct kap_members *m, const char *id, struct kap_str key, struct kap_str address);
 
 /* --- member_addresses.c --- */
 

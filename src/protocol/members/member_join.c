@@ -20,7 +20,7 @@
  * keeps querying. A refused one may work alone again when no cluster has responded for JOIN_SETTLE_NS.
  *
  * A new server at the address of a member that no longer runs replaces that member in the list, as the member has lost
- * its data.
+ * its data (member_replacement.c).
  *
  * Machines made from one image have the same ID. A server that is alone and finds its ID in another process takes a new
  * identity.
@@ -268,7 +268,7 @@ bool members_join_permits_add(const struct kap_members *m, struct kap_str from, 
  * cluster. */
 static void drop_replaced_members(struct kap_members *m)
 {
-    join_drop_predecessors(m);
+    join_drop_duplicate_addresses(m);
     for (size_t i = 0; i < m->join->n; i++) {
         const struct join_seed *p = &m->join->seeds[i];
         if (!join_is_outsider(m, p) || p->nmembers < 2)
@@ -276,7 +276,7 @@ static void drop_replaced_members(struct kap_members *m)
         for (size_t k = 1; k < m->n; k++) {
             const struct kap_member_info *old = &m->list[k].info;
             if (kap_str_is(old->rpc_address, p->address) && join_is_gone(m, old)) {
-                join_drop_replaced(m, old, p->id);
+                members_drop_replaced(m, old, p->id);
                 break;
             }
         }

@@ -129,10 +129,7 @@ void join_joiner_free(struct joiner *w);
 /* Begins to add all waiting joiners, or refuses them if no cluster may be formed. If this server is alone, a whole
  * round must have passed since they asked. */
 void join_add_joiners(struct kap_members *m);
-/* Removes the member `old` from the list, because it has lost its data, and the server with the ID `by` has its
- * address. */
-void join_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by);
 /* Removes each member that no longer runs, if a member that was added later has its address. */
-void join_drop_predecessors(struct kap_members *m);
+void join_drop_duplicate_addresses(struct kap_members *m);
 
 #endif

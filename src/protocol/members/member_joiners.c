@@ -38,23 +38,14 @@ static const struct kap_member_info *find_member_by_address(const struct kap_mem
     return NULL;
 }
 
-void join_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by)
-{
-    kap_uuid id;
-    memcpy(id, old->id, sizeof id);
-    join_report_event(m, id, "this member is removed from the list: %s has its address %.*s now, and other data", by,
-                      KAP_STR_ARG(old->rpc_address));
-    members_drop(m, id);
-}
-
-void join_drop_predecessors(struct kap_members *m)
+void join_drop_duplicate_addresses(struct kap_members *m)
 {
     for (size_t i = 1; i < m->n; i++) {
         const struct listed_member *old = &m->list[i];
         const struct kap_member_info *successor = find_member_by_address(m, old->info.rpc_address, old->info.id);
         if (!successor || members_get_added_seq(m, kap_str(successor->id)) < old->added || !join_is_gone(m, &old->info))
             continue;
-        join_drop_replaced(m, &old->info, successor->id);
+        members_drop_replaced(m, &old->info, successor->id);
         i = 0; /* The list has changed, so start again. */
     }
 }
@@ -71,7 +62,6 @@ void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum ka
         join_report_event(m, w->info.id, "%.*s asked to join, and was added to this cluster",
                           KAP_STR_ARG(w->info.rpc_address));
     end_joiner(m, w, status, err);
-    join_drop_predecessors(m);
 }
 
 /* Begins the add of a joiner with a PREPARE call to `address`. */

@@ -163,6 +163,8 @@ void members_join_on_seed_response(struct kap_members *m, const struct pending_c
     if (m->is_renewing_identity)
         return;
     join_set_text(&p->failure, p->has_responded ? NULL : ans ? "no member answers there" : err->msg);
+    if (p->has_responded && strcmp(p->cluster_id, m->cluster_id) == 0)
+        members_relist_by_name(m, p->id, key, kap_str(p->address));
     if (!join_is_outsider(m, p))
         p->outside_since_ns = 0;
     else if (!p->outside_since_ns)

@@ -6,6 +6,7 @@ sources += files(
     'member_call.c',
     'member_join.c',
     'member_joiners.c',
+    'member_replacement.c',
     'member_seeds.c',
     'placement.c',
     'rendezvous.c',

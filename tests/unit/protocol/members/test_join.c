@@ -279,6 +279,28 @@ TEST(whoever_lost_its_data_takes_its_old_place)
     }
 }
 
+TEST(an_empty_server_replaces_the_member_with_its_name_before_that_resolves)
+{
+    struct rig *r = equal_files(3, 1);
+    for (int i = 0; i < r->n; i++)
+        strcpy(r->m[i].secret, "the secret of all members");
+    start_all(r);
+    must_be_one(r, 1, 8);
+    strcpy(r->m[2].says, "m2:9091");
+    for (int i = 1; i <= 2; i++) {
+        wipe(r, 2);
+        snprintf(r->m[2].address, sizeof r->m[2].address, "10.0.0.%d:9091", i);
+        rig_start(r, 2);
+        must_be_one(r, 1, 8);
+        STR_EQ(kap_members_find(r->m[0].members, kap_str(r->m[2].id))->rpc_address, r->m[2].address);
+    }
+    strcpy(r->m[2].address, "m2:9091");
+    must_be_one(r, 1, 8);
+    for (int i = 0; i < r->n; i++)
+        STR_EQ(kap_members_find(r->m[i].members, kap_str(r->m[2].id))->rpc_address, "m2:9091");
+    rig_free(r);
+}
+
 TEST(definitions_of_both_are_kept_and_contradictions_are_not_merged)
 {
     struct rig *r = equal_files(2, 0);

@@ -127,6 +127,32 @@ TEST(what_runs_is_not_ended_by_an_add)
     rig_free(r);
 }
 
+TEST(an_added_server_replaces_only_a_failed_member_that_its_name_identifies)
+{
+    static const struct {
+        const char *adder, *others; /* The configured addresses. */
+        bool has_failed, is_replaced;
+    } cases[] = { { "", "db:9091", true, true },
+                  { "", "db:9091", false, false },
+                  { "", "localhost:9091", true, false },
+                  { "ubuntu:9091", "ubuntu:9091", true, false } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct rig *r = cluster_of(1);
+        for (int k = 0; k < 3; k++) {
+            rig_kill(r, k);
+            snprintf(r->m[k].says, sizeof r->m[k].says, "%s", k ? cases[i].others : cases[i].adder);
+            rig_start(r, k);
+        }
+        added(r, 0, 1);
+        if (cases[i].has_failed)
+            rig_kill(r, 1);
+        added(r, 0, 2);
+        assert_int_equal(rig_lists(r, 2, 1), !cases[i].is_replaced);
+        removed(r, 0, 1);
+        rig_free(r);
+    }
+}
+
 TEST(adding_again_changes_nothing)
 {
     struct rig *r = cluster_of(2);
