@@ -429,7 +429,7 @@ static void arm_timer(struct kap_cluster *c)
 {
     const int64_t grace_until_ns = kap_clock_mono(c->opts.clock) < c->grace_until_ns ? c->grace_until_ns : INT64_MAX;
     const int64_t stall_check_ns = c->running_stores ? kap_clock_mono(c->opts.clock) + KAP_STALL_TICK_NS : INT64_MAX;
-    const int64_t own_deadline_ns = KAP_MIN(grace_until_ns, stall_check_ns);
+    const int64_t own_deadline_ns = KAP_MIN(KAP_MIN(grace_until_ns, stall_check_ns), c->expected_until_ns);
     const int64_t deadline = KAP_MIN(
         KAP_MIN(kap_catalog_deadline(c->catalog), own_deadline_ns),
         KAP_MIN(KAP_MIN(c->check_entry_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
@@ -583,6 +583,7 @@ static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
                                        .link = on_rpc_link,
                                        .notice = log_rpc_warning,
                                        .refused_as_clone = on_refused_as_clone,
+                                       .mistaken_for_member = kap_cluster_note_expected_as_member,
                                        .trace = rpc->enable_grpc_logging ? log_rpc_connection : NULL,
                                        .ctx = c };
     enum kap_status status = kap_rpc_net_new(&config, &io, &c->rpc, err);

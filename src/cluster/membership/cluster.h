@@ -88,7 +88,8 @@ enum kap_cluster_readiness {
     KAP_CLUSTER_JOINS,      /* The server has [cluster] join, and waits for the others or for their definitions. */
     KAP_CLUSTER_INCOMPLETE, /* The server has lost definitions, and waits for them from the other members. */
     /* The server must not work alone, and runs no tasks: the cluster of [cluster] join refuses it or has removed it, or
-     * it has lost its key or ID, or its ID is a copy of another server's. Without [cluster] join, a removed member
+     * it has lost its key or ID, or its ID is a copy of another server's, or it is empty and a cluster calls it as its
+     * member. Without [cluster] join, a removed member
      * works alone instead. */
     KAP_CLUSTER_EXCLUDED,
 };

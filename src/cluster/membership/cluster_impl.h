@@ -117,6 +117,10 @@ struct kap_cluster {
     /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has been found to
      * have the same catalog as this one. */
     int64_t all_agree_at_ns;
+    /* A cluster has called this empty server as its member, from `expected_by`. The call counts until
+     * `expected_until_ns`, which is INT64_MAX if there was none. */
+    char expected_by[KAP_IP_BYTES];
+    int64_t expected_until_ns;
     /* Time at which our entry in the member list is checked, because another process with our ID may have overwritten
      * it. INT64_MAX if no check is due. */
     int64_t check_entry_at_ns;
@@ -206,6 +210,8 @@ void kap_cluster_init_readiness(struct kap_cluster *c);
 void kap_cluster_update_readiness(struct kap_cluster *c);
 /* Makes a server with [cluster] join wait for its cluster's definitions, after its cluster ID has changed. */
 void kap_cluster_await_definitions(struct kap_cluster *c);
+/* Implements kap_rpc_net_io.mistaken_for_member. An empty server is not ready while such calls arrive. */
+void kap_cluster_note_expected_as_member(void *cluster, const char *caller_ip);
 /* Returns true if the catalog has anything besides members and gossip keys. */
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
 /* --- cluster_recovery.c --- */

@@ -14,6 +14,8 @@
 
 /* A member that agrees with one other member waits this long to agree with all. */
 #define ALL_AGREE_NS (10 * KAP_S)
+/* A cluster that misses a member dials it again within this time, even with a slow name server. */
+#define EXPECTED_NS (10 * KAP_S)
 
 /* The reasons that kap_cluster_readiness() gives. */
 #define WHY_JOINING "this server joins its cluster"
@@ -24,6 +26,9 @@
 #define WHY_LOST_IDENTITY \
     "this member has lost its member.key or its ID, so the other members refuse it: put the file back, or remove " \
     "this member there and add it again ('kapacitor-ctl member remove', 'member add')"
+#define WHY_EXPECTED \
+    "this server has no tasks or handlers, but %s calls it as a member of its cluster: if this machine was " \
+    "installed again, run 'kapacitor-ctl member add %s' there"
 
 bool kap_cluster_has_definitions(const struct kap_cluster *c)
 {
@@ -49,6 +54,43 @@ static bool is_up_to_date(struct kap_cluster *c, int64_t now_ns)
     return all_agree || c->all_agree_at_ns <= now_ns;
 }
 
+static bool note_found(void *is_found, const struct kap_catalog_entry *e)
+{
+    *(bool *)is_found = true;
+    return false;
+}
+
+/* Returns true if this server is alone, will not join others by itself, and can raise or send no alert. Only such a
+ * server may stop accepting data at the word of an unknown caller. */
+static bool is_empty_and_alone(const struct kap_cluster *c)
+{
+    bool has_work = false;
+    if (kap_members_is_initialized(c->members) || kap_cluster_has_join(c))
+        return false;
+    kap_catalog_each(c->catalog, KAP_CATALOG_TASK, note_found, &has_work);
+    kap_catalog_each(c->catalog, KAP_CATALOG_HANDLER, note_found, &has_work);
+    return !has_work;
+}
+
+void kap_cluster_note_expected_as_member(void *cluster, const char *caller_ip)
+{
+    struct kap_cluster *c = cluster;
+    if (c->expected_until_ns == INT64_MAX)
+        snprintf(c->expected_by, sizeof c->expected_by, "%s", caller_ip);
+    c->expected_until_ns = kap_clock_mono(c->opts.clock) + EXPECTED_NS;
+    kap_cluster_schedule_update(c);
+}
+
+/* Returns why this server must not accept the writes that are meant for a former member at its address, or NULL if it
+ * may. The caller frees the text. */
+static char *check_expected_as_member(struct kap_cluster *c, int64_t now_ns)
+{
+    if (c->expected_until_ns != INT64_MAX && now_ns < c->expected_until_ns && is_empty_and_alone(c))
+        return kap_asprintf(WHY_EXPECTED, c->expected_by, c->rpc_address.p);
+    c->expected_until_ns = INT64_MAX;
+    return NULL;
+}
+
 /* Makes the readiness and its reason visible to other threads. */
 static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness readiness, const char *why)
 {
@@ -69,7 +111,8 @@ static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness 
 static void evaluate_readiness(struct kap_cluster *c, int64_t now_ns)
 {
     const bool is_alone = kap_members_count(c->members) == 1;
-    const char *exclusion = kap_members_get_exclusion(c->members);
+    KAP_AUTO_FREE char *expected = check_expected_as_member(c, now_ns);
+    const char *exclusion = expected ? expected : kap_members_get_exclusion(c->members);
     c->has_lost_identity = c->has_lost_identity && !is_alone;
     c->is_joining = exclusion || kap_members_is_joining(c->members, now_ns);
     if (exclusion || c->has_lost_identity)
@@ -91,7 +134,7 @@ bool kap_cluster_has_join(const struct kap_cluster *c)
 
 void kap_cluster_init_readiness(struct kap_cluster *c)
 {
-    c->all_agree_at_ns = INT64_MAX;
+    c->all_agree_at_ns = c->expected_until_ns = INT64_MAX;
     if (c->is_incomplete || (kap_cluster_has_join(c) && kap_catalog_is_new(c->catalog)))
         c->readiness = KAP_CLUSTER_JOINS;
     evaluate_readiness(c, kap_clock_mono(c->opts.clock));

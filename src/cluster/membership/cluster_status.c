@@ -292,7 +292,13 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
     const bool lags = linked && kap_catalog_lag_ns(c->catalog, kap_str(m->id)) > LAG_TO_REPORT_NS;
     const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(m->id));
     struct kap_rpc_version version;
-    if (!linked && link && link->refusal[0])
+    if (link && kap_rpc_net_is_address_taken(c->rpc, kap_str(m->id)))
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+                      "there is no RPC connection to member %s (%.*s): %s; if its machine was installed again, run "
+                      "'kapacitor-ctl member add %.*s'",
+                      m->id, KAP_STR_ARG(m->rpc_address),
+                      link->refusal[0] ? link->refusal : "another server responds there", KAP_STR_ARG(m->rpc_address));
+    else if (!linked && link && link->refusal[0])
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
                       KAP_STR_ARG(m->rpc_address), link->refusal);
     else if (link && is_link_unstable(c, link))

@@ -140,6 +140,7 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
     }
     if (dialling && dialling->dialling == c) {
         dialling->dialling = NULL;
+        dialling->is_address_taken &= !hard;
         schedule_redial(dialling, c);
     }
     uv_close((uv_handle_t *)&c->tcp, on_closed);
@@ -298,6 +299,16 @@ void kap_rpc_conn_shutdown(struct conn *c, const char *why)
     kap_rpc_conn_close(c, false, why);
 }
 
+void kap_rpc_conn_close_wrong_server(struct conn *c, const char *why)
+{
+    if (c->dialled_peer) {
+        c->dialled_peer->is_address_taken = true;
+        c->is_ready = true; /* The handshake is complete, and a goodbye reveals nothing. */
+        kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_RPC_GOODBYE_WRONG_SERVER, "another member was expected");
+    }
+    kap_rpc_conn_close(c, false, why);
+}
+
 /* --- Handshake and receiving --- */
 
 /* Checks that the other side has the public key that was expected when it was dialled, if any. If not, reports that,
@@ -313,7 +324,7 @@ static bool verify_peer_key(struct conn *c)
                                            kap_key_fingerprint(kap_buf_str(&c->expected_key), wanted));
     c->net->stats.refused++;
     c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialled_peer ? c->dialled_peer->id : c->address));
-    kap_rpc_conn_close(c, false, why);
+    kap_rpc_conn_close_wrong_server(c, why);
     return false;
 }
 

@@ -42,6 +42,8 @@ enum {
 /* The status of a goodbye frame to a clone. Its text is this prefix and the IP address of the other process. */
 #define KAP_RPC_GOODBYE_CLONE KAP_EEXIST
 #define KAP_RPC_CLONE_PREFIX "refused: another process runs as this member at "
+/* The status of a goodbye frame to a server that responds in the place of a dialled member. */
+#define KAP_RPC_GOODBYE_WRONG_SERVER KAP_ENOTFOUND
 
 /* One TCP connection, incoming or outgoing. */
 struct conn {
@@ -120,6 +122,9 @@ struct peer {
     int64_t redialled_ns;
     /* The member was in the latest list given to kap_rpc_net_set_peers(). */
     bool is_listed;
+    /* Another server has responded at the member's address since the last link, and nothing has refused a connection
+     * there since. */
+    bool is_address_taken;
     /* The versions in the member's latest hello. `max` is 0 if it has not connected yet. */
     struct kap_rpc_version version;
 };
@@ -203,6 +208,9 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why);
 /* Closes a connection gracefully. A goodbye frame with the reason is sent first, unless it is not ready or is for one
  * call. */
 void kap_rpc_conn_shutdown(struct conn *c, const char *why);
+/* Closes a connection that has reached another server than the expected one. If a member was dialled, that server is
+ * informed, because it may be the member's machine after a new installation. */
+void kap_rpc_conn_close_wrong_server(struct conn *c, const char *why);
 /* Sends a frame, or queues it until the connection is ready. May close the connection. */
 void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body);

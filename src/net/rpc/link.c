@@ -127,6 +127,7 @@ static void make_link(struct conn *c, struct peer *p)
     store_version(c); /* The peer may not have been listed yet when its hello arrived. */
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
     p->attempts = 0;
+    p->is_address_taken = false;
     c->net->stats.links++;
     if (c->dialled_peer) {
         c->dialled_peer->dialling = NULL;
@@ -225,7 +226,7 @@ static void on_hello(struct conn *c, struct kap_str body)
     }
     if (c->dialled_peer && strcmp(c->dialled_peer->id, c->hello.member_id) != 0) {
         net->io.notice(net->io.ctx, "another member answers at its address", kap_str(c->dialled_peer->id));
-        kap_rpc_conn_close(c, false, "another member answers at its address");
+        kap_rpc_conn_close_wrong_server(c, "another member answers at its address");
         return;
     }
     classify_conn(c);
@@ -294,6 +295,8 @@ static void on_goodbye(struct conn *c, struct kap_str body)
     if (status == KAP_RPC_GOODBYE_CLONE && c->linked_peer && io->refused_as_clone &&
         kap_str_has_prefix(kap_str(err.msg), KAP_STR(KAP_RPC_CLONE_PREFIX)))
         io->refused_as_clone(io->ctx, err.msg + strlen(KAP_RPC_CLONE_PREFIX));
+    if (status == KAP_RPC_GOODBYE_WRONG_SERVER && !c->is_outgoing && io->mistaken_for_member)
+        io->mistaken_for_member(io->ctx, c->address);
     kap_rpc_conn_close(c, false, err.msg);
 }
 
@@ -463,6 +466,12 @@ bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member)
 {
     const struct peer *p = kap_rpc_peer_find(net, member);
     return p && p->link;
+}
+
+bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member)
+{
+    const struct peer *p = kap_rpc_peer_find(net, member);
+    return p && !p->link && p->is_address_taken;
 }
 
 void kap_rpc_net_redial(struct kap_rpc_net *net, struct kap_str member)

@@ -51,6 +51,9 @@ struct kap_rpc_net_io {
     /* Reports that a member has refused this process, because another one with our identity responds to it from the IP
      * address `other_ip`. May be NULL. */
     void (*refused_as_clone)(void *ctx, const char *other_ip);
+    /* Reports that the process at `caller_ip` has expected a member of its cluster at our address. Anybody can claim
+     * that. May be NULL. */
+    void (*mistaken_for_member)(void *ctx, const char *caller_ip);
 };
 
 struct kap_rpc_net_config {
@@ -94,6 +97,8 @@ struct kap_rpc_peer {
 void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
 /* Returns whether a link to the member is established at the moment. */
 bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member);
+/* Returns true if the latest response at an address of this member came from another server. */
+bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member);
 /* What a member said about its software in its latest hello. */
 struct kap_rpc_version {
     /* The latest protocol version that both sides support. If it is 0, there is none, and so there is no link. */
