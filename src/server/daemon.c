@@ -40,7 +40,8 @@ static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
                                          .identity = &d->identity,
                                          .data_dir = d->data_dir,
                                          .hostname = d->root->hostname,
-                                         .has_lost_identity = d->has_lost_identity };
+                                         .has_lost_identity = d->has_lost_identity,
+                                         .cluster_clock = &d->time };
 }
 
 /* Locks the data directory and prepares its files: repairs, a restored backup, an import. Then creates the control loop
@@ -74,7 +75,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_register_part(d, KAP_PART_HISTORY);
     d->changes = kap_changes_new();
     const struct kap_history_listener listener = kap_daemon_history_listener(d);
-    d->history = kap_history_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
+    d->history = kap_history_new(d->config, &d->time.clock, d->data_dir, d->identity.server_id, &listener);
     KAP_TRY(kap_site_origin_examine(d->data_dir, d->identity.server_id, d->history, err));
     kap_daemon_register_part(d, KAP_PART_IMPORT);
     KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
@@ -85,7 +86,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
                                                           .server_id = d->identity.server_id,
                                                           .config = d->config,
-                                                          .clock = &kap_clock_system,
+                                                          .clock = &d->time.clock,
                                                           .definitions = d->definitions });
     kap_daemon_register_part(d, KAP_PART_OUTPUTS);
     d->outputs = kap_outputs_new();
@@ -103,7 +104,7 @@ static bool can_read_inputs(void *daemon)
 static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
 {
     d->replog_driver = kap_replog_driver_new(&(struct kap_replog_driver_options){ .loop = d->loop,
-                                                                                  .clock = &kap_clock_system,
+                                                                                  .clock = &d->time.clock,
                                                                                   .config = d->config,
                                                                                   .identity = &d->identity,
                                                                                   .can_read_inputs = can_read_inputs,
@@ -111,7 +112,7 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
     const struct kap_alerts_options options = { .loop = d->loop,
                                                 .replog_driver = d->replog_driver,
                                                 .history = d->history,
-                                                .clock = &kap_clock_system,
+                                                .clock = &d->time.clock,
                                                 .config = d->config,
                                                 .identity = &d->identity,
                                                 .data_dir = d->data_dir,
@@ -365,7 +366,7 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
     kap_alerts_set_link_store(d->alerts, d->users);
     kap_daemon_register_part(d, KAP_PART_ON_CALL);
-    return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
+    return kap_oncall_new(&(struct kap_oncall_options){ .clock = &d->time.clock,
                                                         .definitions = d->definitions,
                                                         .topics = kap_alerts_topics(d->alerts),
                                                         .data_dir = d->data_dir },
@@ -392,7 +393,7 @@ static unsigned limit_connections(int64_t wanted)
 /* Creates the module that copies the audit and the history between members. */
 static struct kap_records *open_records(struct kap_daemon *d)
 {
-    struct kap_records_options options = { d->identity.server_id, &kap_clock_system };
+    struct kap_records_options options = { d->identity.server_id, &d->time.clock };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
     kap_history_get_record_sets(d->history, options.sets);
@@ -431,7 +432,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     for (int use = 0; use < KAP_CERTIFICATE_USES; use++)
         kap_certificates_record(&d->certificates, (enum kap_certificate_use)use);
     if (http->auth_enabled) {
-        d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
+        d->auth = kap_auth_new(d->users, &http->shared_secret, &d->time.clock);
         kap_auth_configure_sso(d->auth, d->config);
         kap_auth_install(d->auth, d->httpd);
     }
@@ -479,7 +480,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .influxdb = d->influxdb,
         .hostname = d->root->hostname,
         .default_rp = d->root->default_retention_policy,
-        .clock = &kap_clock_system,
+        .clock = &d->time.clock,
         .started_ns = kap_clock_wall(&kap_clock_system),
         .write_more_stats = kap_daemon_write_stats,
         .more_stats_ctx = d,
@@ -562,6 +563,7 @@ static void start_tasks(struct kap_daemon *d)
 static enum kap_status start_server(struct kap_daemon *d, struct kap_error *err)
 {
     set_malloc_thresholds();
+    kap_cluster_clock_init(&d->time, &kap_clock_system);
     kap_daemon_register_part(d, KAP_PART_WATCHDOG);
     KAP_TRY(kap_watchdog_new(&d->watchdog, err));
     kap_daemon_register_part(d, KAP_PART_TRIMMER);

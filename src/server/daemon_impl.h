@@ -20,6 +20,7 @@
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
+#include "cluster/membership/cluster_clock.h"
 #include "api/console/changes.h"
 #include "history/history.h"
 #include "cluster/records/records.h"
@@ -182,6 +183,8 @@ struct kap_daemon {
     struct kap_overrides *overrides;
     /* Membership: gossip, RPC connections and the catalog. */
     struct kap_cluster *cluster;
+    /* The time that the members agree on. */
+    struct kap_cluster_clock time;
     /* Calls to and from other members. */
     struct kap_peers *peers;
     /* Lets one member make a query or request whose response all replicas of a task use. */

@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[-1]).resolve()
 LIBRARY = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
@@ -68,6 +68,38 @@ class Clocks(unittest.TestCase):
     @soak_only
     def test_of_three(self):
         self.go_through(('serverA', 'serverB', 'serverC'))
+
+
+class WrongLeader(unittest.TestCase):
+    def test_silences_and_posted_alerts_follow_the_other_clocks(self):
+        cluster, sink = self.enterContext(Cluster(BUILD)), Sink()
+        cluster.ends_by_kill = False  # libfaketime would leave its files in /dev/shm
+        self.addCleanup(sink.close)
+        for member in cluster.members:
+            (member.folder / 'clock').write_text('+0')
+            command = ['env', f'LD_PRELOAD={LIBRARY}', f'FAKETIME_TIMESTAMP_FILE={member.folder}/clock', 'FAKETIME_CACHE_DURATION=1',
+                       'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', *member.command()]
+            member.command = lambda c=command: c
+        wait_one_view(cluster.start().join().members)
+        leader = next(member for member in cluster.members if member.stats('kapacitor_alerts')['leads'])
+
+        def fire(name):
+            ends = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 600))
+            alerts = [{'labels': {'alertname': name, 'topic': 't'}, 'endsAt': ends}]
+            self.assertEqual(leader.request('POST', '/api/v2/alerts', alerts)[0], 200)
+        leader.post('/alerts/topics/t/handlers', {'id': 'p', 'kind': 'post', 'options': {'url': sink.url}})
+        leader.client('kapacitor', 'silence', 'add', '-comment', 'work', '-event', 'Silenced*', '1h')
+        fire('Before')
+        wait_for('the first alert', sink.all)
+        (leader.folder / 'next-clock').write_text('+2h')
+        (leader.folder / 'next-clock').replace(leader.folder / 'clock')
+        wait_for('the clock is reported', lambda: 'ahead of' in str(leader.get('/cluster/status')['problems']))
+        fire('Silenced')
+        fire('After')
+        wait_for('the last alert', lambda: len(sink.all()) > 1)
+        wait_settled(cluster.members)
+        self.assertEqual([(d.event['id'].partition('{')[0], d.event['level']) for d in sink.all()],
+                         [('Before', 'CRITICAL'), ('After', 'CRITICAL')])
 
 
 class InfluxDB:

@@ -119,6 +119,9 @@ unit_tests = {
         'skipped',
         'entries',
     ],
+    'cluster/membership': [
+        'cluster_clock',
+    ],
     'cluster/transfer': [
         'replica_status',
     ],

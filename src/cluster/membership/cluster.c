@@ -8,6 +8,7 @@
 #include "cluster/membership/cluster_impl.h"
 #include "base/memory/mem.h"
 #include "base/daemon/timeouts.h"
+#include "cluster/membership/cluster_clock.h"
 #include "protocol/members/keyring.h"
 #include "storage/stall.h"
 #include <stdio.h>
@@ -448,6 +449,8 @@ static void publish_clock_bounds(struct kap_cluster *c)
     kap_lock(&c->lock);
     c->median_bounds = bounds;
     kap_unlock(&c->lock);
+    if (c->opts.cluster_clock)
+        kap_cluster_clock_update(c->opts.cluster_clock, bounds);
 }
 
 /* Returns the median of the members' wall clocks. Any thread. */

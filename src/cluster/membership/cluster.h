@@ -25,6 +25,7 @@
 #include "storage/identity.h"
 
 struct kap_cluster;
+struct kap_cluster_clock;
 
 /* The callbacks by which the cluster informs the rest of the server. */
 struct kap_cluster_io {
@@ -68,6 +69,8 @@ struct kap_cluster_options {
     struct kap_str hostname;
     /* The server has lost its ID or key, so the other members refuse it. Set by kap_cluster_recover(). */
     bool has_lost_identity;
+    /* The cluster keeps this clock (cluster_clock.h) up to date. May be NULL. */
+    struct kap_cluster_clock *cluster_clock;
 };
 
 /* Repairs catalog.db if it is damaged. A missing file is not an error, but is reported as damage, except at the

@@ -3,6 +3,7 @@ sources += files(
     'cluster_address.c',
     'cluster_api.c',
     'cluster_catalog.c',
+    'cluster_clock.c',
     'cluster_conditions.c',
     'cluster_gossip.c',
     'cluster_join.c',
