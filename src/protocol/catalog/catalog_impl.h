@@ -192,7 +192,7 @@ bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark);
 bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark);
 /* Adopts a peer's watermark that catalog_adopt_watermark() has refused because we had missed deletions, and ignores any
  * other. The caller has discarded the entries that were deleted below it. */
-void catalog_end_return(struct kap_catalog *c, uint64_t watermark);
+void catalog_adopt_missed_watermark(struct kap_catalog *c, uint64_t watermark);
 /* If all listed peers are partial (catalog_is_partial()), keeps the entries that wait to be checked for deletion, and
  * adopts the missed watermark. */
 void catalog_keep_if_all_partial(struct kap_catalog *c);

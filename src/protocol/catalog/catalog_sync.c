@@ -416,7 +416,7 @@ static void handle_versions(struct kap_catalog *c, const struct peer *p, const K
             selected[m->listed_buckets[i]] = true;
     send_missing_entries(c, p, m, selected);
     if (is_sender_complete(m))
-        catalog_end_return(c, m->watermark);
+        catalog_adopt_missed_watermark(c, m->watermark);
     struct batch wanted = { .c = c, .to = p, .what = BATCH_WANTED };
     for (size_t i = 0; i < m->n_versions; i++) {
         const struct kap_catalog_entry e = read_entry(m->versions[i]);
@@ -470,7 +470,7 @@ static void handle_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc_
 {
     if (m->digest == c->digest && catalog_is_durable(c)) {
         const bool was_repairing = p->is_repairing;
-        catalog_end_return(c, m->watermark);
+        catalog_adopt_missed_watermark(c, m->watermark);
         catalog_note_agreement(c);
         p->agreed_seq = c->durable_seq;
         p->needs_compare = p->is_repairing = false;
