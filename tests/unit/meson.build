@@ -121,6 +121,7 @@ unit_tests = {
     ],
     'cluster/membership': [
         'cluster_clock',
+        'member_file',
     ],
     'cluster/transfer': [
         'replica_status',
