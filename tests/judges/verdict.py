@@ -5,6 +5,22 @@ from dataclasses import dataclass, field
 UNTIMED_REPORT = 2.0  # seconds in which a member on a busy machine tells the others of a delivery
 
 
+# The properties of docs/internals/protocol.md, each with the findings that violate it. A lost point shows in a value or a count.
+PROPERTIES = {
+    '1 Availability': ('lost', 'late', 'pause', 'no response', 'other levels', 'promise 4'),
+    '2 Durability': ('wrong', 'false', 'wrong value stays', 'window miscounted', 'aggregated events', 'falsely dead'),
+    '3 Convergence': ('several views', 'the clone keeps running', 'status has a problem', 'status untrue', 'impaired and not reported',
+                      'list of alerts', 'list of incidents', 'last message differs', 'last message is an old state', 'promise 2', 'promise 8'),
+    '4 Once': ('twice', 'a call is repeated', 'promise 6'),
+}
+
+
+def name_property(kind: str) -> str:
+    """Returns the kind of a finding, such as 'lost in cpu', followed by the property that it violates, if any."""
+    base = kind.partition(' in ')[0].partition(',')[0]
+    return kind + ''.join(f' (property {name})' for name, kinds in PROPERTIES.items() if base in kinds)
+
+
 @dataclass
 class Verdict:
     findings: list[tuple[str, str]] = field(default_factory=list)  # the kind, and an example
