@@ -195,7 +195,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              **{f'judges/site.{case}': f'{JUDGE} site {ASSERTIONS} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
-    judged = {'twin.two': 'all --members 2', 'twin.three': 'all',
+    judged = {'twin.two': 'all --members 2', 'twin.three': 'all', 'twin.table': f'{seed}..{seed + 19} --table',
               'site.kafka': 'kafka --hosts 60',
               'year.single': f'{seed}..{seed + 4}', 'year.cluster': f'{seed}..{seed + 1} --weeks 13 --members 3',
               'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',

@@ -1,5 +1,6 @@
 """What is tried: a cluster, a feed and faults. A seed stands for one case, always the same."""
 from dataclasses import dataclass, fields, replace
+from itertools import product
 from random import Random
 
 from faults import RANKS, choose, steps_of
@@ -14,7 +15,8 @@ LAST = 60       # the tick by which all faults are over
 class Case:
     members: int = 3
     redundancy: int = 0         # [cluster] task-redundancy
-    feed: str = 'telegraf'      # telegraf, subscription or balancer, as in the rig; backup: a balancer with one active member; none
+    feed: str = 'telegraf'      # telegraf, subscription or balancer, as in the rig; backup: a balancer with one active member; none;
+                                # one: all hosts write only to the member `target`
     steps: str = ''             # '20 kill first; 30 start first': second, and a step of the rig
     interval: int = 1           # seconds between points
     skew: float = 0             # the members' clocks are right, so many seconds ahead, as many behind, and so on in turn
@@ -25,6 +27,8 @@ class Case:
     agent: str = 'second'       # on whose machine that extra runs
     ballast: int = 48           # MiB in the state of that extra
     ahead: int = 0              # seconds by which the clocks of all members are wrong at the start
+    target: str = 'first'       # the member that gets the feed `one`
+    within: int = 0             # seconds by which an alert may be late, if that is more than the usual limits
 
     def __str__(self) -> str:
         """As the command line takes it."""
@@ -51,6 +55,8 @@ NAMED = {
     'large-state': Case(steps='10.5 roll stop 2', extras='ballast'),
     'backup': Case(feed='backup', steps='20.3 split second; 40.3 heal'),
     'events': Case(steps='41.5 kill first; 47.5 start first', extras='events,sideload,udf'),
+    'clone': Case(steps='20.5 clone first'),
+    'narrow-link': Case(feed='one', steps='12.5 narrow second 128; 57.5 heal', extras='filler', within=15),
 }
 
 # A member that is alive but impaired, as the leader and as a follower. Each has the step that begins it and the one that ends it.
@@ -58,6 +64,36 @@ IMPAIRMENTS = {'blocked-port': ('block', 'heal'), 'large-packets': ('tunnel', 'h
                'stalled-disk': ('stall', 'relieve'), 'wrong-key': ('revoke', 'relieve')}
 NAMED |= {f'{name}-{role}': Case(steps=f'20.5 {begin} {rank}; 50.5 {end}')
           for name, (begin, end) in IMPAIRMENTS.items() for role, rank in (('leader', 'first'), ('follower', 'second'))}
+
+# Each single fault with the steps that begin and end it. It lasts longer than the 30 s within which alerts are promised.
+SINGLE_FAULTS = {'kill': ('kill {}', 'start {}'), 'stop': ('stop {}', 'start {}'), 'freeze': ('freeze {}', 'thaw {}'),
+                 'unfed': ('unfed {}', 'fed {}'), 'narrow-link': ('narrow {} 128', 'heal'), 'clone': ('clone {}', 'heal'),
+                 'wrong-clock': ('clock 300 {}', 'clock 0 {}')}
+SINGLE_FAULTS |= {step: (step + ' {}', 'heal') for step in ('dark', 'deafen', 'split', 'uplink')}
+SINGLE_FAULTS |= {name: (begin + ' {}', end) for name, (begin, end) in IMPAIRMENTS.items()}
+UNREACHABLE = ('kill', 'stop', 'freeze', 'unfed', 'dark', 'uplink')     # Clients that know only such a member can offer no data.
+
+
+def make_table() -> dict[str, Case]:
+    """Returns every single fault on the leader and on a follower, with two and three members, and with each kind of clients."""
+    table = {}
+    roles = (('leader', 'first', 'second'), ('follower', 'second', 'first'))
+    for (fault, (begin, end)), (role, struck, other), members in product(SINGLE_FAULTS.items(), roles, (2, 3)):
+        case = Case(members, steps=f'12.5 {begin}; 57.5 {end}'.replace('{}', struck), within=30,
+                    extras='local,filler' if fault == 'narrow-link' else 'local')
+        clients = {'all': case, 'subscription': replace(case, feed='subscription'), 'other': replace(case, feed='one', target=other)}
+        if fault not in UNREACHABLE:
+            clients['struck'] = replace(case, feed='one', target=struck)
+        table |= {f'{fault}-{role}-{members}-{name}': row for name, row in clients.items()}
+    return table
+
+
+TABLE = make_table()
+
+
+def pick_row(seed: int) -> Case:
+    """Consecutive seeds go through the whole table, in a shuffled order."""
+    return replace(Random(0).sample(list(TABLE.values()), len(TABLE))[seed % len(TABLE)], data=seed)
 
 
 def vary_named(random: Random, seed: int) -> Case:

@@ -1,11 +1,13 @@
 """Further kinds of data, each with its tasks. A case names those that it adds to the workload."""
 from pathlib import Path
+from random import Random
 
 from .workload import CHANGES, CPU, HOSTS, QUERY, STEADY, alert, source
 
 RELOAD = 30             # after this tick the file of `sideload` changes
 PORTS = (9100, 9101, 9102)      # of the scraped targets
 BALLAST_BYTES = 16384   # of a point in the large state
+FILLER_POINTS = 400     # in each tick, which need more than 128 kbit/s between members
 UDFS = Path(__file__).resolve().parents[3] / 'docs/examples/udf'
 
 
@@ -24,6 +26,8 @@ TASKS = {
     'sideload': {'limits': source('heat') + "|sideload().source('file://FOLDER/limits').order('all.yml').field('limit', 100.0)"
                            + alert('"v" > "limit"', 'limit') + CHANGES},
     'udf': {'udf': CPU + "@average().field('v').size(3).as('v')" + alert('"v" > 50') + CHANGES},
+    'filler': {},       # points that no task reads, but that load the links
+    'local': {},        # an agent on each member's machine, whose points no task reads
     'ballast': {'large': source('ballast') + "|window().periodCount(100000).everyCount(BALLAST)|count('v').as('v')" + alert('TRUE')},
 }
 
@@ -61,6 +65,9 @@ def make_lines(extras: set[str], tick: int, start: int, interval: int) -> list[s
              'events': [f'sale,host=h0 v=1,order={tick} {coarse}'] * 2,
              'sideload': [f'heat,host=h0 v={60 * is_hot} {now}'],
              'ballast': [f'ballast,host=h0 v=1 {now}']}
+    if 'filler' in extras:
+        random = Random(tick)
+        lines['filler'] = [f'filler,n={n} text="{random.randbytes(40).hex()}" {now}' for n in range(FILLER_POINTS)]
     return [line for name in sorted(extras) for line in lines.get(name, [])]
 
 

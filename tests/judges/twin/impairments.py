@@ -1,4 +1,4 @@
-"""Steps that leave a member alive but impaired. None of them counts as a partition, so the cluster must send everything once."""
+"""Steps that leave a member alive but impaired. The cluster must send everything once, unless the member has to work apart from the others."""
 import threading
 import time
 
@@ -8,6 +8,7 @@ from members import FULL, Cluster, Member
 
 RPC_PORT = 9091
 HAND_OVER = 12      # seconds in which a starved leader has handed over
+CONVERGE = 30       # seconds in which members that can talk have reached one view
 
 
 class ImpairingStage(Stage):
@@ -17,6 +18,8 @@ class ImpairingStage(Stage):
         self.revoked: set[str] = set()      # addresses of the members whose key the endpoint refuses
         self.slowdowns: list[list[float]] = []      # when a starved member may still have led
         self.relieved = threading.Event()
+        self.sole_receiver: Member | None = None    # the only member that the hosts write to
+        self.apart_since = 0.0      # when an impairment began that counts as a partition
 
     def impair(self, member: Member) -> None:
         """People and health checks avoid the member, but it is not parted from the others."""
@@ -24,8 +27,11 @@ class ImpairingStage(Stage):
         self.impaired.append(member)
 
     def disconnect(self, member: Member) -> None:
-        """Notes that the member has lost its RPC connections. Of two members the follower stands back, whichever has the fault."""
-        self.impair(self.rank['second'] if len(self.rank) == 2 else member)
+        """Notes that the member cannot work with the others. It stands back only for a majority that gets the data too.
+        Otherwise the members behave as in a partition."""
+        self.impair(member)
+        if len(self.rank) == 2 or member is self.sole_receiver:
+            self.apart_since = time.monotonic()
         member.strikes.append(time.monotonic())
         self.suspensions.append((member.name, time.monotonic()))
 
@@ -77,6 +83,17 @@ class ImpairingStage(Stage):
             (member.folder / 'stalled-disk').unlink(missing_ok=True)
             member.trouble = ''
 
+    def has_one_view(self) -> bool:
+        stats = [member.stats('kapacitor_alerts') for member in self.cluster.members if member.well]
+        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1
+
     def heal(self) -> None:
+        """Members that a poor connection has parted test it before they merge, so their partition ends with their next view."""
         super().heal()
         self.relieve()
+        if self.apart_since:
+            deadline = time.monotonic() + CONVERGE
+            while not self.has_one_view() and time.monotonic() < deadline:
+                time.sleep(0.2)
+            self.splits.append((self.apart_since, time.monotonic()))
+            self.apart_since = 0.0

@@ -3,6 +3,7 @@ import argparse
 import itertools
 import json
 import math
+import subprocess
 import sys
 import threading
 import time
@@ -21,10 +22,10 @@ from real_influxdb import start_influxdb
 from verdict import Verdict
 
 from . import extras, workload
-from .cases import KINDS, NAMED, TRAITS, Case, random_case
+from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
 from .impairments import ImpairingStage
 from .judge import SINGLE, judge
-from .wire import slow_down
+from .wire import Wire
 
 ACTIONS = (*KINDS, *TRAITS)
 CONFIG = '''http = {{log-enabled = false}}
@@ -53,8 +54,10 @@ class Both(ImpairingStage):
         self.case, self.folder, self.verdict = case, folder, verdict
         self.single, self.everyone = Member(build, self.network, folder, SINGLE, DISK_MB), list(self.cluster.members)
         self.cluster.everyone.append(self.single)
-        if case.delay:
-            slow_down(self.network, [member.name for member in self.everyone], case.delay / 1000)
+        self.copy = Member(build, self.network, folder, 'clone', DISK_MB) if 'clone' in case.steps else None
+        self.wire: Wire | None = None
+        if case.delay or 'narrow' in case.steps:
+            self.wire = Wire(self.network, [member.name for member in self.everyone], case.delay / 1000)
         self.hub = self.network.address[HUB]
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
@@ -126,6 +129,7 @@ class Both(ImpairingStage):
         for member in (self.single, self.everyone[0]):
             self.load_ballast(member)
         self.rank = dict(zip(RANKS, self.cluster.ranked('cpu')))
+        self.sole_receiver = self.rank[case.target] if case.feed == 'one' else None
         (self.folder / 'placement').write_text(self.everyone[0].must('kapacitor-ctl', 'task', 'placement'))
 
     def subscribers(self) -> int:
@@ -162,6 +166,7 @@ class Both(ImpairingStage):
             return member
 
         choices = {'subscription': [], 'none': [], 'balancer': [lambda: self.single, balanced], 'backup': [lambda: self.single, balanced],
+                   'one': [lambda: self.single, lambda: self.sole_receiver],
                    'telegraf': [lambda member=member: member for member in (self.single, *self.everyone)]}
         every = 0.1 if self.is_balanced else self.case.interval
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
@@ -170,6 +175,8 @@ class Both(ImpairingStage):
         host = self.rank[self.case.agent]
         agents = [Output(lambda member=member: member, self.began, every, {}, self.network.namespace(member.name))
                   for member in (self.single, host) if 'agent' in self.extras]
+        local_agents = {member: Output(lambda member=member: member, self.began, every, {}, self.network.namespace(member.name))
+                        for member in self.everyone if 'local' in self.extras}
         for tick, lines in enumerate(workload.points(self.case.data, self.epoch, self.case.interval)):
             self.wait_until(tick * self.case.interval + 0.1)
             lines += extras.make_lines(self.extras, tick, self.epoch, self.case.interval)
@@ -179,6 +186,9 @@ class Both(ImpairingStage):
                 output.now.set()
             for agent in agents:        # They write just before the next tick.
                 agent.add([(line, line.encode()) for line in extras.make_agent_lines(tick, self.epoch, self.case.interval)])
+            if tick % 3 == 0:
+                for member, agent in local_agents.items():
+                    agent.add([(tick, f'system,host={member.name} v=1 {time.time_ns()}'.encode())])
 
     def act(self) -> None:
         """People use any member that is well, and try again until one answers. Then the single server is told the same."""
@@ -199,7 +209,7 @@ class Both(ImpairingStage):
 
     def tries_again(self, status: int) -> bool:
         """What was defined on the other side of a partition is unknown until the sides have merged."""
-        may_be_unknown = bool(self.split_at or self.ended_apart) or \
+        may_be_unknown = bool(self.split_at or self.apart_since or self.ended_apart) or \
             any(time.monotonic() < at + MERGE + 2 for at in [end for _, end in self.splits] + self.returns)
         return not 0 < status < 500 or (status == 404 and may_be_unknown)
 
@@ -232,8 +242,31 @@ class Both(ImpairingStage):
         member.strikes.append(time.monotonic())
         self.uplinks.append(time.monotonic())
 
+    def narrow(self, member: Member, kbit: float) -> None:
+        """A step: the member's link to the others carries only so many kbit/s. `heal` ends it."""
+        self.wire.limit_bandwidth(member.address, kbit)
+        self.disconnect(member)
+
+    def clone(self, member: Member) -> None:
+        """A step: a copy of the member's disk starts on another machine, where it must exit by itself."""
+        self.copy.configure('')
+        self.copy.config.write_text(member.config.read_text().replace(str(member.folder), str(self.copy.folder)))
+        member.pause()
+        sh('cp', '-a', member.folder / 'data', self.copy.folder, check=False)       # A temporary file may still vanish.
+        member.resume()
+        with open(self.copy.log, 'ab') as log:
+            try:
+                subprocess.run(self.copy.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, timeout=30)
+            except subprocess.TimeoutExpired:
+                self.verdict.find('the clone keeps running')
+                return
+        if 'another process runs as this member' not in self.copy.log.read_text():
+            raise Broken(f'the clone has ended for another reason: {self.copy.log.read_text()[-600:]}')
+
     def heal(self) -> None:
         for member in self.everyone:
+            if self.wire:
+                self.wire.limit_bandwidth(member.address, 0)
             if member.trouble == FULL and self.network.parted(member.name, HUB):
                 member.trouble = ''
         super().heal()
@@ -262,6 +295,8 @@ class Both(ImpairingStage):
         """The members that lack points in a partition, each with the time of the first one and the end of the partition."""
         unfed = [(name, max(since, begin), end) for name, since, until in self.unfed_times for begin, end in self.splits
                  if since < end and begin < until]
+        if self.sole_receiver:
+            unfed += [(member.name, *split) for member in self.everyone if member is not self.sole_receiver for split in self.splits]
         return unfed + (self.returned_apart() if self.case.feed == 'subscription' else [])
 
     def wait_until(self, second: float) -> None:
@@ -281,6 +316,8 @@ class Both(ImpairingStage):
         self.check_alive()
         end_watch()
         facts = self.facts()
+        if not self.has_one_view():
+            self.verdict.find('several views')
         (self.folder / 'facts.json').write_text(json.dumps(facts))
         judge(facts, self.verdict)
         for member in self.cluster.everyone:
@@ -300,7 +337,7 @@ class Both(ImpairingStage):
             if member.well and (status := member.run('kapacitor-ctl', 'status')).returncode:
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
-                'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
+                'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member}, 'acted': since(self.acted),
                 'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
                 'returned apart': [(name, *since(times)) for name, *times in self.returned_apart()], 'expected': self.list_expected(),
                 'agent cut off': [since([at, self.find_heal(at)]) for name, at in self.suspensions if name == self.rank[self.case.agent].name],
@@ -314,6 +351,7 @@ class Both(ImpairingStage):
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--untimed', action='store_true', help='for a busy machine: a delay does not fail the case')
+    parser.add_argument('--table', action='store_true', help=f'a seed stands for one of the {len(TABLE)} single faults')
     parser.epilog = f'The case "all" is {", ".join(NAMED)}. These options replace what a case has: see cases.py.'
     for field in fields(Case):
         parser.add_argument(f'--{field.name}', type=field.type)
@@ -322,6 +360,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
     verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
-    case = replace(NAMED[name] if name in NAMED else random_case(int(name), without), **given)
+    named = NAMED.get(name) or TABLE.get(name)
+    case = replace(named or (pick_row(int(name)) if options.table else random_case(int(name), without)), **given)
     verdict.notes.append(f'plain {case}')
     Both(case, options.build, folder, verdict).run()
