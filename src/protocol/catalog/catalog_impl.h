@@ -94,6 +94,8 @@ struct peer {
     int64_t ahead_ns;
     /* Its wall time minus our monotonic time, at its latest message. */
     int64_t wall_offset_ns;
+    /* When its latest message on this link was sent, by its monotonic clock and by ours. The first is 0 if unknown. */
+    int64_t sent_there_ns, sent_here_ns;
     /* `has_clock` is set if the peer has ever sent its time, and `has_link_clock` if it has done so on the current
      * link. */
     bool has_clock, has_link_clock;

@@ -93,6 +93,7 @@ void kap_catalog_set_link(struct kap_catalog *c, struct kap_str member, bool up)
     struct peer *p = peer_find_or_add(c, member);
     p->is_linked = up;
     p->has_link_clock &= up;
+    p->sent_there_ns = 0;
     p->pause_ns = RETRY_NS;
     p->lags_since_ns = catalog_now(c);
     if (up)
@@ -123,6 +124,23 @@ static int64_t read_own_wall_offset(const struct kap_catalog *c)
 static int64_t find_wall_offset(const struct kap_catalog *c, const struct peer *p)
 {
     return p->has_link_clock ? p->wall_offset_ns : p->ahead_ns + read_own_wall_offset(c);
+}
+
+/* Records a peer's clock from its message. On a full link a message waits for seconds, which must not look like a clock
+ * that is behind. The peer's monotonic clock shows how long after the previous message this one was sent. A tenth is
+ * added to that, because NTP may slow a clock nearly so much. */
+static void note_peer_clock(const struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
+{
+    int64_t sent_ns = catalog_now(c);
+    if (p->sent_there_ns > 0 && m->mono_ns >= p->sent_there_ns) {
+        const int64_t interval_ns = KAP_MIN(m->mono_ns - p->sent_there_ns, sent_ns - p->sent_here_ns);
+        sent_ns = KAP_MIN(sent_ns, p->sent_here_ns + interval_ns + interval_ns / 10);
+    }
+    p->sent_there_ns = m->mono_ns;
+    p->sent_here_ns = sent_ns;
+    p->has_clock = p->has_link_clock = m->wall_ns != 0;
+    p->wall_offset_ns = m->wall_ns - sent_ns;
+    p->ahead_ns = p->wall_offset_ns - read_own_wall_offset(c);
 }
 
 /* Returns the two middle clocks of the listed peers. With `only_linked`, only peers that have sent their time on the
@@ -182,6 +200,7 @@ static void send_message(struct kap_catalog *c, const struct peer *p, Kap__Rpc__
     m->is_partial = catalog_is_partial(c);
     m->is_storing = !catalog_is_durable(c);
     m->wall_ns = kap_clock_wall(c->config.clock);
+    m->mono_ns = catalog_now(c);
     kap_rpc_pack(&b, &m->base);
     c->io.send(c->io.ctx, kap_str(p->id), kap_buf_str(&b));
 }
@@ -504,9 +523,7 @@ void kap_catalog_receive(struct kap_catalog *c, struct kap_str member, struct ka
             kap__rpc__catalog_message__free_unpacked(m, NULL);
         return;
     }
-    p->has_clock = p->has_link_clock = m->wall_ns != 0;
-    p->ahead_ns = m->wall_ns - kap_clock_wall(c->config.clock);
-    p->wall_offset_ns = m->wall_ns - catalog_now(c);
+    note_peer_clock(c, p, m);
     if (catalog_adopt_watermark(c, m->watermark) && c->is_new)
         schedule_compare(p, catalog_now(c)); /* Entries that we sent before we knew the watermark were ignored. */
     p->is_partial = m->is_partial;

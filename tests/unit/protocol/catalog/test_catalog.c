@@ -556,6 +556,25 @@ TEST(loading_the_watermark_drops_collected_tombstones_of_all_kinds)
     rig_free(r);
 }
 
+TEST(a_delayed_message_is_not_taken_for_a_clock_that_is_behind)
+{
+    struct rig *r = rig_new(2, false);
+    const struct kap_str self = kap_str(r->m[0].id);
+    rig_list_all(r);
+    rig_run(r, 10 * KAP_S);
+    r->now_ns += 5 * KAP_S;
+    kap_catalog_tick(r->m[1].catalog);
+    assert_int_equal(r->tail, 1);
+    r->now_ns += 40 * KAP_S;
+    rig_handle(r, &r->queue[0]);
+    assert_int_equal(kap_catalog_clock_ahead_ns(r->m[0].catalog, self), 0);
+    rig_pump(r);
+    r->m[1].wall_off_ns = -40 * KAP_S;
+    rig_run(r, 2 * KAP_S);
+    assert_int_equal(kap_catalog_clock_ahead_ns(r->m[0].catalog, self), 40 * KAP_S);
+    rig_free(r);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
