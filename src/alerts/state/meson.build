@@ -18,6 +18,7 @@ sources += files(
     'inhibition/inhibitors.c',
     'lifecycle/evaluations.c',
     'lifecycle/evaluators.c',
+    'lifecycle/no_data.c',
     'lifecycle/retirements.c',
     'lifecycle/succession.c',
     'lifecycle/tasks.c',

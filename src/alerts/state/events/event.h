@@ -39,6 +39,8 @@ struct kap_event_state {
     /* Low bits of the counter of kap_topics_get_end_counter() when the table itself last ended an alert with this
      * ID. */
     uint16_t end_count;
+    /* The second since which the group had no data, if its alert has not been renewed since. Otherwise 0. */
+    uint32_t silent_since_s;
 };
 
 /* Identifies a group of an alert node and its event ID. The node uses it to look up the stored state when the group

@@ -61,6 +61,7 @@ static void take_over_source(struct kap_topics *ts, struct kap_active_alert *o, 
     rewrite_event(ts, o, s, who);
     kap_alert_source_unindex(ts, o, s);
     s->key = key;
+    s->status = KAP_SOURCE_REPORTS;
     kap_alert_source_index(ts, o, s);
     kap_alert_source_set_rule(ts, o, s, who->rule);
     kap_effects_add_change(ts, effects, o);

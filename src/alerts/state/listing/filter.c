@@ -9,7 +9,7 @@
 #include <ctype.h>
 
 /* The part of an alert that a term tests. ANY is a search for a text. */
-enum subject { ANY, TASK, TOPIC, LEVEL, EVENT, TAG };
+enum subject { ANY, TASK, TOPIC, LEVEL, NO_DATA, EVENT, TAG };
 
 struct term {
     enum subject subject;
@@ -75,7 +75,9 @@ static bool next_term(struct kap_str *rest, struct kap_arena *arena, struct kap_
 
 static enum subject parse_subject(struct kap_str key)
 {
-    static const char *const names[] = { [TASK] = "task", [TOPIC] = "topic", [LEVEL] = "level", [EVENT] = "event" };
+    static const char *const names[] = {
+        [TASK] = "task", [TOPIC] = "topic", [LEVEL] = "level", [NO_DATA] = "no-data", [EVENT] = "event"
+    };
     for (enum subject s = TASK; s <= EVENT; s++)
         if (kap_str_is(key, names[s]))
             return s;
@@ -97,6 +99,9 @@ static enum kap_status parse_term(struct term *term, struct kap_str text, size_t
     const struct kap_str key = term->matcher.name;
     term->matcher.is_loose = true;
     term->subject = parse_subject(key);
+    if (term->subject == NO_DATA && !kap_str_is(term->matcher.value, "true") &&
+        !kap_str_is(term->matcher.value, "false"))
+        return kap_fail(err, KAP_EINVAL, "filter: write no-data=true or no-data=false");
     enum kap_level level;
     if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
         term->matcher.value = kap_str(kap_level_name(level));
@@ -171,6 +176,7 @@ static bool term_matches(const struct term *term, const struct kap_listed_alert 
     case TASK: return kap_matcher_matches_value(m, a->task);
     case EVENT: return kap_matcher_matches_value(m, a->id);
     case LEVEL: return kap_matcher_matches_value(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
+    case NO_DATA: return kap_matcher_matches_value(m, kap_str(a->no_data_ns ? "true" : "false"));
     case TOPIC: return topics_match(m, a);
     case TAG: break;
     }
@@ -227,6 +233,8 @@ enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, 
         const struct term *term = &f->terms[i];
         const struct kap_matcher *m = &term->matcher;
         KAP_AUTO_BUF struct kap_buf regex = { 0 };
+        if (term->subject == NO_DATA)
+            return kap_fail(err, KAP_EINVAL, "filter: a silence cannot select alerts by no-data");
         if (term->subject == ANY)
             return kap_fail(err, KAP_EINVAL,
                             "filter: a silence cannot search for the text \"%.*s\", as messages change: "

@@ -131,6 +131,7 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .level_ns = o->level_ns,
                                     .ended_ns = o->ended_ns,
                                     .changed_ns = kap_alert_timestamps_latest(&o->timestamps),
+                                    .no_data_ns = kap_no_data_get_start(o),
                                     .timestamps = o->timestamps,
                                     .topics = { o->topic->name },
                                     .ntopics = 1,

@@ -55,6 +55,8 @@ struct kap_listed_alert {
     int64_t open_ns, level_ns, ended_ns;
     /* Wall-clock time at which the last of the alert's rows reached the present level. */
     int64_t changed_ns;
+    /* Wall-clock time since which the open alert has had no data, or 0 if it has data. */
+    int64_t no_data_ns;
     /* Wall-clock times of the changes of level in the main row. */
     struct kap_alert_timestamps timestamps;
     /* Tags, measurement name, message and fields of the event that has the alert's level. */

@@ -28,6 +28,7 @@
 
 #include "alerts/notify/escalation_steps.h"
 #include "alerts/silences/silences.h"
+#include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/listing/list.h"
 #include "base/data/binary.h"
 
@@ -61,6 +62,9 @@ struct kap_alert_source {
     bool has_latest_event;
     /* This member counts the source as an open inhibitor (inhibitors.c). */
     bool is_inhibiting;
+    /* Whether the source has data, and the wall-clock second that belongs to this status (no_data.h). */
+    enum kap_source_status status : 2;
+    uint32_t status_s;
     /* Size of `event`, and number of elements in `inhibit_hashes`. */
     uint32_t event_bytes, ninhibits;
     /* Encoded copy of the source's latest event, made when another source replaces the row's latest event. It is NULL

@@ -204,7 +204,9 @@ void kap_decisions_decode(struct kap_active_alert *alert, struct kap_reader *r)
 static void encode_source(const struct kap_active_alert *alert, const struct kap_alert_source *s, struct kap_buf *out)
 {
     add_sym(out, s->rule == alert->rule ? NULL : s->rule);
-    kap_add_u64(out, (unsigned)s->level | (unsigned)s->has_latest_event << 2);
+    /* Releases up to 0.5.0 write 0 for the status and its time, and ignore them. */
+    const uint64_t status = s->status ? (unsigned)s->status | (uint64_t)s->status_s << 2 : 0;
+    kap_add_u64(out, (unsigned)s->level | (unsigned)s->has_latest_event << 2 | status << 3);
     kap_add_le64(out, s->key);
     add_time(out, s->time_ns);
     kap_add_u64(out, (uint64_t)s->expires_ns);
@@ -222,6 +224,8 @@ static void decode_source(struct kap_active_alert *alert, struct kap_reader *r)
     s->rule = rule ? rule : alert->rule;
     s->level = take_level(&v);
     s->has_latest_event = take_bits(&v, 1);
+    s->status = (enum kap_source_status)take_bits(&v, 2);
+    s->status_s = (uint32_t)v;
     s->key = kap_get_le64(r, "number");
     s->time_ns = (int64_t)kap_get_le64(r, "number");
     s->expires_ns = (int64_t)(kap_get_u64(r, "expiry") & INT64_MAX);

@@ -34,7 +34,8 @@ enum command {
     TAKE_OVER,
     UNANSWERED,
     SET_THREAD,
-    UNEVALUATED
+    UNEVALUATED,
+    NO_DATA = 20
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -289,6 +290,24 @@ static void execute_take_over(struct kap_topics *ts, struct kap_reader *r, struc
         return;
     kap_sources_take_over(ts, &who, former, effects);
     move_inherited_rows(ts, &who, effects);
+}
+
+/* --- Groups without data --- */
+
+void kap_command_no_data(const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s, struct kap_buf *out)
+{
+    add_group(NO_DATA, who, out);
+    add_time(out, last_ns);
+    kap_add_u64(out, since_s);
+}
+
+static void execute_no_data(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_alert_lookup who = get_group(r);
+    const int64_t last_ns = (int64_t)kap_get_le64(r, "number");
+    const uint32_t since_s = (uint32_t)kap_get_u64(r, "time");
+    if (!r->bad)
+        kap_no_data_mark(ts, &who, last_ns, since_s, effects);
 }
 
 /* --- Ending alerts --- */
@@ -767,6 +786,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
         [CONTINUE] = execute_continue,
+        [NO_DATA] = execute_no_data,
         [END_GROUP] = execute_end_group,
         [END] = execute_end,
         [ESCALATE] = execute_escalate,

@@ -58,6 +58,7 @@ static struct kap_event_state read_found_state(struct kap_topics *ts, struct fou
     if (at.source) {
         ret.level = at.source->level;
         ret.time_ns = at.source->time_ns;
+        ret.silent_since_s = at.source->status >= KAP_SOURCE_SILENT ? at.source->status_s : 0;
     }
     const struct kap_str encoded = kap_state_get_event(ts, at.topic, at.state);
     ret.is_of_run = kap_encoded_event_get_run(encoded, &state_run) && kap_str_eq(state_run, run);

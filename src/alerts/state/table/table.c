@@ -133,7 +133,9 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     const bool has_task_evaluator = ev->from_labels || (kap_event_is_posted(ev) && kap_row_has_task_source(o));
     if (has_task_evaluator)
         kap_evaluators_drop_stale(ts, o, ev, wall_ns);
+    const size_t nsources = o->nsources;
     kap_sources_apply_event(ts, o, ev, wall_ns);
+    kap_no_data_note_event(ts, o, ev, o->nsources > nsources, wall_ns);
     a.has_changed = o->level != level;
     a.is_update = has_task_evaluator && a.was_open && !a.has_changed;
     if (a.is_update && ev->level == KAP_LEVEL_OK)

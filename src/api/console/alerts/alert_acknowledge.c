@@ -186,7 +186,12 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
                                        .fold = fold };
     struct alert_selection s;
     struct kap_error err;
-    if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
+    const bool wants_no_data = t->send_command == send_end_command && json_is_true(json_object_get(body, "no-data"));
+    if (wants_no_data && (fold.n || json_object_get(body, "alerts") || json_object_get(body, "taken-by"))) {
+        kap_reply_error(t->rq, 400, "\"no-data\" can be combined only with \"filter\", \"state\" and \"level\"");
+        return false;
+    }
+    if (alert_select(t->api, fold.n || wants_no_data ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
         kap_reply_failure(t->rq, err.status, &err);
         return false;
     }
@@ -194,11 +199,16 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     if (fold.n && add_row_alerts(t, &s, body, fold, &err) != KAP_OK) {
         kap_reply_failure(t->rq, err.status, &err);
         good = false;
+    } else if (wants_no_data) {
+        alert_unlock_incidents(&s);
+        for (size_t i = 0; i < s.n; i++)
+            if (s.items[i].alert->no_data_ns)
+                add_target(t, s.items[i].alert);
     } else if (!fold.n) {
         good = add_named_alerts(t, s.listing, json_object_get(body, "alerts"), must_be_open);
     }
     alert_select_done(&s);
-    if (good && t->nalerts == 0 && must_be_open) {
+    if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
         kap_reply_error(t->rq, 404,
                         t->send_command == send_escalate_command ? "none of these alerts has a further step"
                                                                  : "none of these alerts is open");
@@ -615,7 +625,7 @@ const struct kap_route kap_routes_alert_acknowledge[] = {
     { "POST", "/alerts/take", handle_acknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,
       "alerts incident fold filter state level taken-by by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
-      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
+      "alerts incident fold filter state level taken-by by no-data", .audit = "by incident fold filter" },
     { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/release", handle_unacknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,

@@ -289,6 +289,7 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
     write_fields(j, a);
     write_optional_time(j, "open-since", a->open_ns);
     write_optional_time(j, "level-since", a->level_ns);
+    write_optional_time(j, "no-data-since", a->no_data_ns);
     write_optional_time(j, "ended", a->ended_ns);
     write_optional_time(j, "time", a->time_ns);
     write_notifications(s, a, j);

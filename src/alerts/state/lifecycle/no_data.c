@@ -1,0 +1,127 @@
+/* Implements no_data.h, which marks and renews the alerts of silent groups. active_alert.h defines the terms. */
+#include "alerts/state/lifecycle/no_data.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/table/table_internal.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+/* --- Renewing a row --- */
+
+/* Ends the row's acknowledgement, and makes the alert due again wherever it is open. */
+static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
+{
+    const int64_t renewed_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&o->timestamps) + 1);
+    o->timestamps.began_ns = o->timestamps.reached_ns[o->level] = renewed_ns;
+    o->level_ns = o->state->time_ns;
+    /* A paused escalation resumes with a new round, in which each contact waits for its turn. */
+    bool begins_round = false;
+    for (size_t i = 0; i < o->nescalations; i++)
+        begins_round |= o->escalations[i].is_paused;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        struct kap_nflog_entry *entry = &o->nflog[i];
+        if (!entry->is_open || (begins_round && kap_is_contact(kap_sym_str(entry->handler))))
+            continue;
+        entry->is_uncertain = entry->is_out_of_date = true;
+        entry->is_acknowledged = false;
+        entry->listed_result = KAP_RESULT_NONE;
+    }
+    kap_row_set_timer(ts, o, 0);
+}
+
+static size_t count_silent_sources(const struct kap_active_alert *o)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < o->nsources; i++)
+        count += o->sources[i].status == KAP_SOURCE_SILENT;
+    return count;
+}
+
+void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                            bool is_new_source, int64_t wall_ns)
+{
+    /* A node begins the alert of a returned group anew. Events with a duration stem from before the silence. */
+    if (ev->level == KAP_LEVEL_OK || (is_new_source ? o->nsources == 1 : ev->duration_ns != 0))
+        return;
+    struct kap_alert_source *s = kap_alert_source_find(o, ev->rule, kap_alert_source_make_key(ev->task, ev->group));
+    if (!s)
+        return;
+    if (is_new_source ? count_silent_sources(o) + 1 == o->nsources : s->status >= KAP_SOURCE_SILENT) {
+        s->status = KAP_SOURCE_REPORTS;
+        renew_row(ts, o, wall_ns);
+    } else if (is_new_source) {
+        s->status = KAP_SOURCE_JOINED;
+        s->status_s = (uint32_t)(wall_ns / KAP_S);
+    }
+}
+
+static void read_ack_time(void *ret_ns, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(int64_t *)ret_ns = s->created_ns;
+}
+
+/* Returns whether the row is acknowledged, although all its sources with data have failed only afterwards. A silence
+ * takes minutes to notice, so the new failure may come before the old source is marked. */
+static bool hides_later_failure(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
+{
+    int64_t ack_ns = 0;
+    if (!kap_due_find_acknowledgement(ts, o, wall_ns, read_ack_time, &ack_ns))
+        return false;
+    size_t later = 0;
+    for (size_t i = 0; i < o->nsources; i++)
+        later += o->sources[i].status == KAP_SOURCE_JOINED && o->sources[i].status_s >= ack_ns / KAP_S;
+    return later > 0 && later + count_silent_sources(o) == o->nsources;
+}
+
+/* --- Marking sources --- */
+
+void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s,
+                      struct kap_effects *effects)
+{
+    const uint64_t key = kap_alert_source_make_key(who->task, who->group);
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    const bool is_silent = since_s != 0;
+    struct kap_active_alert *o;
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
+        struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
+        if (!s || s->time_ns > last_ns || is_silent == (s->status == KAP_SOURCE_SILENT))
+            continue;
+        s->status = is_silent ? KAP_SOURCE_SILENT : KAP_SOURCE_RETURNED;
+        if (is_silent)
+            s->status_s = since_s;
+        if (is_silent && hides_later_failure(ts, o, wall_ns))
+            renew_row(ts, o, wall_ns);
+        kap_effects_add_change(ts, effects, o);
+    }
+}
+
+/* --- Queries --- */
+
+int64_t kap_no_data_get_start(const struct kap_active_alert *o)
+{
+    uint32_t latest_s = 0;
+    for (size_t i = 0; i < o->nsources; i++) {
+        if (o->sources[i].status != KAP_SOURCE_SILENT || kap_rule_read(o->sources[i].rule).watched)
+            return 0;
+        latest_s = KAP_MAX(latest_s, o->sources[i].status_s);
+    }
+    return latest_s * KAP_S;
+}
+
+struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str group)
+{
+    const uint64_t key = kap_alert_source_make_key(task, group);
+    struct kap_group_alerts ret = { .last_ns = INT64_MIN };
+    const struct kap_active_alert *o;
+    kap_lock(&ts->lock);
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));)
+        for (const struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++) {
+            if (s->key != key || o->is_published)
+                continue;
+            ret.last_ns = KAP_MAX(ret.last_ns, s->time_ns);
+            ret.has_silent |= s->status == KAP_SOURCE_SILENT;
+            ret.has_reporting |= s->status != KAP_SOURCE_SILENT;
+        }
+    kap_unlock(&ts->lock);
+    return ret;
+}

@@ -1,0 +1,51 @@
+/* Records in the alert table (table.h) which open alerts have no data, and keeps them from hiding new problems.
+ *
+ * A task reports when a group with an open alert falls silent, and when it returns (stream/runtime/group_lifecycle.h).
+ * The alert stays open. It is *renewed* if the group returns in a bad state, or if another group fails while only
+ * silent ones have kept the row open. A renewal ends the acknowledgement, and sends the alert again without a recovery.
+ *
+ * Threads: the caller holds the lock of the topics, except where noted. */
+#ifndef KAP_ALERTS_STATE_NO_DATA_H
+#define KAP_ALERTS_STATE_NO_DATA_H
+
+#include "alerts/state/events/event.h"
+
+struct kap_active_alert;
+struct kap_effects;
+struct kap_topics;
+
+/* Says whether a source has data, and gives `status_s` its meaning. The numbers are stored. */
+enum kap_source_status {
+    KAP_SOURCE_REPORTS,
+    /* The source failed at `status_s`, when others already kept the row open. */
+    KAP_SOURCE_JOINED,
+    /* The source has had no data since `status_s`. */
+    KAP_SOURCE_SILENT,
+    /* The source was silent since `status_s`. It has data again, which its alert node has not evaluated yet. */
+    KAP_SOURCE_RETURNED,
+};
+
+/* The open alerts of one group of a task. */
+struct kap_group_alerts {
+    /* The data time of their latest event, or INT64_MIN if none is open. */
+    int64_t last_ns;
+    /* Whether any of them is marked as silent, and whether any is not. */
+    bool has_silent, has_reporting;
+};
+
+/* Describes the open alerts of a group. Any thread may call it, without the lock. */
+struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str group);
+/* Appends the command which says that the group has had no data since the second `since_s`, or has returned if that is
+ * 0. It does not affect alerts with a later event than `last_ns`. Needs no lock. */
+void kap_command_no_data(const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s, struct kap_buf *out);
+/* Executes that command on the leader. */
+void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s,
+                      struct kap_effects *effects);
+/* Renews the row if the event, which was just applied to its sources, reports a new problem. */
+void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                            bool is_new_source, int64_t wall_ns);
+/* Returns since when all sources of the row have had no data, or 0. It is 0 for a deadman, which still evaluates its
+ * silent groups. */
+int64_t kap_no_data_get_start(const struct kap_active_alert *o);
+
+#endif
