@@ -1558,6 +1558,7 @@ paths:
                   id: {type: string}
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
                   level-since: {type: string, format: date-time}
+                  no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
                   held-by: {type: string, description: Its silences and acknowledgements.}
                   end-held-by: {type: string, description: Why a Prometheus rule keeps the alert open without seeing its series.}
                   message: {type: string, description: 'Its message, which says so if the server has ended it or another group has taken it over.'}
@@ -1822,7 +1823,7 @@ paths:
     post:
       operationId: retireHosts
       tags: [alerts]
-      summary: Remove hosts from all rules until they write again.
+      summary: Remove hosts or devices from all rules until they write again.
       description: 'Their alerts end within 2 s, and no deadman reports them.'
       requestBody:
         required: true
@@ -1830,9 +1831,14 @@ paths:
           application/json:
             schema:
               type: object
-              required: [hosts]
               properties:
-                hosts: {type: array, minItems: 1, maxItems: 100, items: {type: string}, description: Values of the tag host.}
+                hosts: {type: array, maxItems: 100, items: {type: string}, description: 'Values of the tag host, or else of instance, node or pod.'}
+                tags:
+                  type: array
+                  maxItems: 100
+                  items: {type: object, additionalProperties: {type: string}}
+                  description: Each object retires the groups that have all its tags. Together with hosts there are 1 to 100 elements.
+                dry-run: {type: boolean, description: Only reports what would be retired.}
                 for: {type: string, description: 'Points within this time do not bring a host back. From 0s to 24h, by default 10m.'}
                 by: {type: string, description: 'Who retires them, if the server has no users.'}
       responses:
@@ -1842,9 +1848,20 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [unknown]
+                required: [unknown, retired]
                 properties:
                   unknown: {type: array, items: {type: string}, description: The hosts of which no task on this member has a group. They are retired too.}
+                  retired:
+                    type: array
+                    description: What each element of hosts and then of tags affects. Groups and tasks are those of this member.
+                    items:
+                      type: object
+                      required: [name, groups, tasks, alerts]
+                      properties:
+                        name: {type: string, description: 'The tags, such as host=web7.'}
+                        groups: {type: integer}
+                        tasks: {type: array, items: {type: string}}
+                        alerts: {type: integer, description: The number of open alerts.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -4861,6 +4878,7 @@ components:
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        no-data: {type: boolean, description: 'Only for ending, instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     AlertCount:
       type: object
@@ -4895,6 +4913,7 @@ components:
         fields: {type: object}
         open-since: {type: string, format: date-time}
         level-since: {type: string, format: date-time}
+        no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
         ended: {type: string, format: date-time}
         time: {type: string, format: date-time}
         told:

@@ -73,6 +73,12 @@ static void alert_command(void *ctx, struct kap_str command)
     kap_alerts_send_node_command(s->alerts, command);
 }
 
+static struct kap_group_alerts alert_find_group(void *ctx, struct kap_str task, struct kap_str group)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_topics_find_group_alerts(kap_alerts_topics(s->alerts), task, group);
+}
+
 static void alert_each_inheritable(void *ctx, const struct kap_alert_lookup *who,
                                    void (*fn)(void *arg, const struct kap_event *ev), void *arg)
 {
@@ -353,6 +359,7 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .alert_is_inhibited = alert_is_inhibited,
         .alert_end_group = alert_end_group,
         .alert_command = alert_command,
+        .alert_find_group = alert_find_group,
         .alert_each_inheritable = alert_each_inheritable,
         .alert_end_count = kap_topics_get_end_counter(kap_alerts_topics(s->alerts)),
         .alert_each_open = alert_each_open,

@@ -293,6 +293,7 @@ unit_tests = {
         'lateness',
         'left_out',
         'max_age',
+        'follow_hosts',
         'group_lifecycle',
         'odd_times',
         'odd_values',

@@ -16,7 +16,7 @@ static bool read_time(const json_t *body, const char *key, int64_t *ret)
     return kap_time_parse_rfc3339(kap_json_get_str(body, key), ret, NULL) == KAP_OK && *ret < INT64_MAX - KEPT_NS;
 }
 
-static const struct kap_tags *read_tags(json_t *object)
+const struct kap_tags *kap_retirement_read_tags(json_t *object)
 {
     KAP_AUTO_FREE struct kap_tag *v = KAP_ARRAY(struct kap_tag, json_object_size(object));
     size_t n = 0;
@@ -29,12 +29,14 @@ static const struct kap_tags *read_tags(json_t *object)
 static struct kap_retirement *read_retirement(struct kap_str text)
 {
     json_t *body = json_loadb(text.p, text.n, 0, NULL), *tags = json_object_get(body, "tags");
-    struct kap_retirement_terms terms = { .by = kap_sym(kap_json_get_str(body, "by")) };
+    struct kap_retirement_terms terms = { .by = kap_sym(kap_json_get_str(body, "by")),
+                                          .covers_old_rows = json_is_true(json_object_get(body, "covers-old-rows")) };
     struct kap_retirement *r = NULL;
     if (json_object_size(tags) && read_time(body, "start", &terms.start_ns) &&
         read_time(body, "until", &terms.until_ns)) {
         r = KAP_NEW(struct kap_retirement);
-        *r = (struct kap_retirement){ read_tags(tags), kap_sym(kap_json_get_str(body, "task")), terms };
+        *r = (struct kap_retirement){ kap_retirement_read_tags(tags), kap_sym(kap_json_get_str(body, "task")), terms,
+                                      .covers_host = !json_is_false(json_object_get(body, "covers-host")) };
     }
     json_decref(body);
     return r;
@@ -93,6 +95,8 @@ enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, co
     kap_json_member_str(&j, "by", kap_sym_str(r->terms.by));
     kap_json_member_time(&j, "start", r->terms.start_ns);
     kap_json_member_time(&j, "until", r->terms.until_ns);
+    kap_json_member_bool(&j, "covers-host", r->covers_host);
+    kap_json_member_bool(&j, "covers-old-rows", r->terms.covers_old_rows);
     kap_json_object_end(&j);
     return kap_definitions_put(st->definitions, KAP_DEFINITION_RETIREMENT, kap_buf_str(&id), kap_buf_str(&text), err);
 }

@@ -1,6 +1,7 @@
 /* Stores retirements of hosts (alerts/state/lifecycle/retirements.h) as definitions, in this form:
  *   {"tags": {"host": "web7"}, "task": "", "by": "ann", "start": "2027-01-01T10:00:02Z",
- *    "until": "2027-01-01T10:10:00Z"}
+ *    "until": "2027-01-01T10:10:00Z", "covers-host": true, "covers-old-rows": false}
+ * The last two members may be missing, and then have these values.
  *
  * All functions are thread-safe, but storing blocks and must not be done on the control loop. */
 #ifndef KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
@@ -8,6 +9,8 @@
 
 #include "alerts/state/lifecycle/retirements.h"
 #include "config/definitions/definitions.h"
+
+#include <jansson.h>
 
 /* Connects the registry of definitions to the set that tasks read. */
 struct kap_stored_retirements {
@@ -20,6 +23,8 @@ struct kap_stored_retirements {
     _Atomic int64_t next_expiry_ns;
 };
 
+/* Returns the tags in a JSON object. The caller owns the reference. */
+const struct kap_tags *kap_retirement_read_tags(json_t *object);
 /* Applies the stored retirements, and from then on their changes. `st` is borrowed until
  * kap_definitions_unregister(). */
 enum kap_status kap_stored_retirements_register(struct kap_stored_retirements *st, struct kap_error *err);

@@ -19,8 +19,8 @@ static inline void prefetch_range(const void *from, size_t bytes)
 static size_t list_nodes(const struct kap_instance *s, const struct kap_node *ret[NODES_MAX])
 {
     size_t n = 0;
-    if (s->host_tracker)
-        ret[n++] = s->host_tracker;
+    if (s->tracker)
+        ret[n++] = s->tracker;
     for (size_t i = 1; i < KAP_MIN(s->n, (size_t)NODES_MAX); i++) {
         const struct kap_node *node = &s->nodes[i];
         prefetch_range(node->state, node->run->state_size);

@@ -79,17 +79,22 @@ void kap_engine_check_retirements(struct kap_engine *e)
     }
 }
 
-/* The argument and the result of kap_engine_find_host_arrival(). */
-struct host_search {
-    struct kap_str host;
-    int64_t arrival_ns;
+/* The arguments and the result of kap_engine_find_groups(). */
+struct group_search {
+    const struct kap_tags *tags;
+    void (*on_task)(void *ctx, struct kap_str task);
+    void *ctx;
+    struct kap_found_groups found;
 };
 
 static void search_task(struct kap_task *t, void *ctx)
 {
-    struct host_search *search = ctx;
-    const int64_t arrival_ns = kap_lifecycle_find_host_arrival(t->instance, search->host);
-    search->arrival_ns = KAP_MAX(search->arrival_ns, arrival_ns);
+    struct group_search *search = ctx;
+    const struct kap_found_groups found = kap_lifecycle_find_groups(t->instance, search->tags);
+    search->found.count += found.count;
+    search->found.arrival_ns = KAP_MAX(search->found.arrival_ns, found.arrival_ns);
+    if (found.count && search->on_task)
+        search->on_task(search->ctx, t->id);
 }
 
 static void search_tasks(struct kap_worker *w, void *search)
@@ -97,10 +102,11 @@ static void search_tasks(struct kap_worker *w, void *search)
     visit_tasks(w, search_task, search);
 }
 
-int64_t kap_engine_find_host_arrival(struct kap_engine *e, struct kap_str host)
+struct kap_found_groups kap_engine_find_groups(struct kap_engine *e, const struct kap_tags *tags,
+                                               void (*on_task)(void *ctx, struct kap_str task), void *ctx)
 {
-    struct host_search search = { host, 0 };
+    struct group_search search = { .tags = tags, .on_task = on_task, .ctx = ctx };
     for (unsigned i = 0; i < e->nworkers; i++)
         kap_worker_call(&e->workers[i], search_tasks, &search);
-    return search.arrival_ns;
+    return search.found;
 }

@@ -3,10 +3,13 @@
 #define KAP_STREAM_ENGINE_SILENT_GROUPS_H
 
 #include "stream/engine/engine.h"
+#include "stream/runtime/group_lifecycle.h"
 
 /* Makes all tasks look for retired groups soon. Any thread may call it, and it does not wait. */
 void kap_engine_check_retirements(struct kap_engine *e);
-/* Returns when any task last got data of the host, or 0 if none has a group of it. Waits for all workers. */
-int64_t kap_engine_find_host_arrival(struct kap_engine *e, struct kap_str host);
+/* Finds the groups of all tasks that have all these tags, and waits for all workers. Unless `on_task` is NULL, it is
+ * called with `ctx` for each task that has such groups, by one worker at a time. */
+struct kap_found_groups kap_engine_find_groups(struct kap_engine *e, const struct kap_tags *tags,
+                                               void (*on_task)(void *ctx, struct kap_str task), void *ctx);
 
 #endif

@@ -214,6 +214,7 @@ static void disable_services(struct kap_services *s)
     s->alert_is_inhibited = NULL;
     s->alert_end_group = NULL;
     s->alert_command = NULL;
+    s->alert_find_group = NULL;
     s->alert_each_inheritable = NULL;
     s->alert_end_count = NULL;
     s->alert_bundle = NULL;

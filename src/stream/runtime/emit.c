@@ -15,7 +15,8 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_tracker.h"
 
 #include <stdatomic.h>
 
@@ -196,7 +197,7 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
     /* Shows that the thread is not stuck, because one input message may release any number of points. */
     kap_progress_made();
     if (n->is_tracked)
-        kap_host_tracker_note(n, p->group, p->time_ns);
+        kap_tracker_note(n, p->group, p->time_ns);
     kap_failing_hosts_note_success(n, p->group);
     if (n->capture && n->capture->point)
         n->capture->point(n->capture->ctx, p);
@@ -211,7 +212,7 @@ void kap_emit_point(struct kap_node *n, const struct kap_point *p)
 void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
 {
     if (n->is_tracked)
-        kap_host_tracker_note(n, b->group, b->time_ns);
+        kap_tracker_note(n, b->group, b->time_ns);
     if (n->capture && n->capture->begin)
         n->capture->begin(n->capture->ctx, b);
     if (n->watch)
@@ -372,6 +373,7 @@ void kap_instance_batch(struct kap_instance *s, struct kap_node *to, const struc
 {
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     begin_input(s);
+    kap_lifecycle_backdate_old_rows(to, b);
     /* Each point counts, because nodes may emit it as a message of its own. */
     kap_counter_add(&s->activity_count, (int64_t)b->n);
     if (s->trace)

@@ -4,6 +4,7 @@
 #include "alerts/state/lifecycle/retirements.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
+#include "stream/runtime/group_records.h"
 #include "stream/runtime/plan.h"
 
 /* Silent groups are reported only if there are REPORTED_MIN of them, because fewer cost too little. The task must also
@@ -32,15 +33,21 @@ int64_t kap_lifecycle_get_arrival(const struct kap_instance *s, const struct kap
     return latest_s * KAP_S;
 }
 
-int64_t kap_lifecycle_find_host_arrival(struct kap_instance *s, struct kap_str host)
+struct kap_found_groups kap_lifecycle_find_groups(struct kap_instance *s, const struct kap_tags *tags)
 {
-    uint32_t latest_s = 0;
+    struct kap_found_groups found = { 0 };
     struct kap_group *g;
-    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
-        for (uint32_t at = 0; kap_node_next_group(&s->nodes[i], &at, &g, NULL);)
-            if (kap_str_eq(kap_lifecycle_get_host(g), host))
-                latest_s = KAP_MAX(latest_s, s->nodes[i].arrivals_s[g->index]);
-    return latest_s * KAP_S;
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++) {
+        size_t count = 0;
+        for (uint32_t at = 0; kap_node_next_group(&s->nodes[i], &at, &g, NULL);) {
+            if (!kap_retirement_has_all_tags(g->tags, tags))
+                continue;
+            count++;
+            found.arrival_ns = KAP_MAX(found.arrival_ns, s->nodes[i].arrivals_s[g->index] * KAP_S);
+        }
+        found.count = KAP_MAX(found.count, count);
+    }
+    return found;
 }
 
 bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group *g)
@@ -51,14 +58,6 @@ bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group
             n->run->has_open_alert(n->state, kap_node_find_state(n, g), g))
             return true;
     }
-    return false;
-}
-
-bool kap_lifecycle_is_watched(const struct kap_instance *s, const struct kap_group *g)
-{
-    for (size_t i = 0; i < s->n; i++)
-        if (s->nodes[i].gn->watched && kap_node_has_group(&s->nodes[i], g))
-            return true;
     return false;
 }
 
@@ -78,6 +77,25 @@ bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_gro
 {
     struct kap_retirement_terms terms;
     return find_retirement(s, g, &terms);
+}
+
+void kap_lifecycle_backdate_old_rows(struct kap_node *query, const struct kap_batch *b)
+{
+    struct kap_instance *s = query->instance;
+    const struct kap_node_run *run = query->gn->type->run;
+    struct kap_retirement_terms terms;
+    if (!run->query_range || !kap_retirements_find(s->services->retirements, s->task, b->begin.group->tags, &terms) ||
+        !terms.covers_old_rows || kap_lifecycle_get_arrival(s, b->begin.group) > terms.until_ns)
+        return;
+    const struct kap_query_range range = run->query_range(query->gn);
+    const int64_t reach_ns = clamp_time(range.period_ns, GAP_MAX_NS) + clamp_time(range.offset_ns, GAP_MAX_NS);
+    bool is_newer = kap_node_input_time(query) - reach_ns > terms.until_ns;
+    for (size_t i = 0; range.has_point_times && i < b->n; i++)
+        is_newer |= b->points[i]->time_ns > terms.until_ns;
+    if (is_newer)
+        return;
+    s->arrival_s = KAP_MIN(s->arrival_s, kap_lifecycle_to_seconds(terms.until_ns));
+    kap_lifecycle_schedule_check(s);
 }
 
 /* Returns whether the group has had no data since this time, and no node exists to report that, as a deadman or a
@@ -151,7 +169,8 @@ void kap_lifecycle_end_below(struct kap_node *n, struct kap_group *g, const char
     s->gone_reason = reason;
     if (kap_node_has_group(n, g))
         kap_node_end_group(n, g);
-    else if (reason && n->gn->type->has_handlers) /* An edit may have cost the node its state of an open alert. */
+    else if (reason && *reason &&
+             n->gn->type->has_handlers) /* An edit may have cost the node its state of an open alert. */
         (void)n->run->delete_group(n, n->state, NULL, g, 0);
     s->gone_reason = NULL;
 }
@@ -163,22 +182,25 @@ void kap_lifecycle_end_group(struct kap_instance *s, struct kap_group *g, const 
         if (s->nodes[i].gn->type->has_handlers ||
             (kap_node_has_group(&s->nodes[i], g) && kap_serves_only_alerts(s->nodes[i].gn)))
             kap_lifecycle_end_below(&s->nodes[i], g, reason);
+    if (s->tracker)
+        kap_node_forget_group(s->tracker, g);
     kap_group_unref(s->groups, g);
 }
 
-void kap_lifecycle_end_silent_group(struct kap_instance *s, struct kap_group *g, int64_t since_ns)
+char *kap_lifecycle_describe_silence(int64_t since_ns)
 {
-    KAP_AUTO_BUF struct kap_buf reason = { 0 };
-    kap_buf_adds(&reason, "no data since ");
-    kap_time_rfc3339nano(&reason, since_ns / KAP_S * KAP_S);
-    kap_lifecycle_end_group(s, g, reason.p);
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    kap_time_rfc3339nano(&time, since_ns / KAP_S * KAP_S);
+    return kap_asprintf("no data since %s", time.p);
 }
 
 /* Deletes a silent group in all nodes. */
 static void forget_group(struct kap_instance *s, struct kap_group *g)
 {
-    if (s->graph->defaults.follow_hosts)
-        kap_lifecycle_end_silent_group(s, g, kap_lifecycle_get_arrival(s, g));
+    if (s->graph->defaults.follow_hosts) {
+        KAP_AUTO_FREE char *reason = kap_lifecycle_describe_silence(kap_lifecycle_get_arrival(s, g));
+        kap_lifecycle_end_group(s, g, reason);
+    }
     for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
         kap_lifecycle_end_below(&s->nodes[i], g, NULL);
     kap_arena_reset(s->scratch);
@@ -188,9 +210,22 @@ static void retire_group(struct kap_instance *s, struct kap_group *g, const stru
 {
     KAP_AUTO_FREE char *reason = kap_asprintf("retired by %s", by->n ? by->s : "a user");
     kap_lifecycle_end_group(s, g, reason);
-    if (s->host_tracker)
-        kap_node_forget_group(s->host_tracker, g);
     kap_arena_reset(s->scratch);
+}
+
+/* Applies the rules for silent groups to one group, at a full minute. Returns when they must be applied again. */
+static int64_t follow_group(struct kap_instance *s, struct kap_group *g, int64_t now_ns)
+{
+    if (now_ns < s->resumed_ns + SILENCE_MIN_NS)
+        return s->resumed_ns + SILENCE_MIN_NS;
+    const int64_t next_ns = kap_tracker_check_silence(s->tracker, g, now_ns);
+    const int64_t kept_ns = kap_tracker_get_retention(s->tracker, g);
+    const int64_t expires_ns = kap_lifecycle_get_arrival(s, g) + KAP_S + kept_ns;
+    if (expires_ns <= now_ns && is_abandoned(s, g, now_ns - kept_ns, false) &&
+        !kap_tracker_has_open_alert(s->tracker, g))
+        kap_lifecycle_end_group(s, g, KAP_KEEP_ALERTS);
+    kap_arena_reset(s->scratch);
+    return expires_ns > now_ns ? KAP_MIN(next_ns, expires_ns) : next_ns;
 }
 
 /* --- Checks on the task's timer --- */
@@ -215,8 +250,18 @@ static void set_check_timer(struct kap_instance *s, int64_t now_ns, int64_t late
     kap_node_set_timer(s->nodes, KAP_LIFECYCLE_TIMER, at_ns);
 }
 
+void kap_lifecycle_schedule_check_in(struct kap_instance *s, int64_t delay_ns)
+{
+    const int64_t now_ns = kap_node_now(s->nodes);
+    const int64_t at_ns = round_up_to_minute(clamp_time(now_ns, TIME_MAX_NS) + delay_ns);
+    if (!s->is_backfilling && at_ns > now_ns && (!s->next_check_ns || at_ns < s->next_check_ns))
+        set_check_timer(s, now_ns, at_ns);
+}
+
 void kap_lifecycle_schedule_check(struct kap_instance *s)
 {
+    if (s->tracker && kap_groups_limit(s->groups) > 0)
+        kap_lifecycle_schedule_check_in(s, 1);
     const bool has_retirements = !kap_retirements_is_empty(s->services->retirements);
     if (s->is_backfilling || (!has_retirements && !get_forget_interval(s)) || kap_groups_limit(s->groups) == 0)
         return;
@@ -230,6 +275,8 @@ void kap_lifecycle_note_pause(struct kap_instance *s, int64_t since_ns)
     const int64_t now_ns = kap_node_now(s->nodes), interval_ns = get_forget_interval(s);
     if (now_ns - since_ns > 2 * interval_ns)
         s->forget_from_ns = now_ns + 2 * interval_ns;
+    if (now_ns - since_ns > KAP_MINUTE || now_ns < s->resumed_ns)
+        s->resumed_ns = clamp_time(now_ns, TIME_MAX_NS);
 }
 
 void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns)
@@ -238,6 +285,8 @@ void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns)
     const int64_t interval_ns = get_forget_interval(s);
     kap_lifecycle_note_pause(s, s->next_check_ns);
     s->next_check_ns = 0;
+    s->arrival_s = 0;
+    int64_t next_ns = INT64_MAX;
     const bool forgets = interval_ns && now_ns >= s->forget_from_ns;
     /* The rounding makes an additional check on one replica find no further groups. */
     const int64_t silent_ns = forgets ? kap_time_truncate(now_ns, interval_ns) - options->forget_groups_ns : 0;
@@ -248,9 +297,13 @@ void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns)
             retire_group(s, list.v[i], terms.by);
         if (forgets && is_abandoned(s, list.v[i], silent_ns, options->follow_hosts))
             forget_group(s, list.v[i]);
+        const int64_t due_ns = s->tracker && now_ns < TIME_MAX_NS
+                                   ? follow_group(s, list.v[i], kap_time_truncate(now_ns, KAP_MINUTE))
+                                   : INT64_MAX;
+        next_ns = KAP_MIN(next_ns, due_ns);
     }
     if (list.n)
-        set_check_timer(s, now_ns, INT64_MAX);
+        set_check_timer(s, now_ns, next_ns == INT64_MAX ? next_ns : round_up_to_minute(next_ns));
     free_group_list(s, list);
 }
 
@@ -282,7 +335,8 @@ void kap_lifecycle_sweep(struct kap_instance *s, const struct kap_sym *tag, int6
     const struct group_list list = list_groups(s);
     for (size_t i = 0; i < list.n; i++)
         if (is_grouped_by(list.v[i], tag) && is_abandoned(s, list.v[i], since_ns, false) &&
-            !kap_lifecycle_has_open_alert(s, list.v[i]))
+            !kap_lifecycle_has_open_alert(s, list.v[i]) &&
+            !(s->tracker && kap_tracker_has_open_alert(s->tracker, list.v[i])))
             forget_group(s, list.v[i]);
     free_group_list(s, list);
 }

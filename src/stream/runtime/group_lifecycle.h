@@ -1,9 +1,17 @@
-/* The life cycle of a task's groups. A group begins with its first point, and lasts until it is *gone*. Its state is
- * then deleted, and its alerts end with the reason as their message. A group is gone if it is:
- * - *retired*: a user has retired its host (alerts/state/lifecycle/retirements.h), and it has had no data since;
- * - *forgotten*: it has had no data for [task] forget-groups-after, or the task needs its memory;
- * - *replaced* by another group of its host, or has *vanished* while its host reports (host_tracker.h);
+/* The life cycle of a task's groups. A group begins with its first point. A removed thing and a broken thing both stop
+ * sending, so only a user's word makes a group *gone*, which deletes its state and ends its alerts. That is so if it
+ * is:
+ * - *retired* (alerts/state/lifecycle/retirements.h), and has had no data since;
+ * - *forgotten*, because it has had no data for [task] forget-groups-after;
  * - left over from an earlier version of the script (stream/nodes/deadman/stats_edits.h).
+ *
+ * The option [task] follow-hosts adds these rules:
+ * - A group that misses three reports is *silent*. Its alerts stay open, show "no data since", and notify again if it
+ *   returns in a bad state (group_tracker.c).
+ * - A silent group without an alert or a deadman *expires* after eight days, or when the task no longer looks back to
+ * it.
+ * - A series that changes a tag takes its alerts to its new group (group_succession.c).
+ * - With end-vanished-alerts, the alerts of a silent group end while its host reports (group_vanishing.c).
  *
  * Each node records for each group when data last arrived, by the task's clock, and snapshots keep these times. The
  * checks run on a timer of the task. So replicas delete a group between the same two points, and backtests do too.
@@ -18,6 +26,16 @@
 /* The ID of the root node's timer that calls kap_lifecycle_check(). */
 #define KAP_LIFECYCLE_TIMER UINT64_MAX
 
+/* The reason for deleting a group without ending its alerts. */
+#define KAP_KEEP_ALERTS ""
+
+/* The groups of a task that have certain tags. */
+struct kap_found_groups {
+    size_t count;
+    /* When data of any of them last arrived, or 0. */
+    int64_t arrival_ns;
+};
+
 /* Converts a time to the seconds in which arrivals are stored. The result is never 0, which stands for "never". */
 static inline uint32_t kap_lifecycle_to_seconds(int64_t time_ns)
 {
@@ -29,14 +47,14 @@ static inline uint32_t kap_lifecycle_to_seconds(int64_t time_ns)
 struct kap_str kap_lifecycle_get_host(const struct kap_group *g);
 /* Returns when data of the group last arrived at any node, rounded down to a second, or 0 if none ever has. */
 int64_t kap_lifecycle_get_arrival(const struct kap_instance *s, const struct kap_group *g);
-/* Returns the same for all groups of a host. */
-int64_t kap_lifecycle_find_host_arrival(struct kap_instance *s, struct kap_str host);
+/* Finds the groups that have all these tags. */
+struct kap_found_groups kap_lifecycle_find_groups(struct kap_instance *s, const struct kap_tags *tags);
 /* Returns whether any alert node has an open alert of the group. */
 bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group *g);
-/* Returns whether a `stats` node counts the group, so that a deadman may report its silence. */
-bool kap_lifecycle_is_watched(const struct kap_instance *s, const struct kap_group *g);
 /* Returns whether a retirement covers all data of the group so far. Such a group must raise no alert. */
 bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_group *g);
+/* Lets a batch that enters at `query` count as data from before its group's retirement, unless it must be newer. */
+void kap_lifecycle_backdate_old_rows(struct kap_node *query, const struct kap_batch *b);
 /* Returns the longest interval or lookback among the nodes that emit at intervals, such as windows and queries. */
 int64_t kap_lifecycle_find_longest_period(const struct kap_graph *g);
 
@@ -44,15 +62,17 @@ int64_t kap_lifecycle_find_longest_period(const struct kap_graph *g);
 void kap_lifecycle_end_below(struct kap_node *n, struct kap_group *g, const char *reason);
 /* Does so in all nodes that serve only alerts. Others keep their state, as they may have data to write. */
 void kap_lifecycle_end_group(struct kap_instance *s, struct kap_group *g, const char *reason);
-/* Does the same with the reason that the group has had no data since this time. */
-void kap_lifecycle_end_silent_group(struct kap_instance *s, struct kap_group *g, int64_t since_ns);
+/* Returns the reason "no data since TIME", which the caller frees. */
+char *kap_lifecycle_describe_silence(int64_t since_ns);
 
 /* Schedules a check if one may be needed. Call it when a node gets its first group, or a host is retired. */
 void kap_lifecycle_schedule_check(struct kap_instance *s);
-/* Deletes the groups that are retired or forgotten, and schedules the next check. */
+/* Schedules a check for the first full minute after this delay, unless an earlier one is scheduled. */
+void kap_lifecycle_schedule_check_in(struct kap_instance *s, int64_t delay_ns);
+/* Deletes the groups that are retired, forgotten or expired, marks the silent ones, and schedules the next check. */
 void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns);
 /* Notes that the task could receive no data since this time. After a long pause, hosts get some time to report before
- * their groups are forgotten. */
+ * their groups count as silent. */
 void kap_lifecycle_note_pause(struct kap_instance *s, int64_t since_ns);
 
 /* Updates kap_task_stats.silent_groups from the groups that have had no data since this time. */

@@ -6,7 +6,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_tracker.h"
 
 /* Orders timers by their time, and those with equal times by when they were set. */
 static int compare_timers(const void *a, const void *b)
@@ -75,7 +75,7 @@ static struct kap_instance *allocate_instance(struct kap_graph *g, struct kap_st
     kap_mutex_init(&s->wake_lock, "runtime/run:outside");
     s->scratch = kap_arena_new_for(0);
     s->n = g->n;
-    s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1) + kap_host_tracker_is_needed(g));
+    s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1) + kap_tracker_is_needed(g));
     kap_heap_init(&s->timers, compare_timers, set_timer_heap_index);
     return s;
 }
@@ -94,8 +94,8 @@ static enum kap_status open_nodes(struct kap_instance *s, struct kap_instance **
         }
         n->is_open = true;
     }
-    if (kap_host_tracker_is_needed(s->graph))
-        kap_host_tracker_open(s);
+    if (kap_tracker_is_needed(s->graph))
+        kap_tracker_open(s);
     /* Release the scratch memory that opening has used, because there may be thousands of idle tasks. */
     kap_arena_free(s->scratch);
     s->scratch = kap_arena_new_for(0);

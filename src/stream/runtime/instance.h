@@ -128,7 +128,7 @@ struct kap_node {
     bool has_group_states, is_open;
     /* A node below uses progress messages. */
     bool is_progress_wanted;
-    /* The node reports the groups that it emits to the task's host tracker. */
+    /* The node reports the groups that it emits to the task's group tracker. */
     bool is_tracked;
     /* kap_node_wake() was called, and the call of wake() is still due. */
     _Atomic bool is_woken;
@@ -248,8 +248,8 @@ struct kap_instance {
     /* The `n` nodes, in the order of the graph. */
     struct kap_node *nodes;
     size_t n;
-    /* The host tracker (host_tracker.h), or NULL. It is a further element of `nodes`, which `n` does not count. */
-    struct kap_node *host_tracker;
+    /* The group tracker (group_tracker.h), or NULL. It is a further element of `nodes`, which `n` does not count. */
+    struct kap_node *tracker;
     struct kap_graph *graph;
     /* The ID of the task. Owned. */
     struct kap_str task;
@@ -278,7 +278,9 @@ struct kap_instance {
     int64_t next_check_ns;
     /* No group is forgotten before this time, because the task could not receive data for a while. */
     int64_t forget_from_ns;
-    /* Why the group that is being deleted is gone. Is NULL if a node deletes it. */
+    /* When the task resumed after it could receive no data for over a minute, or 0. */
+    int64_t resumed_ns;
+    /* Why the group that is being deleted is gone. Is NULL if a node deletes it, and empty if its alerts stay open. */
     const char *gone_reason;
     /* Until this time a node may have failing hosts to report (failing_hosts.h). */
     kap_counter hosts_fail_until_ns;
@@ -328,10 +330,10 @@ static inline bool kap_instance_has_failed(const struct kap_instance *s)
     return atomic_load_explicit(&s->has_failed, memory_order_relaxed);
 }
 
-/* Returns the number of elements of `nodes`, including the host tracker. */
+/* Returns the number of elements of `nodes`, including the group tracker. */
 static inline size_t kap_instance_count_nodes(const struct kap_instance *s)
 {
-    return s->n + (s->host_tracker != NULL);
+    return s->n + (s->tracker != NULL);
 }
 
 /* Records that the node has received the current message for a group that has state in it. */
@@ -419,6 +421,12 @@ bool kap_instance_save_part(struct kap_instance *s, int64_t budget_ns, struct ka
 void kap_instance_save_end(struct kap_instance *s);
 /* Saves a group's state for the snapshot in progress, unless that has it already. Call it before the state changes. */
 void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs);
+/* Does the same if a snapshot is in progress. Unlike kap_node_group_state(), it does not count as data of the group. */
+static inline void kap_node_prepare_change(struct kap_node *n, const struct kap_group *g)
+{
+    if (n->instance->saving)
+        kap_saving_touch(n, n->by_index[g->index]);
+}
 /* Restores a snapshot into a new instance. Set `changed` if the snapshot is from an earlier version of the script. A
  * node then gets its state only if it and all nodes above it are unchanged. After an error the state may be loaded in
  * part. */

@@ -141,6 +141,23 @@ struct kap_lost_past {
     int64_t first_ns, last_ns;
 };
 
+/* Says that a group has fallen silent, or has returned (group_lifecycle.h). */
+struct kap_group_silence {
+    /* When its data last arrived, by the task's clock. It is 0 if the group has returned. */
+    int64_t since_ns;
+    /* The timestamp of the point with which it has returned, or 0 if that is unknown. */
+    int64_t returned_ns;
+    /* The time of the latest event among its open alerts in the alert table, or INT64_MIN if there is none. */
+    int64_t last_event_ns;
+};
+
+/* The past points that a query reads: those of a period which ends `offset_ns` before the query is made. */
+struct kap_query_range {
+    int64_t period_ns, offset_ns;
+    /* No row of a response is dated later than the newest point of its series. */
+    bool has_point_times;
+};
+
 /* What a node does with past points, during a backfill (backfill_run.h) or a crash recovery. */
 enum kap_on_past {
     /* The node processes them like live points. */
@@ -232,14 +249,19 @@ struct kap_node_run {
     bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
     /* Returns whether deleting the group would end an alert. If the callback is NULL, it never would. */
     bool (*has_open_alert)(void *state, void *gs, struct kap_group *g);
-    /* The next three are for alert nodes. This one returns a hash of the event ID that the tags of the group give. */
+    /* The next four are for alert nodes. This one returns a hash of the event ID that the tags of the group give. */
     uint64_t (*hash_event_id)(struct kap_node *n, void *state, struct kap_group *g);
-    /* Lets `successor` continue the open alerts of `former`, which is deleted afterwards (host_tracker.h). */
-    void (*replace_group)(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
+    /* Lets `successor` continue the open alert of `former` if it has the same event ID, and evaluates the message that
+     * was waiting for this decision. `former` is NULL if the succession has failed (group_succession.c). */
+    void (*settle_succession)(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
+    /* Marks the open alerts of a group that has fallen silent or has returned. */
+    void (*note_silence)(struct kap_node *n, void *state, struct kap_group *g, const struct kap_group_silence *silence);
     /* Continues the alerts that an equal deadman has left open, and adds their groups to its node `stats`. */
     void (*adopt_alerts)(struct kap_node *n, void *state, struct kap_node *stats);
     /* Returns the tags by which the node groups its output. It is NULL if the node keeps the groups of its input. */
     const struct kap_group_by *(*grouping)(const struct kap_graph_node *node);
+    /* Returns the range that a query node reads. It is NULL in other nodes. */
+    struct kap_query_range (*query_range)(const struct kap_graph_node *node);
     /* Returns whether the script says that the node's data arrive only now and then. */
     bool (*has_rare_data)(const struct kap_graph_node *node);
     /* Is called when finite input, such as a replay, has ended on parent `in`. The node emits what it has buffered. The

@@ -13,7 +13,7 @@
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_tracker.h"
 
 #include <stdatomic.h>
 
@@ -184,7 +184,7 @@ void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
     uint32_t k = 0;
     if (n->nout == 1 && !is_observed) {
         struct kap_rows routine = *r;
-        k = routine.n = n->is_tracked ? kap_host_tracker_note_rows(n, r) : r->n;
+        k = routine.n = n->is_tracked ? kap_tracker_note_rows(n, r) : r->n;
         kap_counter_add(&n->out[0].count, routine.n);
         deliver_rows(n->out[0].to, n->out[0].in, routine);
     }

@@ -27,7 +27,7 @@
  * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot.
  *
  * The root node has no state, so release 0.4.0 skips G records with its number. They are used for two other things:
- * - The groups of the host tracker (host_tracker.h).
+ * - The groups of the group tracker (group_tracker.h).
  * - The *annex* of a node, which precedes its groups. In place of an index it has ANNEX_BIT and the node's number. Its
  *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
  *   of groups the time at which data last arrived. */
@@ -193,7 +193,7 @@ static void save_annex(struct kap_saving *sv, const struct kap_node *n)
         kap_add_le32(&sv->blob, n->group_order[i] ? n->arrivals_s[n->group_order[i] - 1] : 0);
     kap_buf_addc(&sv->node_records, RECORD_GROUP);
     kap_add_le32(&sv->node_records, ROOT_NUMBER);
-    kap_add_le32(&sv->node_records, ANNEX_BIT | (n == s->host_tracker ? TRACKER_NUMBER : (uint32_t)n->gn->index));
+    kap_add_le32(&sv->node_records, ANNEX_BIT | (n == s->tracker ? TRACKER_NUMBER : (uint32_t)n->gn->index));
     put_group(&sv->node_records, &(struct kap_group){ .dims = &(struct kap_dims){ 0 }, .tags = kap_tags_empty });
     put_str(&sv->node_records, kap_buf_str(&sv->blob));
 }
@@ -484,7 +484,7 @@ static struct kap_str skip_group(struct kap_reader *d)
 /* Reads the annex of the node with this number, if a node of the instance gets its state. */
 static void read_annex(struct kap_instance *s, struct loading *l, uint32_t number, struct kap_str blob)
 {
-    struct kap_node *n = number == TRACKER_NUMBER ? s->host_tracker : number < l->numbers ? l->by_number[number] : NULL;
+    struct kap_node *n = number == TRACKER_NUMBER ? s->tracker : number < l->numbers ? l->by_number[number] : NULL;
     struct annex *annex = n ? &l->annexes[n - s->nodes] : NULL;
     if (!annex || !decode_annex(blob, annex) || annex->generation++ > 0)
         return;
@@ -506,7 +506,7 @@ static enum kap_status read_group(struct kap_instance *s, struct loading *l, str
     if (number == ROOT_NUMBER && r.order & ANNEX_BIT)
         read_annex(s, l, r.order ^ ANNEX_BIT, blob);
     else if (number == ROOT_NUMBER)
-        r.node = s->host_tracker;
+        r.node = s->tracker;
     if (!r.node)
         return KAP_OK;
     const struct annex *annex = &l->annexes[r.node - s->nodes];
@@ -667,7 +667,7 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     return kept;
 }
 
-/* Returns whether a merged snapshot gets the record. A `stats` node with another source, and the host tracker, get the
+/* Returns whether a merged snapshot gets the record. A `stats` node with another source, and the group tracker, get the
  * groups of both snapshots, because past points do not show the hosts that have been silent for long. */
 static bool is_merged(const struct kap_graph *g, const bool *kept, const struct record *r, bool is_of_kept)
 {

@@ -10,6 +10,7 @@
 #ifndef KAP_STREAM_RUNTIME_SERVICES_H
 #define KAP_STREAM_RUNTIME_SERVICES_H
 
+#include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/events/event.h"
 #include "base/daemon/shared_call.h"
 #include "base/data/result.h"
@@ -128,6 +129,8 @@ struct kap_services {
     void (*alert_end_group)(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason);
     /* Passes a command to the alert table (alerts/state/table/table.h), after the events so far. May be NULL. */
     void (*alert_command)(void *ctx, struct kap_str command);
+    /* Calls kap_topics_find_group_alerts() (alerts/state/lifecycle/no_data.h). May be NULL. */
+    struct kap_group_alerts (*alert_find_group)(void *ctx, struct kap_str task, struct kap_str group);
     /* Calls kap_topics_each_inheritable() (alerts/state/lifecycle/succession.h). May be NULL. */
     void (*alert_each_inheritable)(void *ctx, const struct kap_alert_lookup *who,
                                    void (*fn)(void *arg, const struct kap_event *ev), void *arg);

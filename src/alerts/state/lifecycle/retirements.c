@@ -31,15 +31,25 @@ static uint64_t hash_retirement(const struct kap_retirement *r)
     return kap_str_hash(host ? *host : r->tags->v[0].val);
 }
 
-static bool applies_to(const struct kap_retirement *r, struct kap_str task, const struct kap_tags *tags)
+static bool match_tags(const struct kap_tags *tags, const struct kap_tags *wanted, bool may_lack_tags)
 {
-    const bool have_hosts = find_host(r->tags) && find_host(tags);
-    for (uint32_t i = 0; i < r->tags->n; i++) {
-        const struct kap_str *value = kap_tags_get(tags, r->tags->v[i].key);
-        if (value ? !kap_str_eq(*value, r->tags->v[i].val) : !have_hosts)
+    for (uint32_t i = 0; i < wanted->n; i++) {
+        const struct kap_str *value = kap_tags_get(tags, wanted->v[i].key);
+        if (value ? !kap_str_eq(*value, wanted->v[i].val) : !may_lack_tags)
             return false;
     }
-    return r->task->n == 0 || kap_str_eq(kap_sym_str(r->task), task);
+    return true;
+}
+
+bool kap_retirement_has_all_tags(const struct kap_tags *tags, const struct kap_tags *wanted)
+{
+    return match_tags(tags, wanted, false);
+}
+
+static bool applies_to(const struct kap_retirement *r, struct kap_str task, const struct kap_tags *tags)
+{
+    return match_tags(tags, r->tags, r->covers_host && find_host(r->tags) && find_host(tags)) &&
+           (r->task->n == 0 || kap_str_eq(kap_sym_str(r->task), task));
 }
 
 void kap_retirement_free(struct kap_retirement *r)

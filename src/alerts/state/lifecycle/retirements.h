@@ -1,5 +1,6 @@
-/* The set of *retirements*. A retirement says that a host was switched off on purpose: tasks drop its groups unless
- * their data have arrived after a certain time (stream/runtime/group_lifecycle.h).
+/* The set of *retirements*. A retirement says that a host, or anything else that tags name, was switched off on
+ * purpose: tasks drop its groups unless their data have arrived after a certain time
+ * (stream/runtime/group_lifecycle.h).
  *
  * A retirement is a stored definition (config/definitions/retirements.h) and not an entry of the input. So it also
  * holds for a task that finds the host again in an old checkpoint or a backfill, and for a member that was away.
@@ -23,15 +24,18 @@ struct kap_retirement_terms {
     int64_t until_ns;
     /* The user's name, which may be empty. */
     const struct kap_sym *by;
+    /* Rows of a later query do not bring a group back if they may stem from points up to `until_ns`. */
+    bool covers_old_rows;
 };
 
 struct kap_retirement {
-    /* At least one tag. If there is a host among them, a group must have that, and must not differ in the others.
-     * Otherwise it must have them all. */
+    /* At least one tag. A group must have them all, unless `covers_host` is set. */
     const struct kap_tags *tags;
     /* The only task that is affected, or an empty symbol for all tasks. */
     const struct kap_sym *task;
     struct kap_retirement_terms terms;
+    /* If a host is among the tags, a group of that host may lack the others. */
+    bool covers_host;
 };
 
 /* Returns the start for a new retirement. It leaves a second for all members to receive the definition, so that their
@@ -41,6 +45,8 @@ static inline int64_t kap_retirement_choose_start(int64_t now_ns)
     return (now_ns / KAP_S + 2) * KAP_S;
 }
 
+/* Returns whether `tags` has each tag of `wanted` with the same value. */
+bool kap_retirement_has_all_tags(const struct kap_tags *tags, const struct kap_tags *wanted);
 /* Frees a retirement and releases its tags. Accepts NULL. */
 void kap_retirement_free(struct kap_retirement *r);
 /* Creates an empty set, which the caller owns. */

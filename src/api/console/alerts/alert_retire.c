@@ -1,4 +1,5 @@
-/* The route POST /alerts/retire, which removes hosts from all rules until they write again, and alert_retire.h. */
+/* The route POST /alerts/retire, which removes *subjects* from all rules until they write again, and alert_retire.h. A
+ * subject is a host, or anything else that tags name. */
 #include "api/console/alerts/alert_retire.h"
 
 #include "alerts/state/table/table.h"
@@ -20,10 +21,12 @@
 /* A host counts as silent if no task has had its data for this long, or since its deadman's alert began. */
 #define SILENT_NS (5 * KAP_MINUTE)
 
-enum { HOSTS_MAX = 100, NAME_BYTES_MAX = 255, RETIREMENT_PROTOCOL = 7 };
+enum { SUBJECTS_MAX = 100, TAGS_MAX = 16, NAME_BYTES_MAX = 255 };
+/* The first protocols whose members know retirements, and those of only a part of a host. */
+enum { RETIREMENT_PROTOCOL = 7, PART_OF_HOST_PROTOCOL = 8 };
 
-/* Fails while a member runs a release that does not know retirements. */
-static enum kap_status check_members(const struct kap_api *api, struct kap_error *err)
+/* Fails while a member runs a release that has an older protocol. */
+static enum kap_status check_members(const struct kap_api *api, int protocol, struct kap_error *err)
 {
     struct kap_json_tree tree;
     struct kap_json j;
@@ -34,8 +37,7 @@ static enum kap_status check_members(const struct kap_api *api, struct kap_error
     json_t *status = kap_json_tree_done(&j), *members = json_object_get(status, "members");
     bool has_old_member = false;
     for (size_t i = 0; i < json_array_size(members); i++)
-        has_old_member |= json_integer_value(json_object_get(json_array_get(members, i), "protocol")) <
-                          RETIREMENT_PROTOCOL;
+        has_old_member |= json_integer_value(json_object_get(json_array_get(members, i), "protocol")) < protocol;
     json_decref(status);
     return has_old_member ? kap_fail(err, KAP_ESTATE, "hosts can be retired once all members are upgraded") : KAP_OK;
 }
@@ -44,7 +46,17 @@ static struct kap_retirement_terms make_terms(const struct kap_api *api, struct 
 {
     const int64_t now_ns = kap_clock_wall(kap_engine_clock(api->engine));
     return (struct kap_retirement_terms){ kap_retirement_choose_start(now_ns), now_ns + for_ns,
-                                          kap_sym(by.n <= NAME_BYTES_MAX ? by : KAP_STR("")) };
+                                          kap_sym(by.n <= NAME_BYTES_MAX ? by : KAP_STR("")),
+                                          .covers_old_rows = for_ns > 0 };
+}
+
+/* Finds the groups of all tasks that have this tag. */
+static struct kap_found_groups find_groups_by_tag(const struct kap_api *api, const char *key, struct kap_str value)
+{
+    const struct kap_tags *tags = kap_tags_new(&(struct kap_tag){ kap_sym_c(key), value }, 1);
+    const struct kap_found_groups found = kap_engine_find_groups(api->engine, tags, NULL, NULL);
+    kap_tags_unref(tags);
+    return found;
 }
 
 /* Returns whether a deadman has raised the alert for a group with tags. */
@@ -59,106 +71,183 @@ void kap_alert_retire_if_silent(const struct kap_api *api, const struct kap_list
     if (!is_of_deadman(a))
         return;
     const struct kap_str *host = kap_tags_get(a->tags, kap_sym_c(KAP_HOST_TAG));
-    struct kap_retirement r = { a->tags, kap_sym(a->task), make_terms(api, by, 0) };
+    struct kap_retirement r = { a->tags, kap_sym(a->task), make_terms(api, by, 0), .covers_host = true };
     struct kap_error err;
     r.terms.until_ns = KAP_MAX(a->open_ns, r.terms.until_ns - SILENT_NS);
-    if (host && host->n && kap_engine_find_host_arrival(api->engine, *host) + KAP_S <= r.terms.until_ns)
+    if (host && host->n && find_groups_by_tag(api, KAP_HOST_TAG, *host).arrival_ns + KAP_S <= r.terms.until_ns)
         r.task = kap_sym_empty;
-    if (check_members(api, &err) != KAP_OK || kap_stored_retirements_put(api->retirements, &r, &err) != KAP_OK)
+    if (check_members(api, RETIREMENT_PROTOCOL, &err) != KAP_OK ||
+        kap_stored_retirements_put(api->retirements, &r, &err) != KAP_OK)
         kap_log(KAP_LOG_WARN, "alert", "cannot retire the group of an ended alert", kap_kv_n("id", a->id),
                 kap_kv_s("err", err.msg));
 }
 
-static struct kap_str get_host(const json_t *hosts, size_t i)
+/* --- Reading a request --- */
+
+struct subject {
+    const struct kap_tags *tags;
+    /* The name in "hosts", or an empty string if the request has given the tags. */
+    struct kap_str host;
+    /* The affected groups, alerts and tasks. The keys of the object `tasks` are the IDs of the tasks. */
+    size_t ngroups, nalerts;
+    json_t *tasks;
+};
+
+struct retire_request {
+    const struct kap_api *api;
+    struct kap_str by;
+    int64_t for_ns;
+    bool is_dry_run;
+    struct subject subjects[SUBJECTS_MAX];
+    size_t n;
+};
+
+static bool is_valid_name(struct kap_str name)
 {
-    return kap_str_trim(kap_json_text(json_array_get(hosts, i)));
+    return name.n > 0 && name.n <= NAME_BYTES_MAX;
 }
 
-static enum kap_status check_hosts(const json_t *hosts, struct kap_error *err)
+/* Adds a host. The name is that of the first of the usual tags for hosts under which a task knows it. */
+static enum kap_status add_host(struct retire_request *r, struct kap_str name, struct kap_error *err)
 {
-    if (json_array_size(hosts) == 0 || json_array_size(hosts) > HOSTS_MAX)
-        return kap_fail(err, KAP_EINVAL, "\"hosts\" must be a list of 1 to %d names", HOSTS_MAX);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const struct kap_str host = get_host(hosts, i);
-        if (host.n == 0 || host.n > NAME_BYTES_MAX)
-            return kap_fail(err, KAP_EINVAL, "the name of a host must be a text of 1 to %d bytes", NAME_BYTES_MAX);
+    static const char *const keys[] = { KAP_HOST_TAG, "instance", "node", "pod" };
+    if (!is_valid_name(name))
+        return kap_fail(err, KAP_EINVAL, "the name of a host must be a text of 1 to %d bytes", NAME_BYTES_MAX);
+    size_t i = 0;
+    while (i < KAP_COUNT(keys) && find_groups_by_tag(r->api, keys[i], name).count == 0)
+        i++;
+    const struct kap_tag tag = { kap_sym_c(i < KAP_COUNT(keys) ? keys[i] : KAP_HOST_TAG), name };
+    r->subjects[r->n++] = (struct subject){ .tags = kap_tags_new(&tag, 1), .host = name };
+    return KAP_OK;
+}
+
+static enum kap_status add_tags(struct retire_request *r, json_t *object, struct kap_error *err)
+{
+    bool is_valid = json_object_size(object) > 0 && json_object_size(object) <= TAGS_MAX;
+    for (void *it = json_object_iter(object); it; it = json_object_iter_next(object, it))
+        is_valid &= is_valid_name(kap_str(json_object_iter_key(it))) &&
+                    is_valid_name(kap_json_text(json_object_iter_value(it)));
+    if (!is_valid)
+        return kap_fail(err, KAP_EINVAL,
+                        "name each thing to retire by 1 to %d tags, whose names and values are texts of 1 to %d bytes",
+                        TAGS_MAX, NAME_BYTES_MAX);
+    if (json_object_size(object) > 1 && json_object_get(object, KAP_HOST_TAG))
+        KAP_TRY(check_members(r->api, PART_OF_HOST_PROTOCOL, err));
+    r->subjects[r->n++] = (struct subject){ .tags = kap_retirement_read_tags(object) };
+    return KAP_OK;
+}
+
+static enum kap_status read_request(struct retire_request *r, const json_t *body, struct kap_error *err)
+{
+    const json_t *hosts = json_object_get(body, "hosts"), *tags = json_object_get(body, "tags");
+    const json_t *dry_run = json_object_get(body, "dry-run");
+    const size_t count = json_array_size(hosts) + json_array_size(tags);
+    if (count == 0 || count > SUBJECTS_MAX || (hosts && !json_is_array(hosts)) || (tags && !json_is_array(tags)))
+        return kap_fail(err, KAP_EINVAL,
+                        "\"hosts\" must be a list of 1 to %d names, or \"tags\" a list of as many objects",
+                        SUBJECTS_MAX);
+    if (json_object_get(body, "for") &&
+        (kap_duration_parse_influx(kap_json_get_str(body, "for"), &r->for_ns, NULL) != KAP_OK || r->for_ns < 0 ||
+         r->for_ns > SHUTDOWN_MAX_NS))
+        return kap_fail(err, KAP_EINVAL,
+                        "\"for\" must be a duration with a unit, such as \"10m\", and at most \"24h\"");
+    if (dry_run && !json_is_boolean(dry_run))
+        return kap_fail(err, KAP_EINVAL, "\"dry-run\" must be true or false");
+    r->is_dry_run = json_is_true(dry_run);
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        KAP_TRY(add_host(r, kap_str_trim(kap_json_text(json_array_get(hosts, i))), err));
+    for (size_t i = 0; i < json_array_size(tags); i++)
+        KAP_TRY(add_tags(r, json_array_get(tags, i), err));
+    return check_members(r->api, RETIREMENT_PROTOCOL, err);
+}
+
+/* --- Retiring --- */
+
+static void add_task(void *tasks, struct kap_str task)
+{
+    json_object_setn_new(tasks, task.p, task.n, json_true());
+}
+
+/* Does nothing. A visit to a task shows only that it runs on this member. */
+static void skip_task(struct kap_instance *s, void *ctx)
+{
+}
+
+/* Counts an open alert for the subjects that it belongs to. It also ends the alert if its task cannot, because that has
+ * lost the groups, as by an edit while the host was down. */
+static void visit_alert(void *ctx, const struct kap_listed_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    struct retire_request *r = ctx;
+    bool is_stateless = false;
+    if (a->ended_ns || kap_str_is(a->node, KAP_POSTED_RUN))
+        return;
+    for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
+        if (!kap_retirement_has_all_tags(a->tags, s->tags))
+            continue;
+        s->nalerts++;
+        is_stateless |= !json_object_getn(s->tasks, a->task.p, a->task.n);
+    }
+    if (r->is_dry_run || !is_stateless ||
+        kap_engine_with_task(r->api->engine, a->task, skip_task, NULL, NULL) != KAP_OK)
+        return;
+    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, r->by, &command);
+    kap_alerts_send_command(r->api->alerts, kap_buf_str(&command));
+}
+
+/* Finds what the subjects affect, and stores their retirements unless the request is a dry run. */
+static enum kap_status retire_subjects(struct retire_request *r, struct kap_error *err)
+{
+    for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
+        s->tasks = json_object();
+        s->ngroups = kap_engine_find_groups(r->api->engine, s->tags, add_task, s->tasks).count;
+    }
+    struct kap_listing *listing = kap_listing_new(r->api->topics);
+    kap_listing_each(listing, visit_alert, r);
+    kap_listing_free(listing);
+    for (size_t i = 0; i < r->n && !r->is_dry_run; i++) {
+        const struct kap_retirement retirement = { r->subjects[i].tags, kap_sym_empty,
+                                                   make_terms(r->api, r->by, r->for_ns) };
+        KAP_TRY(kap_stored_retirements_put(r->api->retirements, &retirement, err));
     }
     return KAP_OK;
 }
 
-/* The search for open alerts of retired hosts that their tasks cannot end. */
-struct stateless_search {
-    const struct kap_api *api;
-    const json_t *hosts;
-    struct kap_str by;
-    /* The host of the present alert, and whether its task has a group of it. */
-    struct kap_str host;
-    bool has_group;
-};
-
-static void find_group_of_host(struct kap_instance *s, void *ctx)
+/* Returns the subject's tags as a text such as "host=a,path=/mnt", which is stored in `name`. */
+static struct kap_str format_tags(const struct subject *s, struct kap_buf *name)
 {
-    struct stateless_search *search = ctx;
-    search->has_group = kap_lifecycle_find_host_arrival(s, search->host) != 0;
+    kap_buf_reset(name);
+    for (uint32_t i = 0; i < s->tags->n; i++)
+        kap_buf_addf(name, "%s%s=%.*s", i ? "," : "", s->tags->v[i].key->s, KAP_STR_ARG(s->tags->v[i].val));
+    return kap_buf_str(name);
 }
 
-/* Ends an alert of a retired host if its task has lost the host's groups, as by an edit while the host was down. */
-static void end_if_stateless(void *ctx, const struct kap_listed_alert *a)
+static void write_response(const struct retire_request *r, struct kap_request *rq)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    struct stateless_search *search = ctx;
-    const struct kap_str *host = a->ended_ns ? NULL : kap_tags_get(a->tags, kap_sym_c(KAP_HOST_TAG));
-    if (!host || kap_str_is(a->node, KAP_POSTED_RUN))
-        return;
-    bool is_retired = false;
-    for (size_t i = 0; i < json_array_size(search->hosts); i++)
-        is_retired |= kap_str_eq(*host, get_host(search->hosts, i));
-    search->host = *host;
-    if (!is_retired || kap_engine_with_task(search->api->engine, a->task, find_group_of_host, search, NULL) != KAP_OK ||
-        search->has_group)
-        return;
-    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, search->by, &command);
-    kap_alerts_send_command(search->api->alerts, kap_buf_str(&command));
-}
-
-/* Stores the retirements that the body asks for, and responds unless that fails. */
-static enum kap_status retire_hosts(const struct kap_api *api, struct kap_request *rq, const json_t *body,
-                                    struct kap_error *err)
-{
-    const json_t *hosts = json_object_get(body, "hosts");
-    const struct kap_str by = kap_request_user(rq).n ? kap_request_user(rq)
-                                                     : kap_str_trim(kap_json_get_str(body, "by"));
-    int64_t for_ns = SHUTDOWN_NS;
-    KAP_TRY(check_hosts(hosts, err));
-    if (json_object_get(body, "for") &&
-        (kap_duration_parse_influx(kap_json_get_str(body, "for"), &for_ns, NULL) != KAP_OK || for_ns < 0 ||
-         for_ns > SHUTDOWN_MAX_NS))
-        return kap_fail(err, KAP_EINVAL,
-                        "\"for\" must be a duration with a unit, such as \"10m\", and at most \"24h\"");
-    KAP_TRY(check_members(api, err));
-    struct kap_listing *listing = kap_listing_new(api->topics);
-    kap_listing_each(listing, end_if_stateless, &(struct stateless_search){ .api = api, .hosts = hosts, .by = by });
-    kap_listing_free(listing);
-    bool is_known[HOSTS_MAX] = { false };
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const struct kap_tag tag = { kap_sym_c(KAP_HOST_TAG), get_host(hosts, i) };
-        is_known[i] = kap_engine_find_host_arrival(api->engine, tag.val) != 0;
-        const struct kap_retirement r = { kap_tags_new(&tag, 1), kap_sym_empty, make_terms(api, by, for_ns) };
-        const enum kap_status status = kap_stored_retirements_put(api->retirements, &r, err);
-        kap_tags_unref(r.tags);
-        KAP_TRY(status);
-    }
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_array(&j, "unknown");
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (!is_known[i])
-            kap_json_str(&j, get_host(hosts, i));
+    for (const struct subject *s = r->subjects; s < r->subjects + r->n; s++)
+        if (s->ngroups == 0)
+            kap_json_str(&j, s->host.n ? s->host : format_tags(s, &name));
+    kap_json_array_end(&j);
+    kap_json_member_array(&j, "retired");
+    for (const struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
+        kap_json_object(&j);
+        kap_json_member_str(&j, "name", format_tags(s, &name));
+        kap_json_member_u64(&j, "groups", s->ngroups);
+        kap_json_member_array(&j, "tasks");
+        for (void *it = json_object_iter(s->tasks); it; it = json_object_iter_next(s->tasks, it))
+            kap_json_str(&j, kap_str(json_object_iter_key(it)));
+        kap_json_array_end(&j);
+        kap_json_member_u64(&j, "alerts", s->nalerts);
+        kap_json_object_end(&j);
+    }
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
-    return KAP_OK;
 }
 
 static void handle_retire(void *ctx, struct kap_request *rq)
@@ -167,15 +256,23 @@ static void handle_retire(void *ctx, struct kap_request *rq)
     const struct kap_str text = kap_request_body(rq);
     json_auto_t *body = json_loadb(text.p, text.n, 0, NULL);
     struct kap_error err;
+    struct retire_request r = { .api = ctx, .for_ns = SHUTDOWN_NS };
+    r.by = kap_request_user(rq).n ? kap_request_user(rq) : kap_str_trim(kap_json_get_str(body, "by"));
     if (!body) {
         kap_json_describe_error(text, &problem);
         kap_reply_error(rq, 400, "invalid json: %s", problem.p);
-    } else if (retire_hosts(ctx, rq, body, &err) != KAP_OK) {
+    } else if (read_request(&r, body, &err) != KAP_OK || retire_subjects(&r, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
+    } else {
+        write_response(&r, rq);
+    }
+    for (size_t i = 0; i < r.n; i++) {
+        kap_tags_unref(r.subjects[i].tags);
+        json_decref(r.subjects[i].tasks);
     }
 }
 
 const struct kap_route kap_routes_alert_retire[] = {
-    { "POST", "/alerts/retire", handle_retire, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL, "hosts for by" },
+    { "POST", "/alerts/retire", handle_retire, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL, "hosts tags for by dry-run" },
     { 0 },
 };

@@ -88,6 +88,8 @@ struct latest_event {
     uint16_t end_count;
     /* The event's `sequence`. In a cluster that is the time of the log entry or query that caused it. */
     int64_t raised_ns;
+    /* The same as in struct kap_event_state. */
+    uint32_t silent_since_s;
 };
 
 /* Data times of the messages of a group with several event IDs. They show which alerts are superseded (see
@@ -157,6 +159,13 @@ struct count_warmup {
     bool is_after_change;
 };
 
+/* A message that is evaluated once it is known whether its group continues the alert of another one. */
+struct held_message {
+    /* A copy of the batch, or of the single point. It borrows `begin.group`. */
+    struct kap_batch batch;
+    enum kap_level level;
+};
+
 /* Node-wide state. */
 struct state {
     const struct config *cfg;
@@ -174,6 +183,10 @@ struct state {
     struct kap_map *adopted_ids;
     /* The set of the alerts from earlier runs that a group has taken over, so that no second one does. May be NULL. */
     struct kap_map *inherited;
+    /* Maps the ID of a group to the struct held_message that waits for its succession. May be NULL. */
+    struct kap_map *held;
+    /* A held message is being evaluated, and must not be held again. */
+    bool is_releasing;
     /* The cache of rendered event IDs, by the index of the group. */
     struct id_cache_slot *id_cache;
     /* Number of slots in `id_cache`: a power of two, or 0. */
@@ -228,6 +241,10 @@ struct alerted {
     int64_t first_ns, last_ns;
     /* The data time of the latest message. */
     int64_t seen_ns;
+    /* If `silent_since_s` is not 0, the group was silent. The alert then begins anew with the first message that has
+     * arrived after that second, and whose data time is at least `returned_ns`. */
+    int64_t returned_ns;
+    uint32_t silent_since_s;
     /* The value of the counter `table_ends` when the level was last compared with the topic. */
     uint32_t seen_ends;
     /* The alert table has ended the alert, and the node has raised no event since. */
@@ -275,6 +292,8 @@ bool alert_keeps_level(const struct kap_graph_node *alert);
 
 /* --- alert_run.c --- */
 extern const struct kap_node_run alert_run;
+/* Evaluates a message that was held, and frees its points. */
+void alert_evaluate_held(struct kap_node *n, struct state *s, struct group *g, struct kap_batch *message);
 
 /* --- alert_fields.c --- */
 /* These two implement the callbacks of struct kap_node_run that list the node's input columns and its expressions. */
@@ -365,22 +384,31 @@ void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g
                             int64_t time_ns);
 /* Returns true if any event ID of the group has an open alert. */
 bool alert_has_open(void *state, void *gs, struct kap_group *kg);
+/* Implements kap_node_run.note_silence. */
+void alert_note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence);
 /* Handles the deletion of a group. Asks the alert table to end the group's alerts, since no message will. */
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
 
 /* --- alert_succession.c --- */
 
-/* These three implement the callbacks `hash_event_id`, `replace_group` and `adopt_alerts` of struct kap_node_run. */
+/* These three implement the callbacks `hash_event_id`, `settle_succession` and `adopt_alerts` of struct kap_node_run.
+ */
 uint64_t alert_hash_event_id(struct kap_node *n, void *state, struct kap_group *kg);
-void alert_replace_group(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
+void alert_settle_succession(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
 void alert_adopt_alerts(struct kap_node *n, void *state, struct kap_node *stats);
 /* Lets a new group continue the alert that its series had under the grouping of an earlier script. */
 void alert_inherit_regrouped(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                              struct kap_str id);
-/* Returns true if a level above OK must be ignored, because the group is retired, or because the group that it may
- * replace has reported that level already. */
-bool alert_is_withheld(const struct kap_node *n, const struct group *g, const struct kap_group *kg,
-                       enum kap_level level);
+/* Returns true if the message has to wait, because the group that its own may replace has reported this level or a
+ * higher one. The message is `p`, or `s->batch` if that is NULL. */
+bool alert_hold_message(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                        const struct kap_point *p, enum kap_level level);
+/* Returns the held message of the group, or NULL. */
+struct held_message *alert_find_held(const struct state *s, const struct kap_group *kg);
+/* Replaces the held message of the group, and takes ownership of `message`, which may be NULL. */
+void alert_set_held(struct kap_node *n, struct state *s, const struct kap_group *kg, struct held_message *message);
+/* Evaluates the held message of the group, if it has one. */
+void alert_release_held(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg);
 
 /* --- alert_warmup.c --- */
 /* Returns true if the point has a lower `level` than the inherited one only because a stateDuration or stateCount node

@@ -9,7 +9,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/runtime/plan.h"
-#include "stream/runtime/instance.h"
+#include "stream/runtime/group_lifecycle.h"
 #include "stream/runtime/services.h"
 
 /* For flapping, changes in the history are weighted from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
@@ -214,6 +214,7 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
 {
     struct state *s = state;
     kap_eval_samples_forget(&s->samples, kg);
+    alert_set_held(n, s, kg, NULL);
     alert_forget_adopted_id(s, gs, kap_group_id(kg));
     struct id_cache_slot *slot = s->id_cache_size ? &s->id_cache[kg->index & (s->id_cache_size - 1)] : NULL;
     if (slot && slot->group == kg)
@@ -259,7 +260,9 @@ static struct latest_event find_topic_event(struct kap_node *n, const struct sta
     struct kap_event_state st;
     if (!sv->alert_restore || !sv->alert_restore(sv->ctx, &who, &st))
         return (struct latest_event){ .time_ns = INT64_MIN };
-    return (struct latest_event){ 0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end_count, st.raised_ns };
+    return (struct latest_event){
+        0, st.time_ns, st.duration_ns, st.level, st.is_of_run, st.end_count, st.raised_ns, st.silent_since_s
+    };
 }
 
 /* Returns the latest event of the ID: that of the topic, or a later one that this node has sent and the topic does not
@@ -457,6 +460,8 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
                            struct kap_str id, int64_t time_ns)
 {
     const struct latest_event known = find_latest_event(n, s, kg, id);
+    if (known.silent_since_s && n->instance->tracker)
+        alert_ensure_alerted(n, s, g)->silent_since_s = known.silent_since_s;
     if (g->is_ahead_of_topic)
         return true;
     if (alert_is_replaying(n) && (time_ns <= known.time_ns || (g->is_restored && n->instance->is_overtaken)))
@@ -492,7 +497,7 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
     const bool may_be_ended = s->table_ends && a->seen_ends != *s->table_ends;
     return s->changes_only && !s->cfg->use_flapping && !s->period_warmup.span_ns && !g->has_other_ids &&
            g->event_level == alert_current_level(g) && g->event_level != KAP_LEVEL_OK && !may_be_ended &&
-           !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
+           !a->silent_since_s && !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
 }
 
 /* The level is compared with that of the latest event, and not of the previous point. They may differ, as there are no
@@ -506,7 +511,9 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
     v->previous = (enum kap_level)g->event_level;
     alert_note_level(s, a, v->level, v->time_ns);
     const bool is_changed = v->level != g->event_level, is_ok = v->level == KAP_LEVEL_OK;
-    if (!is_changed && (is_ok || (s->changes_only && !is_repeat_due(n, s, a, v->time_ns))))
+    const bool has_returned = a->silent_since_s && n->instance->arrival_s > a->silent_since_s &&
+                              v->time_ns >= a->returned_ns;
+    if (!is_changed && (is_ok || (s->changes_only && !has_returned && !is_repeat_due(n, s, a, v->time_ns))))
         return false;
     /* Flapping suppresses the event, except for the recovery of a batch, which is always sent. */
     if (s->cfg->use_flapping && a->is_flapping && !(is_batch && is_ok))
@@ -514,6 +521,10 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
     v->after_ns = a->has_event && !a->is_adopted ? a->last_ns : 0;
     a->is_adopted = false;
     note_event_time(s, a, v->time_ns);
+    if (has_returned && !is_ok) /* The alert table recognizes a renewal by the duration of 0. */
+        a->first_ns = a->last_ns;
+    if (has_returned || is_ok)
+        a->silent_since_s = 0;
     v->duration_ns = a->last_ns - a->first_ns;
     g->event_level = v->level & 3U;
     return true;
@@ -583,6 +594,47 @@ bool alert_has_ended_in_topic(struct kap_node *n, struct state *s, const struct 
     return known.level == KAP_LEVEL_OK && known.time_ns > g->alerted->last_ns;
 }
 
+/* Records the struct kap_group_silence at `ctx` in the state of an open alert. */
+static void note_silence_of_id(void *ctx, const struct group *state)
+{
+    const struct kap_group_silence *silence = ctx;
+    if (state->kind != ALERTED || state->event_level == KAP_LEVEL_OK)
+        return;
+    struct alerted *a = state->alerted;
+    a->returned_ns = silence->returned_ns;
+    if (silence->since_ns)
+        a->silent_since_s = kap_lifecycle_to_seconds(silence->since_ns);
+    else if (a->silent_since_s) /* In a backlog, the group may return within the same second. */
+        a->silent_since_s = 1;
+}
+
+void alert_note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    struct state *s = state;
+    struct group *g = kap_node_find_state(n, kg);
+    const struct kap_services *sv = kap_node_services(n);
+    if (g) {
+        struct kap_group_silence noted = *silence;
+        if (n->gn->graph->type == KAP_TASK_BATCH) /* The rows of a response are older than their batch. */
+            noted.returned_ns = 0;
+        alert_release_held(n, s, g, kg);
+        note_silence_of_id(&noted, g);
+        alert_ids_each(s, g, kg, note_silence_of_id, &noted);
+    }
+    /* After an edit or a restart, the table may have an event that the node does not know. */
+    const int64_t own_ns = g ? alert_find_last_open(s, g, kg) : INT64_MIN;
+    const int64_t last_ns = g && g->subject_hash && silence->since_ns ? own_ns
+                                                                      : KAP_MAX(own_ns, silence->last_event_ns);
+    if (last_ns == INT64_MIN || !sv->alert_command)
+        return;
+    if (!s->compiled)
+        alert_compile(n, s);
+    const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));
+    kap_command_no_data(&who, last_ns, (uint32_t)(silence->since_ns / KAP_S), &command);
+    sv->alert_command(sv->ctx, kap_buf_str(&command));
+}
+
 /* The context of forget_sent_event(). */
 struct gone_group {
     struct latest_event *cache;
@@ -611,8 +663,12 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
+    const bool keeps_alerts = n->instance->gone_reason && !*n->instance->gone_reason;
+    if (gs)
+        alert_release_held(n, s, gs, kg);
     const int64_t last_ns = gs ? alert_find_last_open(s, gs, kg) : INT64_MIN;
-    if (sv->alert_end_group && !s->cfg->from_labels) { /* A rule node ends its alerts itself, by emitting points. */
+    /* A rule node ends its alerts itself, by emitting points. */
+    if (sv->alert_end_group && !s->cfg->from_labels && !keeps_alerts) {
         if (!s->compiled)
             alert_compile(n, s);
         const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));

@@ -100,6 +100,7 @@ void alert_close(struct kap_node *n, void *state)
     kap_map_free(s->count_warmup.seen);
     kap_map_free(s->adopted_ids);
     kap_map_free(s->inherited);
+    kap_map_free(s->held);
     kap_free(s->id_cache); /* The groups were closed before, and have freed the IDs in the cache. */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);

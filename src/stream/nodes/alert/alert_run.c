@@ -8,6 +8,7 @@
 #include "stream/runtime/rows.h"
 #include "base/encoding/json_member.h"
 #include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_tracker.h"
 
 static const char *const counters[] = { "alerts_triggered",
                                         "alerts_inhibited",
@@ -64,14 +65,15 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because of the life
- * cycle of its group. */
+/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because its group is
+ * retired. */
 static bool is_verdict_ignored(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
                                const struct kap_alert_verdict *v, int64_t end_ns)
 {
     return (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
            (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
-           (v->level != KAP_LEVEL_OK && alert_is_withheld(n, g, kg, v->level));
+           (v->level < alert_current_level(g) && kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns)) ||
+           (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
 }
 
 /* Returns true for a resubmitted message that is older than the latest event. After a partition, the losing side
@@ -100,7 +102,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
         return;
     if (kap_eval_samples_is_due(&s->samples, p))
         take_sample(n, s, p, v.level);
-    if (is_ignored)
+    if (is_ignored || alert_hold_message(n, s, g, sub, p, v.level))
         return;
     if (g->has_other_ids)
         alert_ids_note(s, p->group, p->time_ns, v.level);
@@ -185,7 +187,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
     struct state *s = state;
     struct kap_rows routine = *r;
     uint8_t levels[KAP_ROWS_MAX] = { KAP_LEVEL_OK };
-    if (!s->compiled || s->compiled->when || s->period_warmup.since_ns == INT64_MAX || s->count_warmup.seen)
+    if (!s->compiled || s->compiled->when || s->period_warmup.since_ns == INT64_MAX || s->count_warmup.seen || s->held)
         return 0;
     uint32_t k = 0;
     while (k < r->n && is_routine(n, s, gs[k], r->points, r->at[k]))
@@ -269,7 +271,8 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     if (kap_eval_samples_is_due(&s->samples, &sample))
         take_sample(n, s, &sample, v.level);
     struct kap_str id;
-    if (!alert_decide_event(n, s, g, &v, true) || !alert_event_id(n, s, &sub, &id))
+    if (alert_hold_message(n, s, g, &sub, NULL, v.level) || !alert_decide_event(n, s, g, &v, true) ||
+        !alert_event_id(n, s, &sub, &id))
         return;
     sub.fields = chosen->fields;
     sub.nfields = chosen->nfields;
@@ -288,6 +291,21 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
         alert_compile(n, s);
     evaluate_batch(n, s, gs);
     kap_batch_clear(kap_node_groups(n), &s->batch);
+}
+
+void alert_evaluate_held(struct kap_node *n, struct state *s, struct group *g, struct kap_batch *message)
+{
+    s->is_releasing = true;
+    if (kap_node_graph(n)->edge == KAP_EDGE_BATCH) {
+        const struct kap_batch arriving = s->batch;
+        s->batch = *message;
+        on_batch_end(n, s, g, &message->begin, 0);
+        s->batch = arriving;
+    } else {
+        on_point(n, s, g, message->points[0], 0);
+        kap_batch_clear(kap_node_groups(n), message);
+    }
+    s->is_releasing = false;
 }
 
 static bool explain_level(struct kap_node *n, const void *state, const struct kap_explanation *q,
@@ -339,7 +357,8 @@ const struct kap_node_run alert_run = {
     .delete_group = alert_delete_group,
     .has_open_alert = alert_has_open,
     .hash_event_id = alert_hash_event_id,
-    .replace_group = alert_replace_group,
+    .settle_succession = alert_settle_succession,
+    .note_silence = alert_note_silence,
     .adopt_alerts = alert_adopt_alerts,
     .point = on_point,
     .rows = on_rows,

@@ -13,6 +13,8 @@
  * ID and whose latest event has the present level. It is also used for the node-wide data unless they include a
  * warm-up. */
 #define PLAIN_VERSION 1
+/* The data of a group with a held message: that message and its level, followed by the usual data. */
+#define HELD_VERSION 3
 
 /* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
 static void save_state(struct kap_snap *w, const struct state *s, const struct group *g)
@@ -57,6 +59,12 @@ static void save_other(void *ctx, const struct group *state)
 /* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. */
 static void save_group(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
+    const struct held_message *held = alert_find_held(s, kg);
+    if (held) {
+        struct kap_snap prefix = kap_snap_writer(out, HELD_VERSION);
+        kap_snap_batch(&prefix, &held->batch);
+        kap_snap_byte(&prefix, (uint8_t)held->level);
+    }
     if (g->kind == ALWAYS_OK && !g->has_other_ids)
         return;
     const enum kap_level level = alert_current_level(g);
@@ -136,11 +144,31 @@ static enum kap_status load_others(struct kap_node *n, struct state *s, struct g
     return KAP_OK;
 }
 
+static void load_held(struct kap_node *n, struct state *s, const struct kap_group *kg, struct kap_snap *r)
+{
+    struct kap_batch batch;
+    if (!kap_snap_get_batch(r, kap_node_groups(n), &batch))
+        return;
+    struct held_message *held = KAP_NEW(struct held_message);
+    *held = (struct held_message){ batch, (enum kap_level)(kap_snap_get_byte(r) & 3U) };
+    r->bad |= batch.begin.group != kg || batch.n == 0 || batch.points[0]->group != kg;
+    kap_group_unref(kap_node_groups(n), batch.begin.group);
+    alert_set_held(n, s, kg, held);
+    if (r->bad)
+        alert_set_held(n, s, kg, NULL);
+}
+
 static enum kap_status load_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                   struct kap_str data, struct kap_error *err)
 {
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, SNAPSHOT_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, HELD_VERSION, err));
+    if (r.version == HELD_VERSION) {
+        load_held(n, s, kg, &r);
+        if (r.bad || r.in.n == 0)
+            return kap_snap_end(&r, err);
+        KAP_TRY(kap_snap_reader_since(&r, r.in, PLAIN_VERSION, SNAPSHOT_VERSION, err));
+    }
     KAP_TRY(load_state(n, s, g, &r, err));
     if (r.version != PLAIN_VERSION && kap_snap_get_byte(&r))
         KAP_TRY(load_others(n, s, g, kg, &r, err));

@@ -8,7 +8,7 @@
 #include "alerts/state/lifecycle/succession.h"
 #include "base/memory/mem.h"
 #include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_tracker.h"
 #include "stream/nodes/deadman/stats_edits.h"
 
 /* Asks the alert table to assign the alerts of `former` to the group. An empty `id` stands for all event IDs. */
@@ -42,46 +42,132 @@ uint64_t alert_hash_event_id(struct kap_node *n, void *state, struct kap_group *
     return hash ? hash : kap_str_hash(kap_group_id(kg));
 }
 
-/* --- A host that changes a tag --- */
+/* --- A series that changes a tag (stream/runtime/group_succession.c) --- */
 
-bool alert_is_withheld(const struct kap_node *n, const struct group *g, const struct kap_group *kg,
-                       enum kap_level level)
+struct held_message *alert_find_held(const struct state *s, const struct kap_group *kg)
 {
-    const struct kap_group *predecessor = kap_host_tracker_get_predecessor(n->instance, kg);
-    const struct group *former = predecessor ? kap_node_find_state(n, predecessor) : NULL;
-    return (former && g->event_level == KAP_LEVEL_OK && level <= former->event_level) ||
-           kap_lifecycle_is_retired(n->instance, kg);
+    return s->held ? kap_map_get(s->held, kap_group_id(kg)) : NULL;
 }
 
-/* Alerts that cannot be taken over, because one of the groups has another event ID, end with the former group. */
-void alert_replace_group(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor)
+void alert_set_held(struct kap_node *n, struct state *s, const struct kap_group *kg, struct held_message *message)
+{
+    if (!s->held && !message)
+        return;
+    if (!s->held)
+        s->held = kap_map_new();
+    KAP_AUTO_FREE struct held_message *old = message ? kap_map_put(s->held, kap_group_id(kg), message)
+                                                     : kap_map_del(s->held, kap_group_id(kg));
+    if (old)
+        kap_batch_clear(kap_node_groups(n), &old->batch);
+    if (kap_map_len(s->held) == 0)
+        kap_map_free(KAP_STEAL(s->held));
+}
+
+void alert_release_held(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg)
+{
+    struct held_message *held = alert_find_held(s, kg);
+    if (!held)
+        return;
+    kap_node_prepare_change(n, kg);
+    struct kap_batch message = held->batch;
+    held->batch = (struct kap_batch){ 0 };
+    alert_set_held(n, s, kg, NULL);
+    alert_evaluate_held(n, s, g, &message);
+}
+
+/* Returns the state of the group if it has one open alert that a successor could take over, and NULL otherwise. */
+static struct group *find_movable_alert(struct kap_node *n, struct state *s, struct kap_group *kg)
+{
+    struct group *g = kg ? kap_node_find_state(n, kg) : NULL;
+    if (!g || g->has_other_ids || !alert_has_open(s, g, kg) ||
+        (s->adopted_ids && kap_map_get(s->adopted_ids, kap_group_id(kg))))
+        return NULL;
+    return alert_has_ended_in_topic(n, s, g, kg) ? NULL : g;
+}
+
+/* Returns whether the open alert has the event ID with this hash. A snapshot omits an ID that depends on no tags. */
+static bool has_event_id(const struct group *g, uint64_t hash)
+{
+    return !g->alerted->id || !hash || g->alerted->id == hash;
+}
+
+/* Without stateChangesOnly() each bad message is an event anyway, so only a recovery waits. */
+static bool should_hold(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_subject *sub,
+                        enum kap_level level)
+{
+    if (g->event_level != KAP_LEVEL_OK || g->has_other_ids || (level != KAP_LEVEL_OK && !s->changes_only))
+        return false;
+    const struct group *former = find_movable_alert(n, s, kap_succession_get_predecessor(n->instance, sub->group));
+    struct kap_str id;
+    return former && level <= former->event_level && alert_event_id(n, s, sub, &id) &&
+           has_event_id(former, kap_str_hash(id));
+}
+
+bool alert_hold_message(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                        const struct kap_point *p, enum kap_level level)
+{
+    if (s->is_releasing || !(n->instance->tracker || s->held))
+        return false;
+    const struct held_message *earlier = alert_find_held(s, sub->group);
+    if (earlier && earlier->level == level && should_hold(n, s, g, sub, level))
+        return true;
+    if (earlier) { /* Only one message waits, so any other result ends the wait. It may have another event ID. */
+        alert_release_held(n, s, g, sub->group);
+        (void)alert_select_id(n, s, g, sub, p ? p->time_ns : s->batch.begin.time_ns);
+    }
+    if (!should_hold(n, s, g, sub, level))
+        return false;
+    struct held_message *held = KAP_NEW(struct held_message);
+    held->level = level;
+    held->batch.begin = p ? (struct kap_batch_begin){ p->time_ns, p->name, p->group, 1 } : s->batch.begin;
+    for (size_t i = 0; i < (p ? 1 : s->batch.n); i++)
+        kap_batch_add(&held->batch, p ? p : s->batch.points[i]);
+    alert_set_held(n, s, sub->group, held);
+    kap_lifecycle_schedule_check_in(n->instance, KAP_MINUTE);
+    return true;
+}
+
+/* Moves the open alert of `former` to a successor that has shown the same event ID, in a held message or in an event.
+ */
+static void move_alert(struct kap_node *n, struct state *s, struct kap_group *former, struct kap_group *successor)
+{
+    struct group *from = find_movable_alert(n, s, former), *to = kap_node_find_state(n, successor);
+    const bool is_open = alert_has_open(s, to, successor);
+    if (!from || to->has_other_ids || (is_open ? !has_event_id(from, to->alerted->id) : !alert_find_held(s, successor)))
+        return;
+    kap_node_prepare_change(n, former);
+    kap_node_prepare_change(n, successor);
+    send_takeover(n, s, successor, KAP_STR(""),
+                  (struct kap_former_group){ kap_node_task(n), kap_group_id(former), from->alerted->last_ns });
+    alert_forget_latest(s, from, former);
+    if (!is_open) {
+        alert_state_close(n, s, to);
+        *to = *from;
+        *from = (struct group){ 0 };
+        /* The topic may still have an older event of the successor, so the state must not be compared with it. */
+        to->is_restored = false;
+        to->alerted->is_inherited = to->alerted->is_adopted = true;
+        to->alerted->silent_since_s = 0;
+    }
+    kap_node_forget_group(n, former);
+}
+
+void alert_settle_succession(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor)
 {
     struct state *s = state;
-    if (!kap_node_has_group(n, former))
-        return;
-    struct group *from = kap_node_group_state(n, former);
-    const int64_t last_ns = alert_find_last_open(s, from, former);
-    if (last_ns == INT64_MIN || from->has_other_ids || alert_has_ended_in_topic(n, s, from, former) ||
-        (s->adopted_ids && kap_map_get(s->adopted_ids, kap_group_id(former))))
-        return;
-    struct group *to = kap_node_group_state(n, successor);
-    if (to->has_other_ids || (to->id && from->id && to->id != from->id))
-        return;
-    send_takeover(n, s, successor, KAP_STR(""),
-                  (struct kap_former_group){ kap_node_task(n), kap_group_id(former), last_ns });
-    if (to->event_level != KAP_LEVEL_OK)
-        return;
-    alert_state_close(n, s, to);
-    alert_forget_latest(s, from, former);
-    *to = *from;
-    *from = (struct group){ 0 };
-    to->alerted->is_inherited = to->alerted->is_adopted = true;
+    if (!s->compiled)
+        alert_compile(n, s);
+    if (former && kap_node_has_group(n, former)) {
+        alert_release_held(n, s, kap_node_find_state(n, former), former);
+        move_alert(n, s, former, successor);
+    }
+    alert_release_held(n, s, kap_node_find_state(n, successor), successor);
 }
 
 /* --- Alerts of earlier runs --- */
 
 /* The context in which a node is offered the alerts of earlier runs. */
-struct heir {
+struct adoption {
     struct kap_node *node;
     /* For an edited script, the new group and its state. */
     const struct kap_group *group;
@@ -101,7 +187,7 @@ static bool claim_alert(struct state *s, const struct kap_event *ev)
 
 static void inherit_if_same_series(void *ctx, const struct kap_event *ev)
 {
-    const struct heir *h = ctx;
+    const struct adoption *h = ctx;
     struct state *s = h->node->state;
     const struct kap_tags *tags = h->group->tags;
     for (uint32_t i = 0; i < tags->n; i++) {
@@ -123,7 +209,7 @@ void alert_inherit_regrouped(struct kap_node *n, struct state *s, struct group *
         return;
     const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, id);
     sv->alert_each_inheritable(sv->ctx, &who, inherit_if_same_series,
-                               &(struct heir){ .node = n, .group = kg, .state = g });
+                               &(struct adoption){ .node = n, .group = kg, .state = g });
 }
 
 /* Returns a reference to the group of a deadman's event, whose tags are exactly those of its group. */
@@ -141,7 +227,7 @@ static struct kap_group *get_event_group(struct kap_node *n, const struct kap_ev
 
 /* Continues the alert in this group. An event ID with the task's former name is kept until the recovery, as services
  * such as PagerDuty know the alert by it. */
-static void adopt_into_group(const struct heir *h, struct kap_group *kg, const struct kap_event *ev)
+static void adopt_into_group(const struct adoption *h, struct kap_group *kg, const struct kap_event *ev)
 {
     struct kap_node *n = h->node;
     struct state *s = n->state;
@@ -167,7 +253,7 @@ static void adopt_into_group(const struct heir *h, struct kap_group *kg, const s
 
 static void adopt_alert(void *ctx, const struct kap_event *ev)
 {
-    const struct heir *h = ctx;
+    const struct adoption *h = ctx;
     if (ev->tags->n == 0 || !claim_alert(h->node->state, ev))
         return;
     struct kap_group *kg = get_event_group(h->node, ev);
@@ -183,5 +269,5 @@ void alert_adopt_alerts(struct kap_node *n, void *state, struct kap_node *stats)
     if (!s->compiled)
         alert_compile(n, s);
     const struct kap_alert_lookup who = alert_make_lookup(n, s, NULL, KAP_STR(""));
-    sv->alert_each_inheritable(sv->ctx, &who, adopt_alert, &(struct heir){ .node = n, .stats = stats });
+    sv->alert_each_inheritable(sv->ctx, &who, adopt_alert, &(struct adoption){ .node = n, .stats = stats });
 }

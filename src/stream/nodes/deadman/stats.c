@@ -8,7 +8,7 @@
 #include "stream/runtime/util.h"
 #include "stream/nodes/deadman/stats_edits.h"
 #include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_tracker.h"
 
 struct config {
     int64_t interval_ns;
@@ -135,8 +135,7 @@ static void delete_placeholder(struct kap_node *n)
 /* Returns whether the group is about to be retired or replaced, so that a deadman must not report its silence. */
 static bool is_leaving(const struct kap_node *n, const struct state *s, const struct kap_group *g)
 {
-    return s->serves_only_alerts &&
-           (kap_host_tracker_has_successor(n->instance, g) || kap_lifecycle_is_retired(n->instance, g));
+    return s->serves_only_alerts && (kap_succession_has_moved_watch(n, g) || kap_lifecycle_is_retired(n->instance, g));
 }
 
 /* Handles a tick: reports the count of each group, or the placeholder if there is no group. */
@@ -202,6 +201,9 @@ static bool prepare_save(struct kap_node *n, void *state)
 /* Snapshot versions, which have the same contents. The second says that the latest report was that of the placeholder,
  * and the third that the last group was retired. */
 enum { VERSION = 2, PLACEHOLDER_VERSION = 3, VACANT_VERSION = 4 };
+/* Is saved in place of the status CURRENT for a group that is being replaced. An edit may end its succession, and must
+ * not leave it behind as a dead host. Release 0.5.0 reads the number as CURRENT. */
+enum { SAVED_AS_REPLACED = KAP_STATS_EXCLUDED + 1 };
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
@@ -211,7 +213,8 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     struct kap_snap w = kap_snap_writer(out, kg ? VERSION : node_version);
     if (kg) {
         kap_snap_i64(&w, g->points);
-        kap_snap_byte(&w, (uint8_t)g->status);
+        const bool is_replaced = g->status == KAP_STATS_CURRENT && kap_succession_has_moved_watch(n, kg);
+        kap_snap_byte(&w, is_replaced ? SAVED_AS_REPLACED : (uint8_t)g->status);
     } else {
         kap_snap_i64(&w, kap_node_now(n));
         kap_snap_u64(&w, s->ticks);
@@ -262,6 +265,8 @@ static enum kap_status load_snapshot(struct kap_node *n, void *state, void *gs, 
     const bool was_silent = s->saved_ns > silent_since_ns && s->saved_ns - silent_since_ns >= kap_stats_interval(n->gn);
     g->status = kap_stats_classify_group(n, kg, has_status ? (enum kap_stats_status)saved : KAP_STATS_CURRENT,
                                          was_silent);
+    if (saved == SAVED_AS_REPLACED && g->status == KAP_STATS_FORMER)
+        g->status = KAP_STATS_DOUBTFUL;
     return kap_snap_end(&r, err);
 }
 

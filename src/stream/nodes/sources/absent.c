@@ -5,7 +5,8 @@
 
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_tracker.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/query.h"
@@ -263,7 +264,10 @@ static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
     uint32_t at = 0;
     if (!kap_node_next_group(n, &at, &g, NULL))
         add_only_series(n, s);
+    const uint32_t arrival_s = n->instance->arrival_s;
     for (at = 0; kap_node_next_group(n, &at, &g, NULL);) {
+        /* A substitute counts as data, but must not bring a retired group back. */
+        n->instance->arrival_s = kap_lifecycle_is_retired(n->instance, g) ? 0 : arrival_s;
         struct series *series = kap_node_group_state(n, g);
         if (series->is_in_response) {
             series->is_in_response = false;
@@ -273,8 +277,10 @@ static void on_end_response(struct kap_node *n, void *state, int64_t stop_ns)
             series->absent_since_ns = stop_ns;
         series->is_absent = true;
         /* A host that has changed a tag is not absent, and a substitute would keep its former group alive. */
-        if (!kap_host_tracker_has_successor(n->instance, g) || !kap_serves_only_alerts(n->gn))
+        if (!kap_succession_has_moved_watch(n, g)) {
             emit_substitute(n, s, series, g, &times);
+            kap_tracker_note_substitute(n->instance, g);
+        }
         if (g->tags->n && (uint64_t)stop_ns - (uint64_t)series->absent_since_ns >= FORGET_NS)
             kap_node_forget_group(n, g);
     }

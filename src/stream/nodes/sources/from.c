@@ -11,7 +11,7 @@
 #include "stream/nodes/sources/lateness.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
-#include "stream/runtime/host_tracker.h"
+#include "stream/runtime/group_tracker.h"
 
 /* Node-wide state. */
 struct state {
@@ -147,12 +147,12 @@ static struct kap_group *find_group(struct kap_node *n, struct state *s, const s
     return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
 }
 
-/* Reports a point whose condition has failed to the host tracker, so that its group does not count as vanished. */
+/* Reports a point whose condition has failed to the group tracker, so that its group does not count as silent. */
 static void note_failed_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     struct kap_group *g = find_group(n, s, p);
-    if (kap_node_has_group(n->instance->host_tracker, g))
-        kap_host_tracker_note(n, g, p->time_ns);
+    if (kap_node_has_group(n->instance->tracker, g))
+        kap_tracker_note(n, g, p->time_ns);
     kap_group_unref(kap_node_groups(n), g);
 }
 
@@ -545,7 +545,7 @@ static const struct kap_prop props[] = {
       .set = set_rare,
       .doc = "Says that points arrive only now and then, as those of errors do. If all from nodes of a task have it, "
              "the server does not report the problems NoData and DataStopped for that task. If any has it, [task] "
-             "follow-hosts ends no alert of the task for lack of data." },
+             "follow-hosts moves no alert of the task to another group, and end-vanished-alerts ends none." },
     { 0 },
 };
 

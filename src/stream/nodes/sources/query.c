@@ -257,7 +257,14 @@ static int64_t get_span_ns(const struct kap_graph_node *node)
     return ((const struct kap_query *)node->config)->period_ns;
 }
 
+static struct kap_query_range get_range(const struct kap_graph_node *node)
+{
+    const struct kap_query *q = node->config;
+    return (struct kap_query_range){ q->period_ns, q->offset_ns, .has_point_times = q->ntimes == 0 };
+}
+
 static const struct kap_node_run run = {
+    .query_range = get_range,
     .open = open_query,
     .interval_ns = get_interval_ns,
     .span_ns = get_span_ns,

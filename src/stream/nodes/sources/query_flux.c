@@ -2,6 +2,8 @@
  * queries themselves are run by inputs/batch. */
 #include "stream/nodes/sources/query_flux.h"
 
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/query.h"
 
@@ -61,7 +63,16 @@ static int64_t get_interval_ns(const struct kap_graph_node *node)
     return q->cron.n ? INT64_MAX : q->every_ns;
 }
 
+/* Without period(), the range is in the text of the query, and is taken to be five minutes or two intervals. */
+static struct kap_query_range get_range(const struct kap_graph_node *node)
+{
+    const struct kap_query_flux *q = node->config;
+    const int64_t assumed_ns = KAP_MAX(5 * KAP_MINUTE, 2 * KAP_MIN(q->every_ns, INT64_MAX / 2));
+    return (struct kap_query_range){ q->period_ns ? q->period_ns : assumed_ns, q->offset_ns, false };
+}
+
 static const struct kap_node_run run = {
+    .query_range = get_range,
     .open = open_query,
     .interval_ns = get_interval_ns,
     .variant = kap_absent_variant,

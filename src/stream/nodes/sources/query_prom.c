@@ -96,7 +96,14 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
+/* By default, Prometheus returns a series for five minutes after its last sample. */
+static struct kap_query_range get_range(const struct kap_graph_node *node)
+{
+    return (struct kap_query_range){ 5 * KAP_MINUTE, kap_query_prom_get_offset(node), false };
+}
+
 static const struct kap_node_run run = {
+    .query_range = get_range,
     .interval_ns = kap_query_prom_get_interval,
     .variant = kap_absent_variant,
     .load = kap_absent_skip_state,

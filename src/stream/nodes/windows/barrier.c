@@ -138,8 +138,8 @@ static void emit_due_barrier(struct kap_node *n, struct group *g)
     if (c->delete_group) {
         kap_emit_delete_group(n, kg);
         kap_node_forget_group(n, kg);
-        if (n->instance->host_tracker)
-            kap_node_forget_group(n->instance->host_tracker, kg);
+        if (n->instance->tracker)
+            kap_node_forget_group(n->instance->tracker, kg);
     }
     kap_group_unref(kap_node_groups(n), kg);
 }

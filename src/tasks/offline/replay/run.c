@@ -186,7 +186,7 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
 
 /* set_services() wraps each service separately, because a plain copy would be called with the wrong `ctx`. When struct
  * kap_services gets a new member, decide there what a replay needs, and then update this count. */
-_Static_assert(sizeof(struct kap_services) == 42 * sizeof(void *), "name the new service in set_services()");
+_Static_assert(sizeof(struct kap_services) == 43 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
@@ -203,7 +203,7 @@ static void set_services(struct run *r)
         .alert_restore = alert_restore,
         .alert_collect = alert_collect,
         .alert_is_inhibited = alert_is_inhibited,
-        /* A replay must not end or take over the alerts of the live task, and knows no retirements. */
+        /* A replay must not end, mark or take over the alerts of the live task, and knows no retirements. */
         .alert_globals = alert_globals,
         .alert_open = alert_open,
         .alert_close = alert_close,

@@ -1,16 +1,11 @@
 /* The life cycle of groups: a task with an alert table, on a simulated clock. Each test runs again with a snapshot and a new instance after every report, which must change nothing. */
-#include "stream/nodes/script.h"
+#include "stream/nodes/lifecycle_world.h"
 
-#include "alerts/state/lifecycle/retirements.h"
-#include "alerts/state/lifecycle/succession.h"
-#include "alerts/state/topics/topics.h"
+#include "alerts/state/listing/list.h"
+#include "stream/runtime/backfill_run.h"
 #include "stream/runtime/failing_hosts.h"
 
-#define START_NS (INT64_C(1800000000) * KAP_S) /* 2027-01-15T08:00:00Z */
-#define FROM(by) "stream|from().measurement('m').groupBy(" by ")"
-#define TAIL(id) ".id('" id "').message('-').stateChangesOnly().topic('ops')"
 #define DEADMAN "|deadman(0.0, 2m)" TAIL("{{ .Tags.host }}")
-#define LIMIT "|alert().crit(lambda: \"v\" > 90)"
 #define DISK FROM("'team', 'host', 'path'") LIMIT TAIL("{{ .Tags.host }}{{ index .Tags \"path\" }}")
 #define ROOT "m,host=a,path=/ v=1\n"
 #define FULL "m,host=a,path=/mnt v=99\n"
@@ -18,104 +13,6 @@
 #define HOST_B "m,host=b,team=db,env=test v=1\n"
 
 static bool restarts_often;
-
-static struct world {
-    struct kap_runner *runner;
-    struct kap_services services;
-    struct kap_topics *topics;
-    const char *script;
-    char run[24];
-    struct kap_buf events;
-} w;
-
-static int64_t read_clock(void *ctx)
-{
-    return w.runner ? kap_runner_now(w.runner) : START_NS;
-}
-
-static void collect(void *ctx, struct kap_event *ev)
-{
-    struct kap_decision decision = { 0 };
-    kap_buf_addf(&w.events, "%s %.*s;", kap_level_name(ev->level), KAP_STR_ARG(ev->is_forced ? ev->message : ev->id));
-    kap_topics_apply(w.topics, ev, read_clock(NULL), &decision);
-    kap_decision_done(&decision);
-}
-
-static bool restore(void *ctx, const struct kap_alert_lookup *who, struct kap_event_state *ret)
-{
-    bool continues;
-    return kap_topics_restore_group(w.topics, who, ret, &continues);
-}
-
-static void execute(void *ctx, struct kap_str command)
-{
-    kap_topics_execute(w.topics, command);
-}
-
-static void end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
-{
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    if (last_ns == INT64_MIN)
-        last_ns = kap_topics_get_earlier_run_time(w.topics, who);
-    kap_command_end_group(who, last_ns, reason, &command);
-    execute(ctx, kap_buf_str(&command));
-}
-
-static void each_inheritable(void *ctx, const struct kap_alert_lookup *who,
-                             void (*fn)(void *arg, const struct kap_event *ev), void *arg)
-{
-    kap_topics_each_inheritable(w.topics, who, fn, arg);
-}
-
-/* Starts the script with the state of the running one. */
-static void define(const char *script)
-{
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    const int64_t now_ns = read_clock(NULL);
-    const bool is_changed = script != w.script;
-    if (w.runner)
-        kap_runner_save(w.runner, &state);
-    kap_runner_free(KAP_STEAL(w.runner));
-    if (is_changed)
-        snprintf(w.run, sizeof w.run, "%lld", (long long)now_ns);
-    w.script = script;
-    struct kap_runner *compiled = script_rig(script);
-    const struct kap_runner_options options = { .services = &w.services, .now_ns = now_ns, .run = kap_str(w.run) };
-    assert_int_equal(kap_runner_new(kap_runner_instance(compiled)->graph, &options, &w.runner, NULL), KAP_OK);
-    kap_runner_free(compiled);
-    if (state.n)
-        assert_int_equal(kap_instance_load(kap_runner_instance(w.runner), kap_buf_str(&state), is_changed, NULL),
-                         KAP_OK);
-}
-
-static void free_world(void)
-{
-    kap_runner_free(KAP_STEAL(w.runner));
-    if (w.topics)
-        kap_topics_free(w.topics);
-    kap_retirements_free(w.services.retirements);
-    kap_buf_done(&w.events);
-    w = (struct world){ 0 };
-}
-
-static void begin_with(const char *script, bool follow_hosts, int64_t forget_ns)
-{
-    static const struct kap_clock clock = { read_clock, read_clock, NULL };
-    free_world();
-    script_registry.defaults = (struct kap_node_defaults){ .keep_level_on_error = true,
-                                                           .follow_hosts = follow_hosts,
-                                                           .forget_groups_ns = forget_ns };
-    w.topics = kap_topics_new(&(struct kap_topics_options){ .clock = &clock, .driver.raise = collect });
-    w.services = kap_services_none;
-    w.services.alert_collect = collect;
-    w.services.alert_restore = restore;
-    w.services.alert_command = execute;
-    w.services.alert_end_group = end_group;
-    w.services.alert_each_inheritable = each_inheritable;
-    w.services.alert_end_count = kap_topics_get_end_counter(w.topics);
-    w.services.retirements = kap_retirements_new();
-    define(script);
-}
 
 static void begin(const char *script)
 {
@@ -136,17 +33,13 @@ static const char *report(const char *lines, int minutes)
 }
 #define EXPECT(lines, minutes, events) assert_string_equal(report(lines, minutes), events)
 
-static enum kap_level get_level(const char *id)
-{
-    return kap_topics_get_row_level(w.topics, (struct kap_row_name){ KAP_STR("ops"), kap_str(id) });
-}
-
 static void retire(const char *host, int64_t for_ns)
 {
     struct kap_retirement *r = KAP_NEW(struct kap_retirement);
     *r = (struct kap_retirement){ kap_tags_new(&(struct kap_tag){ kap_sym_c("host"), kap_str(host) }, 1),
                                   kap_sym_empty,
-                                  { read_clock(NULL), read_clock(NULL) + for_ns, kap_sym_c("ann") } };
+                                  { read_clock(NULL), read_clock(NULL) + for_ns, kap_sym_c("ann"),
+                                    .covers_old_rows = true } };
     kap_retirements_set(w.services.retirements, kap_str(host), r);
     define(w.script);
 }
@@ -212,8 +105,8 @@ TEST(a_host_that_changes_its_team_is_not_dead)
         EXPECT(HOST_A, 9, "");
         EXPECT("m,host=a,team=ci v=1", minutes, "");
         EXPECT("", 6, "CRITICAL a;");
-        EXPECT("m,host=a,team=ops v=1", 9, "OK a;");
-        assert_int_equal(get_level("a"), KAP_LEVEL_OK);
+        EXPECT("m,host=a,team=ops v=1", 9, ""); /* A group that begins after the death may be anything. */
+        assert_int_equal(get_level("a"), KAP_LEVEL_CRITICAL);
     }
 }
 
@@ -257,27 +150,28 @@ TEST(groups_with_one_id_may_report_side_by_side)
 
 TEST(a_volume_vanishes_while_its_host_reports)
 {
-    begin(DISK);
+    begin_with(DISK, ENDS_VANISHED, 0);
     EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
     EXPECT(ROOT, 59, "");
     EXPECT(ROOT, 4, "OK a/mnt: no data since 2027-01-15T08:02:00Z;");
     EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
-    EXPECT(ROOT, 63, "OK a/mnt: no data since 2027-01-15T09:06:00Z;");
+    EXPECT(ROOT, 640, ""); /* The volume has shown that it may return after an hour. */
+    EXPECT(ROOT, 130, "OK a/mnt: no data since 2027-01-15T09:06:00Z;");
 }
 
 TEST(nothing_vanishes_in_an_outage_of_the_host_or_for_a_wrong_clock)
 {
-    begin(DISK);
+    begin_with(DISK, ENDS_VANISHED, 0);
     EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
     EXPECT(HOST_B, 200, "");
-    EXPECT(ROOT FULL, 3, "");
+    EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
     EXPECT("m,host=a,path=/ v=1 9000000000000000000", 1, "");
     EXPECT(ROOT FULL, 3, "");
 }
 
 TEST(a_volume_vanishes_after_its_limit_was_edited)
 {
-    begin(FROM("'host', 'path'") LIMIT TAIL("{{ .Tags.path }}"));
+    begin_with(FROM("'host', 'path'") LIMIT TAIL("{{ .Tags.path }}"), ENDS_VANISHED, 0);
     EXPECT(ROOT FULL, 3, "CRITICAL /mnt;");
     define(FROM("'host', 'path'") "|alert().crit(lambda: \"v\" > 80)" TAIL("{{ .Tags.path }}"));
     EXPECT(ROOT, 65, "OK /mnt: no data since 2027-01-15T08:02:00Z;");
@@ -285,7 +179,7 @@ TEST(a_volume_vanishes_after_its_limit_was_edited)
 
 TEST(a_slow_group_gets_ten_intervals)
 {
-    begin(DISK);
+    begin_with(DISK, ENDS_VANISHED, 0);
     EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
     EXPECT(ROOT, 19, "");
     EXPECT(ROOT FULL, 1, "");
@@ -306,7 +200,7 @@ TEST(groups_that_do_not_vanish)
         { FROM("'host', 'path'") ".where(lambda: \"v\" > 0)" LIMIT TAIL("x"), ROOT "m,host=a,path=/mnt u=1", true },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
-        begin_with(cases[i].script, cases[i].follow_hosts, 0);
+        begin_with(cases[i].script, cases[i].follow_hosts ? ENDS_VANISHED : PLAIN, 0);
         (void)report(ROOT FULL, 3);
         (void)report(cases[i].later, 90);
         assert_int_equal(get_level("x"), KAP_LEVEL_CRITICAL);
@@ -349,6 +243,345 @@ TEST(a_silent_host_is_forgotten_in_time)
     EXPECT(FULL, 5, "CRITICAL a/mnt;");
     EXPECT("", 78, "");
     EXPECT("", 12, "OK a/mnt: its group was deleted;");
+}
+
+/* Returns the minute since which the alert is listed without data, or -1 if it has data. */
+static int64_t get_no_data_minute(const char *id)
+{
+    struct kap_listing *listing = kap_listing_new(w.topics);
+    const int64_t since_ns = kap_listing_find(listing, KAP_STR("ops"), kap_str(id))->no_data_ns;
+    kap_listing_free(listing);
+    return since_ns ? (since_ns - START_NS) / KAP_MINUTE : -1;
+}
+
+static void acknowledge(const char *id)
+{
+    struct kap_listing *listing = kap_listing_new(w.topics);
+    json_auto_t *json = json_pack("{s:s, s:s, s:s, s:s, s:[]}", "id", "ack", "kind", "on-it", "until", "ok", "author",
+                                  "ann", "alerts");
+    struct kap_silence silence;
+    kap_listed_alert_add_to_silence(kap_listing_find(listing, KAP_STR("ops"), kap_str(id)),
+                                    (struct kap_silence_alert){ 0 }, json_object_get(json, "alerts"));
+    kap_listing_free(listing);
+    assert_int_equal(kap_silence_read(json, read_clock(NULL), &silence, NULL), KAP_OK);
+    kap_silences_put(w.silences, &silence);
+}
+
+static void ignore_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+}
+
+static bool is_acknowledged(const char *id)
+{
+    struct kap_alert_timestamps timestamps;
+    assert_true(kap_topics_get_timestamps(w.topics, (struct kap_row_name){ KAP_STR("ops"), kap_str(id) }, &timestamps));
+    return kap_silences_find_ack(w.silences, KAP_STR("ops"), kap_str(id), &timestamps, read_clock(NULL), ignore_ack,
+                                 NULL);
+}
+
+static void wait_minutes(int64_t minutes)
+{
+    kap_runner_advance(w.runner, read_clock(NULL) + minutes * KAP_MINUTE);
+}
+
+TEST(a_silent_alert_stays_open_and_notifies_again_when_it_returns)
+{
+    static const char *const scripts[] = {
+        FROM("'host', 'path'") LIMIT TAIL("x"),
+        FROM("'path'") LIMIT TAIL("x"),
+        FROM("*") "|window().period(2m).every(1m)" LIMIT TAIL("x"),
+        FROM("*") "|delete().tag('host')" LIMIT TAIL("x"),
+    };
+    for (size_t i = 0; i < 2 * KAP_COUNT(scripts); i++) {
+        begin(scripts[i / 2]);
+        EXPECT(ROOT FULL, 3, "CRITICAL x;");
+        acknowledge("x");
+        assert_int_equal(get_no_data_minute("x"), -1);
+        EXPECT(ROOT, 90, "");
+        wait_minutes(INT64_C(30) * 1440);
+        assert_int_equal(get_no_data_minute("x"), 2);
+        assert_true(is_acknowledged("x"));
+        EXPECT(i % 2 ? FULL : "m,host=a,path=/mnt v=1", 5, i % 2 ? "CRITICAL x;" : "OK x;");
+        assert_int_equal(get_no_data_minute("x"), -1);
+        if (i % 2)
+            assert_false(is_acknowledged("x"));
+    }
+}
+
+TEST(an_alert_has_no_data_after_its_limit_was_edited)
+{
+    begin(FROM("'path'") LIMIT TAIL("x"));
+    EXPECT(FULL, 3, "CRITICAL x;");
+    define(FROM("'path'") "|alert().crit(lambda: \"v\" > 80)" TAIL("x"));
+    EXPECT(ROOT, 6, "");
+    assert_int_equal(get_no_data_minute("x"), 2);
+    EXPECT(FULL, 3, "CRITICAL x;");
+}
+
+TEST(data_that_a_node_drops_are_data)
+{
+    begin(FROM("'path'") "|changeDetect('v')" LIMIT TAIL("x"));
+    EXPECT(FULL, 90, "CRITICAL x;");
+    EXPECT("", 9, "");
+    assert_int_equal(get_no_data_minute("x"), 89);
+    EXPECT(FULL, 1, "");
+    assert_int_equal(get_no_data_minute("x"), -1);
+}
+
+TEST(a_pause_of_the_server_ends_no_acknowledgement)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    begin(DISK);
+    EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
+    kap_runner_save(w.runner, &state);
+    struct kap_runner *stopped = w.runner;
+    const struct kap_runner_options options = { .services = &w.services,
+                                                .now_ns = START_NS + KAP_HOUR,
+                                                .run = kap_str(w.run) };
+    assert_int_equal(kap_runner_new(kap_runner_instance(stopped)->graph, &options, &w.runner, NULL), KAP_OK);
+    kap_runner_free(stopped);
+    assert_int_equal(kap_instance_load(kap_runner_instance(w.runner), kap_buf_str(&state), false, NULL), KAP_OK);
+    wait_minutes(2);
+    EXPECT(ROOT FULL, 9, "");
+}
+
+TEST(an_acknowledgement_of_silent_series_covers_no_new_failure)
+{
+    for (int minutes = 1; minutes < 9; minutes++)
+        for (int goes_on = 0; goes_on < 2; goes_on++) {
+            begin(FROM("'host', 'path'") LIMIT TAIL("x"));
+            EXPECT(ROOT FULL, 3, "CRITICAL x;");
+            acknowledge("x");
+            EXPECT(goes_on ? ROOT FULL : ROOT, minutes, "");
+            EXPECT(goes_on ? FULL "m,host=a,path=/ v=99" : "m,host=a,path=/ v=99", 6, "CRITICAL x;");
+            assert_int_equal(is_acknowledged("x"), goes_on);
+        }
+    begin(FROM("'host', 'path'") DEADMAN);
+    EXPECT(ROOT FULL, 5, "");
+    EXPECT(ROOT, 9, "CRITICAL a;");
+    acknowledge("a");
+    assert_int_equal(get_no_data_minute("a"), -1);
+    EXPECT("", 5, "CRITICAL a;");
+    assert_false(is_acknowledged("a"));
+}
+
+TEST(a_failed_nightly_job_neither_vanishes_nor_lacks_data_after_its_retries)
+{
+    begin_with(DISK, ENDS_VANISHED, 0);
+    EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
+    EXPECT(ROOT, 1440, "");
+    EXPECT(ROOT FULL, 5, "CRITICAL a/mnt;");
+    EXPECT(ROOT, 200, "");
+    assert_int_equal(get_no_data_minute("a/mnt"), -1);
+}
+
+TEST(a_vanished_group_keeps_its_state)
+{
+    begin_with(FROM("*") "|difference('v').as('v')" LIMIT TAIL("x"), ENDS_VANISHED, 0);
+    EXPECT(ROOT "m,host=a,path=/mnt v=1", 3, "");
+    EXPECT(ROOT, 120, "");
+    EXPECT(FULL, 1, "CRITICAL x;");
+}
+
+TEST(series_with_wrong_or_jumping_clocks_are_not_silent)
+{
+    begin_with(DISK, ENDS_VANISHED, 0);
+    for (int minute = 0; minute < 120; minute++) {
+        const long long now_ns = read_clock(NULL), behind_ns = minute < 90 ? 5 * KAP_HOUR : 0;
+        KAP_AUTO_FREE char *lines = kap_asprintf(ROOT "m,host=a,path=/fast v=1 %lld\nm,host=a,path=/mnt v=99 %lld",
+                                                 now_ns + 3 * KAP_MINUTE, now_ns - behind_ns);
+        EXPECT(lines, 1, minute ? "" : "CRITICAL a/mnt;");
+    }
+}
+
+TEST(a_sum_stays_critical_while_the_window_of_the_new_group_fills)
+{
+#define SUM(window) FROM("'pod', 'team'") "|window()" window "|sum('v').as('v')" LIMIT TAIL("{{ .Tags.pod }}")
+    static const char *const scripts[] = { SUM(".period(10m).every(1m)"), SUM(".period(10m).every(5m)"),
+                                           SUM(".periodCount(10).everyCount(1)") };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        begin(scripts[i]);
+        EXPECT("m,pod=a,team=db v=10", 20, "CRITICAL a;");
+        acknowledge("a");
+        EXPECT("m,pod=a,team=web v=10", 20, "");
+        assert_true(is_acknowledged("a"));
+        EXPECT("m,pod=a,team=web v=1", 9, "OK a;");
+        assert_int_equal(get_level("a"), KAP_LEVEL_OK);
+    }
+}
+
+TEST(a_held_event_is_sent_unless_the_succession_is_confirmed)
+{
+    for (int goes_on = 0; goes_on < 2; goes_on++) {
+        begin(DISK);
+        EXPECT("m,host=a,team=db v=99", 5, "CRITICAL a;");
+        EXPECT("m,host=a,team=web v=99", 1, "");
+        EXPECT(goes_on ? "m,host=a,team=db v=99" : "", goes_on ? 1 : 4, "CRITICAL a;");
+    }
+}
+
+TEST(an_alert_does_not_move_to_a_group_with_another_event_id)
+{
+    begin(FROM("'host', 'run'") LIMIT TAIL("{{ index .Tags \"job\" }}:"));
+    EXPECT("m,host=a,run=1,job=mail v=99", 5, "CRITICAL mail:;");
+    EXPECT("m,host=a,run=2,job=index v=99", 1, "CRITICAL index:;");
+    EXPECT("m,host=a,run=2,job=index v=1", 20, "OK index:;");
+    assert_int_equal(get_level("mail:"), KAP_LEVEL_CRITICAL);
+}
+
+TEST(a_backfill_that_finds_a_change_of_team_reports_no_live_host)
+{
+    for (int old_points = 1; old_points < 5; old_points++) {
+        KAP_AUTO_BUF struct kap_buf state = { 0 };
+        begin(FROM("'host', 'team'") DEADMAN);
+        struct kap_instance *instance = kap_runner_instance(w.runner);
+        const struct kap_backfill_run_options options = { .graph = instance->graph,
+                                                          .from_ns = START_NS - 5 * KAP_MINUTE };
+        struct kap_backfill_run *run;
+        assert_int_equal(kap_backfill_run_new(&options, &run, NULL), KAP_OK);
+        for (int i = 0; i < 5; i++) {
+            const struct kap_tag tags[] = { { kap_sym_c("host"), KAP_STR("a") },
+                                            { kap_sym_c("team"), kap_str(i < old_points ? "web" : "db") } };
+            const struct kap_point p = { .time_ns = options.from_ns + i * KAP_MINUTE,
+                                         .db = kap_sym_c("db"),
+                                         .rp = kap_sym_c("rp"),
+                                         .name = kap_sym_c("m"),
+                                         .tags = kap_tags_new(tags, 2) };
+            assert_int_equal(kap_backfill_run_point(run, &p, NULL), KAP_OK);
+            kap_tags_unref(p.tags);
+        }
+        kap_backfill_run_save(run, &state);
+        kap_backfill_run_free(run);
+        assert_int_equal(kap_instance_load(instance, kap_buf_str(&state), false, NULL), KAP_OK);
+        EXPECT(HOST_A, 9, "");
+        EXPECT("", 5, "CRITICAL a;");
+    }
+}
+
+/* Feeds a response once a minute, with a full host `a` if `has_row` is set. Returns the events of that time. */
+static const char *respond(bool has_row, int age_minutes, int minutes)
+{
+    kap_buf_reset(&w.events);
+    for (int i = 0; i < minutes; i++) {
+        KAP_AUTO_FREE char *row = kap_asprintf("m,host=a v=99 %lld",
+                                               (long long)read_clock(NULL) - age_minutes * KAP_MINUTE);
+        if (has_row)
+            assert_int_equal(kap_runner_write_batch(w.runner, "query1", "m", read_clock(NULL), "host", row, NULL),
+                             KAP_OK);
+        kap_runner_end_response(w.runner, "query1", read_clock(NULL));
+        wait_minutes(1);
+    }
+    return w.events.n ? w.events.p : "";
+}
+
+TEST(only_new_rows_of_a_query_bring_a_retired_host_back)
+{
+    enum { STAYS_AWAY, HAS_NEW_POINT, OUTLASTS_PERIOD };
+    for (int fate = STAYS_AWAY; fate <= OUTLASTS_PERIOD; fate++) {
+        begin("batch|query('SELECT v FROM db.rp.m').period(30m).every(1m).groupBy('host').fillAbsent(99)" LIMIT TAIL(
+            "a"));
+        assert_string_equal(respond(true, 30, 3), "CRITICAL a;");
+        retire("a", 10 * KAP_MINUTE);
+        assert_string_equal(respond(true, 30, 30), "OK a: retired by ann;");
+        assert_string_equal(fate == HAS_NEW_POINT ? respond(true, 0, 1) : respond(fate != STAYS_AWAY, 30, 12),
+                            fate == STAYS_AWAY ? "" : "CRITICAL a;");
+    }
+}
+
+TEST(a_series_that_ended_early_in_the_period_of_a_query_is_not_replaced)
+{
+    for (int pause_minutes = 0; pause_minutes <= 20; pause_minutes += 20) {
+        begin("batch|query('SELECT v FROM db.rp.m').period(30m).every(1m).groupBy(*)" LIMIT TAIL("a"));
+        for (int minute = 0; minute < 70; minute++) {
+            if (minute < 60)
+                assert_int_equal(kap_runner_write_batch(w.runner, "query1", "m", read_clock(NULL), "host,job",
+                                                        "m,host=a,job=x v=99", NULL),
+                                 KAP_OK);
+            if (minute >= 30 + pause_minutes)
+                assert_int_equal(kap_runner_write_batch(w.runner, "query1", "m", read_clock(NULL), "host,job",
+                                                        "m,host=a,job=y v=1", NULL),
+                                 KAP_OK);
+            wait_minutes(1);
+        }
+        assert_int_equal(get_level("a"), pause_minutes ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
+    }
+}
+
+TEST(an_edit_just_after_a_change_of_team_reports_no_live_host)
+{
+    for (int minutes = 1; minutes < 5; minutes++) {
+        begin(FROM("'host', 'team'") DEADMAN);
+        EXPECT(HOST_A, 5, "");
+        EXPECT("m,host=a,team=web v=1", minutes, "");
+        define(FROM("'env', 'host', 'team'") DEADMAN);
+        EXPECT("m,host=a,team=web v=1", minutes % 2 ? 9 : 0, "");
+        EXPECT("", 6, "CRITICAL a;");
+    }
+}
+
+TEST(a_snapshot_of_release_0_5_keeps_what_was_learned)
+{
+    /* It was saved after three reports of "m,host=a,team=db v=99". */
+    static const char snapshot[] =
+        "KS3N\1\0\0\0\5\0\0\0from1i\25l\175\5\335\253\334\0\0\0\0N\2\0\0\0\6\0\0\0alert2\140\27\33\34WK\341\75"
+        "\0\0\0\0G\0\0\0\0\2\0\0\100\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\31\0\0\0\1\264\322Ik\0\0\0\0\0\0\0\0\0\0\0"
+        "\0\0\0\0\0x\322IkG\0\0\0\0\0\0\1\100\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\31\0\0\0\1\264\322Ik\0\0\0\0\0\0"
+        "\0\0\0\0\0\0\0\0\0\0x\322IkG\2\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\2\0\0\0\4\0\0\0host\4\0\0\0team\2\0\0\0\4"
+        "\0\0\0host\1\0\0\0a\4\0\0\0team\2\0\0\0dbF\0\0\0\1\25\0\0\0\0\0\0\0\0\3\3\3\0\0\0\0\0\0\0\0\0\0\0\0\0"
+        "\0\0\0\0\3\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\264\223v\342\372\30\0\0\264\223v\342\372"
+        "\30G\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\2\0\0\0\4\0\0\0host\4\0\0\0team\2\0\0\0\4\0\0\0host\1\0\0\0a\4\0"
+        "\0\0team\2\0\0\0db4\0\0\0\1i\25l\175\5\335\253\334\0\0\264\223v\342\372\30\0\260B\204\222\342\372\30\0"
+        "\0\0\0\0\0\0\0\0XG\370\15\0\0\0\0XG\370\15\0\0\0\0\0\0";
+    begin(FROM("'host', 'team'") LIMIT TAIL("a"));
+    wait_minutes(3);
+    assert_int_equal(
+        kap_instance_load(kap_runner_instance(w.runner), kap_strn(snapshot, sizeof snapshot - 1), false, NULL), KAP_OK);
+    EXPECT("m,host=a,team=web v=99", 9, "");
+    EXPECT("m,host=a,team=web v=1", 1, "OK a;");
+}
+
+TEST(a_silent_group_is_kept_for_eight_days_or_as_long_as_its_rule_looks_back)
+{
+    static const struct {
+        const char *script;
+        int64_t days;
+        const char *events;
+    } cases[] = {
+        { FROM("*") "|difference('v').as('v')" LIMIT TAIL("x"), 7, "CRITICAL x;" },
+        { FROM("*") "|difference('v').as('v')" LIMIT TAIL("x"), 9, "" },
+        { FROM("*") "|shift(30d)|difference('v').as('v')" LIMIT TAIL("x"), 29, "CRITICAL x;" },
+        { FROM("*") "|cumulativeSum('v').as('v')|alert().crit(lambda: \"v\" > 99)" TAIL("x"), 400, "CRITICAL x;" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        begin(cases[i].script);
+        EXPECT("m,host=a,path=/mnt v=1", 3, "");
+        wait_minutes(cases[i].days * 1440);
+        EXPECT(FULL, 1, cases[i].events);
+    }
+}
+
+/* Each container lives for an hour. Every tenth dies with an open alert, which a user ends. */
+TEST(memory_levels_off_while_containers_are_replaced_for_a_month)
+{
+    int64_t bytes[31] = { 0 };
+    begin(FROM("*") "|window().period(10m).every(10m)|mean('v').as('v')" LIMIT TAIL("{{ .Tags.name }}"));
+    for (int hour = 0; hour < 31 * 24; hour++) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        KAP_AUTO_FREE char *name = kap_asprintf("c%d", hour);
+        KAP_AUTO_FREE char *line = kap_asprintf("m,host=a,name=%s v=%d", name, hour % 10 ? 1 : 99);
+        for (int i = 0; i < 6; i++) {
+            script_write(w.runner, line);
+            wait_minutes(10);
+        }
+        kap_command_end((struct kap_row_name){ KAP_STR("ops"), kap_str(name) }, read_clock(NULL), KAP_STR("ann"),
+                        &command);
+        execute(NULL, kap_buf_str(&command));
+        bytes[hour / 24] = kap_counter_get(&kap_runner_instance(w.runner)->bytes);
+    }
+    print_message("bytes after 5, 10 and 31 days: %lld, %lld, %lld\n", (long long)bytes[4], (long long)bytes[9],
+                  (long long)bytes[30]);
+    assert_in_range(bytes[30], bytes[4], bytes[9] * 102 / 100);
+    assert_in_range(kap_groups_limit(kap_runner_groups(w.runner)), 8 * 24, 9 * 24);
 }
 
 TEST(hosts_without_the_field_are_named)
