@@ -18,6 +18,7 @@ programs = {
         'alerts/level_changes.c',
         'alerts/oncall.c',
         'alerts/open_alerts.c',
+        'alerts/retire.c',
         'alerts/silence.c',
         'convert/convert.c',
         'convert/convert_accounts.c',

@@ -223,6 +223,43 @@ class Retiring(Site):
         self.wait_levels('silent:old', 'CRITICAL', 'OK', 'CRITICAL')
 
 
+class Devices(Site):
+    def test_anything_with_tags_can_be_retired(self):
+        self.begin(1)
+        self.define('disk', DISK.replace("'team', 'host', 'path'", '*').replace('{{ .Tags.host }}:{{ .Tags.path }}', '{{ .Tags.id }}'))
+        series = {'poller': 'host=p', 'ups1': 'host=p,device=ups1', 'ups2': r'host=p,device=a\,b', 'target': 'instance=web7:9100'}
+        for alert, tags in series.items():
+            self.write(f'disk,id={alert},{tags}', 99)
+            self.wait_levels(alert, 'CRITICAL')
+        self.assertEqual(self.run_client('alert', 'retire', '-dry-run', 'p').strip(), 'Would retire host=p: 3 open alerts, 3 series in disk')
+        self.assertEqual(self.run_client('alert', 'retire', r'host=p, device=a\,b').strip(), 'Retired device=a,b,host=p: 1 open alert, 1 series in disk')
+        others = [f'web{number}' for number in range(100)]
+        self.assertEqual(json.loads(self.run_client('alert', 'retire', '-json', *others, 'web7:9100'))['unknown'], others)
+        self.wait_levels('ups2', 'CRITICAL', 'OK')
+        self.wait_levels('target', 'CRITICAL', 'OK')
+        self.assertEqual(self.run_client('alert', 'end', '-no-data').strip(), 'Ended 0 alerts without data.')
+        self.assertEqual({a['id'] for a in self.member.get('/alerts/events?filter=no-data%3Dfalse')['events']}, {'poller', 'ups1'})
+        for name in 'host=', '=p', 'host=p,', 'host=p,q', 'host=p,host=q':
+            self.assertIn('write TAG=VALUE', self.member.client('kapacitor', 'alert', 'retire', name, check=False)[1])
+        for body in {'tags': [{}]}, {'tags': [{'a': 1}]}, {'tags': {'a': 'b'}}, {'hosts': ['p'], 'dry-run': 'yes'}:
+            self.assertEqual(self.member.request('POST', '/kapacitor/v1/alerts/retire', body)[0], 400, body)
+
+    def test_a_silent_volume_stays_critical_and_notifies_again_despite_its_acknowledgement(self):
+        self.begin(3, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
+        self.define('disk', DISK)
+        first, *later = make_volume_story(int(time.time()) - 3 * 3600)
+        self.member.write(first, precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL')
+        wait_settled(self.members)
+        self.run_client('alerts', 'ack', '-by', 'ann', 'ops/a:mnt')
+        for part in later:
+            wait_for('all members show the acknowledgement', lambda: {m.get('/alerts/events/ops/a:mnt')['state'] for m in self.members} == {'taken'})
+            self.member.write(part, precision='s')
+            wait_settled(self.members)
+        self.wait_levels('a:mnt', 'CRITICAL', 'CRITICAL')
+        wait_for('the acknowledgement has ended', lambda: {m.get('/alerts/events/ops/a:mnt')['state'] for m in self.members} == {'free'})
+
+
 class Rules(Site):
     def assert_acknowledged(self, alert):
         for member in self.members:

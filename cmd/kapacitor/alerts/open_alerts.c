@@ -1,6 +1,6 @@
 /* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
  * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
- * ends them. `retire` removes hosts from all rules. `why` explains who was notified of an alert, and `route` who would
+ * ends them. `retire` is in retire.c. `why` explains who was notified of an alert, and `route` who would
  * be. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
@@ -13,11 +13,13 @@
 #include "client/names.h"
 #include "client/table.h"
 #include "alerts/incidents.h"
+#include "alerts/retire.h"
 #include "alerts/state/lifecycle/succession.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
+static bool no_data, dry_run;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
     { KAP_FLAG_STRING, "to", &to, "Hands the alerts over to this person, who is notified." },
@@ -31,6 +33,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
       "Also list the incidents that have ended in this time. Default for a report: 12h." },
+    { KAP_FLAG_BOOL, "no-data", &no_data, "Selects all alerts whose data have stopped. The arguments are a filter." },
+    { KAP_FLAG_BOOL, "dry-run", &dry_run, "Only shows what would be retired." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -46,6 +50,24 @@ static void warn_of_unknown_level(const char *term)
         fprintf(stderr, "warning: there is no level \"%s\"; use info, warning or critical\n", value);
 }
 
+/* Appends the filter that consists of `words` and the flag -no-data. */
+static void write_filter(char **words, size_t n, struct kap_buf *filter)
+{
+    if (no_data)
+        kap_buf_adds(filter, "no-data=true");
+    for (size_t i = 0; i < n; i++)
+        kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
+}
+
+/* Returns the alert's message with a note if it has no data. The caller frees it. */
+static char *format_message(const json_t *alert)
+{
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    const char *message = kap_json_get_cstr(alert, "message"), *since = kap_json_get_cstr(alert, "no-data-since");
+    return *since ? kap_asprintf("(no data since %s) %s", kap_command_shorten_time(since, &time), message)
+                  : kap_strdup(message);
+}
+
 /* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
 static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
 {
@@ -57,8 +79,7 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     struct kap_error err;
     json_t *all = NULL, *alert;
     size_t i, total;
-    for (i = 0; i < n; i++)
-        kap_buf_addf(&filter, "%s%s", i ? " " : "", words[i]);
+    write_filter(words, n, &filter);
     const struct kap_alert_search search = { filter.p, incident ? KAP_OPEN_STATES ",ended" : state, incident };
     if (kap_alerts_fetch(c, search, &all, &total, &err) != KAP_OK)
         return kap_program_report_error(&err);
@@ -69,13 +90,14 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(all, i, alert)
     {
+        KAP_AUTO_FREE char *message = format_message(alert);
         const json_t *who = json_object_get(alert, "by");
         const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
                                       kap_json_get_cstr(alert, "id"),
                                       kap_json_get_cstr(alert, "level"),
                                       kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
                                       kap_json_get_cstr(who, "name"),
-                                      kap_json_get_cstr(alert, "message") };
+                                      message };
         kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
@@ -121,29 +143,20 @@ static int change_alerts(struct kap_client *c, const char *path, char **names, s
     return code;
 }
 
-/* Retires the hosts, and warns of those that no task knows, as their names may be misspelled. */
-static int retire_hosts(struct kap_client *c, char **names, size_t n)
+/* Ends all alerts without data that match the filter made of `words`, and prints their number. */
+static int end_alerts_without_data(struct kap_client *c, char **words, size_t n)
 {
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *hosts = json_array(), *response;
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(hosts, kap_json_tree_str(kap_str(names[i])));
-    json_t *body = json_pack("{s:o, s:s*, s:s*}", "hosts", hosts, "by", by, "for", ack_duration);
-    const enum kap_status st = kap_client_call_json(c, "POST", "/alerts/retire", body, &response, &err);
-    json_decref(body);
-    if (st != KAP_OK)
+    write_filter(words, n, &filter);
+    json_auto_t *body = json_pack("{s:b, s:o, s:s*}", "no-data", true, "filter",
+                                  kap_json_tree_str(kap_buf_str(&filter)), "by", by);
+    json_auto_t *response = NULL;
+    if (kap_client_call_json(c, "POST", "/alerts/end", body, &response, &err) != KAP_OK)
         return kap_program_report_error(&err);
-    if (kap_command_json)
-        return kap_command_print_json(response);
-    const json_t *unknown = json_object_get(response, "unknown");
-    for (size_t i = 0; i < json_array_size(unknown); i++)
-        kap_buf_addf(&out,
-                     "No task on this member has a group whose tag host is \"%.*s\". Is the name right? Give exact "
-                     "host names, separated by spaces.\n",
-                     KAP_STR_ARG(kap_json_text(json_array_get(unknown, i))));
-    json_decref(response);
-    return out.n ? kap_command_print(&out) : 0;
+    const long long count = json_integer_value(json_object_get(response, "alerts"));
+    kap_buf_addf(&out, "Ended %lld %s without data.\n", count, count == 1 ? "alert" : "alerts");
+    return kap_command_print(&out);
 }
 
 /* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID:
@@ -216,6 +229,9 @@ static int explain_notifications(struct kap_client *c, const char *topic, const 
                  *muted_by ? ", held back by " : "", muted_by);
     if (*kap_json_get_cstr(response, "end-held-by"))
         kap_buf_addf(&out, "Its end is held back: %s\n", kap_json_get_cstr(response, "end-held-by"));
+    if (*kap_json_get_cstr(response, "no-data-since"))
+        kap_buf_addf(&out, "It has had no data since %s, and stays open until its data return or you end it.\n",
+                     kap_command_shorten_time(kap_json_get_cstr(response, "no-data-since"), &when));
     add_decision(response, &out);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(response, "receivers"), i, receiver)
@@ -311,6 +327,8 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     struct kap_error err;
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
+    if (dry_run && (n == 0 || strcmp(args[0], "retire") != 0))
+        return kap_command_usage_error("Only 'alert retire' has -dry-run");
     if (n > 0 && strcmp(args[0], "list") == 0)
         return list_alerts(c, NULL, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
@@ -319,10 +337,12 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return change_alerts(c, "/alerts/release", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "escalate") == 0)
         return change_alerts(c, "/alerts/escalate", args + 1, n - 1);
+    if (n > 0 && no_data && strcmp(args[0], "end") == 0)
+        return end_alerts_without_data(c, args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "end") == 0)
         return change_alerts(c, "/alerts/end", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "retire") == 0)
-        return retire_hosts(c, args + 1, n - 1);
+        return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run });
     if (n == 2 && strcmp(args[0], "why") == 0)
         return explain_named_alert(c, args[1]);
     if (n > 1 && strcmp(args[0], "route") == 0)
