@@ -29,6 +29,7 @@ class Problem:
     end: float = math.inf
     escalates: bool = False
     pages: list[Page] = field(default_factory=list)
+    was_closed_early: bool = False
 
     def explains(self, page: Page) -> bool:
         return self.alert in page.alerts and self.start <= page.time <= self.end
@@ -63,6 +64,8 @@ def judge_year(problems: list[Problem], pages: list[Page], open_alerts: list[dic
         if len(problem.pages) < 1 + problem.escalates:
             fault = 'did not escalate' if problem.pages else 'paged nobody'
             verdict.find('missing', f'{problem.alert} {fault} for the {problem.kind} of {describe_time(problem.start)}')
+        if problem.was_closed_early:
+            verdict.find('missing', f'{problem.alert} was not open and without data during the {problem.kind} of {describe_time(problem.start)}')
     for text in sorted({f'{alert["topic"]}/{alert["id"]} is still {alert["level"]}' for alert in open_alerts}):
         verdict.find('stale', text)
     verdict.notes.append(f'{len(problems)} planted problems, {len(pages)} pages')

@@ -7,7 +7,7 @@ from .clock import WEEK
 
 # The kinds of events, and their numbers in 52 weeks. Events of one week are played in this order.
 EVENTS_A_YEAR = {'restart': 4, 'outage': 13, 'late-answer': 4, 'refill': 2, 'replacement': 12, 'memory': 2, 'unit': 4, 'volume': 2,
-                 'team-change': 4, 'edit': 1, 'autoscaling': 3}
+                 'team-change': 4, 'edit': 1, 'breakdown': 4, 'autoscaling': 3}
 TEAMS = ('db', 'web')
 FIRST_HOSTS = {f'{team}{number}': team for team in TEAMS for number in range(15)}
 # Weeks begin on Tuesday, so the change of shift on Monday never falls into a planted problem. Hosts report 15 s after each half
@@ -35,7 +35,7 @@ def shuffle_hosts(chance: random.Random) -> list[str]:
 
 
 def make_plan(seed: int, weeks: int) -> list[Event]:
-    """Returns the events in their order. Apart from outages, late answers and refills, no host has two events."""
+    """Returns the events in their order. Apart from outages, late answers, breakdowns and refills, no host has two events."""
     chance = random.Random(seed)
     counts = {kind: max(1, round(number * weeks / 52)) for kind, number in EVENTS_A_YEAR.items()}
     spare_hosts = shuffle_hosts(chance)
@@ -66,4 +66,5 @@ def make_plan(seed: int, weeks: int) -> list[Event]:
     plan += [Event(week, 'autoscaling') for week in chance.sample(all_weeks, counts['autoscaling'])]
     with_schedule = [host for host in spare_hosts if FIRST_HOSTS[host] == 'db']
     plan += [Event(week, 'late-answer', chance.choice(with_schedule)) for week in chance.sample(all_weeks, counts['late-answer'])]
+    plan += [Event(week, 'breakdown', chance.choice(spare_hosts)) for week in long_weeks]
     return sorted(plan, key=lambda event: (event.week, list(EVENTS_A_YEAR).index(event.kind)))

@@ -80,10 +80,13 @@ class Year:
     def list_open_ids(self) -> set[str]:
         return {alert['id'] for alert in self.site.list_open_alerts()}
 
+    def list_ids_without_data(self) -> set[str]:
+        return {alert['id'] for alert in self.site.list_open_alerts() if 'no-data-since' in alert}
+
     def wait_for_ends(self) -> None:
-        """Waits until the alerts have ended, or until the patience since the last event is used up."""
+        """Waits until the alerts have ended or have no data, or until the patience since the last event is used up."""
         waited = (self.reports - self.reports_at_last_event) * REPORT_INTERVAL
-        self.pass_time(PATIENCE - waited, until=lambda: self.list_open_ids() <= self.not_awaited)
+        self.pass_time(PATIENCE - waited, until=lambda: self.list_open_ids() <= self.not_awaited | self.list_ids_without_data())
 
     def plant(self, kind: str, alert: str) -> Problem:
         self.problems.append(Problem(kind, alert, self.clock.now()))
@@ -185,6 +188,21 @@ class Year:
         self.site.apply()
         self.pass_time(SILENCE)
 
+    def play_breakdown(self, host: Host) -> None:
+        volume, unit = f'/mnt/nfs{len(self.problems)}', f'app{len(self.problems)}.service'
+        for is_back in False, True:
+            problems = [self.plant('breakdown', alert) for alert in (f'disk_full:{host.name}:{volume}', f'unit_failed:{host.name}:{unit}')]
+            host.volumes[volume], host.units[unit] = 96, 'failed'
+            self.pass_time(3 * MINUTE)
+            for problem in problems:
+                self.close(problem)
+            if not is_back:
+                del host.volumes[volume], host.units[unit]
+                self.pass_time(PATIENCE)
+                for problem in problems:
+                    problem.was_closed_early = problem.alert not in self.list_ids_without_data()
+        host.volumes[volume], host.units[unit] = 10, 'active'
+
     def play_autoscaling(self) -> None:
         self.wait_for_ends()  # The jumps must not give the week's other alerts more time.
         returning = self.add_host(self.chance.choice(TEAMS))
@@ -212,6 +230,7 @@ class Year:
             self.reports_at_last_event = self.reports
         if events:
             self.wait_for_ends()
+            self.site.run_client('alert', 'end', '-no-data')
 
     def play(self, plan: list[Event], weeks: int) -> None:
         for week in range(1, weeks + 1):

@@ -48,7 +48,8 @@ def make_settings(url: str) -> str:
     sections = re.split(r'(?m)^(?=\[)', (EXAMPLE / 'kapacitor.conf').read_text())
     kept = ('[logging]', '[alert]', '[task]', '[[influxdb]]', '[[slack]]', '[pagerduty2]', '[ntfy]')
     text = re.sub(r'https://(\w+)\.example\.org', rf'{url}\1', ''.join(section for section in sections if section.startswith(kept)))
-    return '[http]\nlog-accepted-writes = false\n' + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
+    edition = ''.join(re.findall(r'(?m)^edition.*\n', sections[0]))
+    return edition + '[http]\nlog-accepted-writes = false\n' + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
 
 
 class Site:
