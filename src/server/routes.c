@@ -15,10 +15,17 @@
 #include "api/console/routes.h"
 #include "api/v1/write.h"
 
-/* Callback of the HTTP server: returns true, and writes a warning to `ret`, if a clock is off. Clients that change
- * definitions need to know this, because the change with the latest timestamp wins. */
-static bool get_clock_warning(void *cluster, char *ret, size_t size)
+/* Callback of the HTTP server: returns true, and writes a warning to `ret`, if a change may not have its effect. That
+ * is the case if it does not reach the members that send the alerts, or if a clock is off, because the change with the
+ * latest timestamp wins. */
+static bool get_change_warning(void *cluster, char *ret, size_t size)
 {
+    if (kap_cluster_is_separated(cluster)) {
+        snprintf(ret, size,
+                 "this member is cut off from members that send alerts, and changes may not reach them "
+                 "until that ends: repeat the change at another member");
+        return true;
+    }
     return kap_cluster_get_clock_warning(cluster, ret, size);
 }
 
@@ -89,5 +96,5 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
     kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
     kap_httpd_on_overload(h, kap_write_report_overload, (void *)(uintptr_t)api);
-    kap_httpd_set_warning_fn(h, get_clock_warning, api->cluster);
+    kap_httpd_set_warning_fn(h, get_change_warning, api->cluster);
 }

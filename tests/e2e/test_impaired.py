@@ -7,6 +7,7 @@ import os
 import pathlib
 import signal
 import socket
+import subprocess
 import sys
 import threading
 import time
@@ -37,6 +38,16 @@ def is_ready(member):
 
 def stands_back(member):
     return 'stands back' in member.request('GET', '/ready')[1]
+
+
+def list_down(member):
+    return {problem['subject'] for problem in member.get('/cluster/status')['problem-list'] if problem['name'] == 'MemberDown'}
+
+
+def add_silence(member):
+    """Returns the standard error of the command, which has its warnings."""
+    command = [BUILD / 'cmd/kapacitor', '-url', member.url, 'silence', 'add', '-comment', 'work', '-event', 'a', '1h']
+    return subprocess.run(command, capture_output=True, text=True, check=True).stderr
 
 
 class Base(unittest.TestCase):
@@ -139,8 +150,8 @@ class HandingOver(Base):
         self.raise_alert(other, 'a')
         wait_for('it is named', lambda: f'({leader.rpc_address}) is much slower' in list_problems(other), 60, every=1)
         wait_for('it is not ready', lambda: not is_ready(leader), 60)
-        self.assertEqual(leader.request('POST', '/write?db=machine&rp=autogen', 'm,host=refused v=2')[0], 503)
-        self.raise_alert(leader, 'b')  # It accepts data again, as the other member gets none.
+        self.assertEqual(leader.request('POST', '/write?db=machine&rp=autogen', 'm,host=b v=2')[0], 204)
+        wait_for('the alert of b arrives', lambda: 'b' in self.list_sent(), 60)
         relieved.set()
         wait_for('it recovers', lambda: is_ready(leader) and 'slower' not in list_problems(other), 60, every=1)
 
@@ -172,22 +183,43 @@ class StandingBack(Base):
         member.stop()
         member.config.write_text(member.config.read_text().replace('[rpc]', '[rpc]\n  plain-text = true'))
         member.start()
-        wait_for('it stands back', lambda: stands_back(member), 60, every=0.2)
 
-    def test_a_member_without_rpc_stands_back_until_the_other_one_fails(self):
-        leader, other = self.start(2)
-        self.disconnect(other)
-        self.assertEqual(other.request('POST', '/write?db=machine&rp=autogen', 'm,host=refused v=2')[0], 503)
+    def start_with_one_standing_back(self):
+        members = self.start(3)
+        self.disconnect(members[2])
+        wait_for('it stands back', lambda: stands_back(members[2]), 60, every=0.2)
+        return members
+
+    def test_a_member_without_rpc_stands_back_until_the_majority_fails(self):
+        leader, _, other = self.start_with_one_standing_back()
         self.raise_alert(leader, 'a')
+        for _ in range(10):  # Neither a series that the majority receives nor the machine's own agent ends that.
+            for host in ('a', socket.gethostname()):
+                self.assertEqual(other.request('POST', '/write?db=machine&rp=autogen', f'm,host={host} v=2')[0], 503)
+            time.sleep(1)
+        self.assertIn('cut off from members that send alerts', add_silence(other))
+        self.assertNotIn('cut off', add_silence(leader))
+        wait_for('it blames only itself', lambda: list_down(other) == {other.rpc_address}, 60, every=0.5)
         leader.kill()
         self.raise_alert(other, 'b')
         self.assertEqual(self.list_sent(), ['a', 'b'])
 
-    @soak_only
-    def test_the_only_member_that_gets_data_continues(self):
-        _, other = self.start(2)
+    def test_a_member_continues_for_hosts_that_know_no_other(self):
+        leader, _, other = self.start_with_one_standing_back()
+
+        def write_to_both():
+            leader.request('POST', '/write?db=machine&rp=autogen', 'm,host=elsewhere v=0')
+            return other.request('POST', '/write?db=machine&rp=autogen', 'm,host=a v=2')[0] == 204
+        wait_for('the write is accepted', write_to_both, 60, every=0.5)
+        wait_for('the alert arrives', lambda: self.list_sent() == ['a'], 60)
+
+    def test_two_members_without_rpc_both_work(self):
+        leader, other = self.start(2)
         self.disconnect(other)
         self.raise_alert(other, 'a')
+        self.raise_alert(leader, 'b')
+        self.assertNotIn('stands back', other.log.read_text())
+        wait_for('changes get a warning', lambda: 'cut off' in add_silence(leader), 60, every=1)
 
     @soak_only
     @requires('namespaces')

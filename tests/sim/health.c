@@ -1,5 +1,4 @@
-/* Members that are alive but impaired (protocol/replicated_log/health.h). Two invariants hold whatever happens: some
- * member always sends, and the leadership settles. */
+/* Members that are alive but impaired (protocol/replicated_log/health.h). faults.c checks the properties under each single fault. Under several, some member still sends, and the leadership settles. */
 #include "members_impl.h"
 
 #include "../unit/test.h"
@@ -56,19 +55,6 @@ static void finish_unharmed(struct members *m, int64_t pause_ns)
     members_free(m);
 }
 
-/* Lets the members with a bit in `starved` run for only a few milliseconds at a time. */
-static void starve(struct members *m, unsigned starved, int64_t for_ns)
-{
-    for (const int64_t end_ns = m->sim->now_ns + for_ns; m->sim->now_ns < end_ns;) {
-        for (int i = 0; i < m->n; i++)
-            members_freeze(m, i, starved >> i & 1);
-        members_run(m, (300 + (int64_t)kap_random_below(&m->random, 700)) * KAP_MS);
-        for (int i = 0; i < m->n; i++)
-            members_freeze(m, i, false);
-        members_run(m, 15 * KAP_MS);
-    }
-}
-
 /* Runs the simulation, and returns a bit for each member that has sent an event meanwhile. */
 static unsigned find_senders(struct members *m, int64_t for_ns)
 {
@@ -116,9 +102,9 @@ TEST(a_starved_member_neither_leads_nor_delays_the_others)
     for (int i = 0; i < 4; i++) {
         struct members *m = start_cluster(1 + (uint64_t)i, 2 + i / 2, MEMBERS_TELEGRAF);
         const int starved = (members_leader(m) + i % 2) % m->n;
-        starve(m, 1U << starved, 18 * KAP_S);
+        members_starve(m, 1U << starved, 18 * KAP_S);
         m->well_since = m->sim->now_ns;
-        starve(m, 1U << starved, 40 * KAP_S);
+        members_starve(m, 1U << starved, 40 * KAP_S);
         REQUIRE(m, members_leader(m) != starved && members_count_hand_overs(m) == 1 - i % 2);
         finish_unharmed(m, 200 * KAP_MS);
     }
@@ -127,7 +113,7 @@ TEST(a_starved_member_neither_leads_nor_delays_the_others)
 TEST(equal_impairments_and_single_pauses_move_nothing)
 {
     struct members *m = start_cluster(1, 3, MEMBERS_TELEGRAF);
-    starve(m, 7, KAP_MINUTE);
+    members_starve(m, 7, KAP_MINUTE);
     members_run(m, 30 * KAP_S);
     members_away(m, PAUSE, members_leader(m), 3 * KAP_S);
     for (int i = 0; i < 6; i++) { /* The leader is the first to find the fault, and the last to lose it. */
@@ -160,35 +146,37 @@ TEST(a_fault_that_follows_the_lead_moves_it_ever_more_rarely)
 TEST(a_member_that_only_gossip_reaches_stands_back)
 {
     for (int i = 0; i < 16; i++) {
-        struct members *m = start_cluster(1 + (uint64_t)i, 2 + i % 2, i & 2 ? MEMBERS_TELEGRAF : MEMBERS_BALANCER);
+        struct members *m = start_cluster(1 + (uint64_t)i, 3 + i % 2, i & 2 ? MEMBERS_TELEGRAF : MEMBERS_BALANCER);
         const int leader = members_leader(m), blocked = (leader + i / 8) % m->n;
-        const int loser = m->n == 2 ? 1 - leader : blocked;
         members_block(m, blocked, i & 4 ? LARGE_MESSAGES : ALL_MESSAGES);
         members_run(m, 12 * KAP_S);
         for (int k = 0; k < m->n; k++)
-            REQUIRE(m, members_stands_back(m, k) == (k == loser));
+            REQUIRE(m, members_stands_back(m, k) == (k == blocked));
         REQUIRE(m, find_senders(m, 70 * KAP_S) == 1U << members_leader(m));
         finish_unharmed(m, 10 * KAP_S);
     }
 }
 
 /* If only the leader sends large packets, the follower's heartbeats still arrive until it gives up on its leader. */
-TEST(a_leader_does_not_wait_for_a_follower_that_stands_back)
+TEST(two_members_both_send_if_one_does_not_receive_the_log)
 {
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct members *m = start_cluster(seed, 2, MEMBERS_TELEGRAF);
         const int leader = members_leader(m), follower = 1 - leader;
         m->blocked_until[leader][follower] = m->sim->now_ns + 30 * KAP_S;
         members_run(m, 20 * KAP_S);
-        REQUIRE(m, members_stands_back(m, follower));
-        finish_unharmed(m, 8 * KAP_S);
+        REQUIRE(m, members_get_condition(m, leader, follower) == KAP_MEMBER_SEPARATED);
+        REQUIRE(m, find_senders(m, 5 * KAP_S) == 3);
+        const struct members_verdict v = recover(m);
+        REQUIRE(m, !v.lost && v.pause_ns <= 8 * KAP_S);
+        members_free(m);
     }
 }
 
 /* That happens with an expired certificate. */
 TEST(a_member_that_starts_without_connections_stands_back)
 {
-    for (int members = 2; members <= 3; members++) {
+    for (int members = 3; members <= 4; members++) {
         struct members *m = start_cluster(1, members, MEMBERS_BALANCER);
         const int restarted = members_leader(m);
         members_away(m, STOP, restarted, 3 * KAP_S);
@@ -198,30 +186,44 @@ TEST(a_member_that_starts_without_connections_stands_back)
     }
 }
 
-TEST(a_member_continues_when_the_other_view_stops_working)
+TEST(a_member_continues_when_the_majority_fails_or_lacks_its_data)
 {
-    enum { KILLED, SUSPENDED, WITHOUT_DATA, WITHOUT_ENDPOINT, WITHOUT_INPUT, CAUSES };
+    enum { KILLED, SUSPENDED, WITHOUT_DATA, CAUSES };
     for (int cause = 0; cause < CAUSES; cause++) {
-        struct members *m = start_cluster(1, 2, MEMBERS_TELEGRAF);
-        const int leader = members_leader(m), other = 1 - leader;
+        struct members *m = start_cluster(1, 3, MEMBERS_TELEGRAF);
+        const int leader = members_leader(m), other = (leader + 1) % 3;
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, cause == WITHOUT_DATA && i != other);
         members_block(m, other, ALL_MESSAGES);
-        members_run(m, 15 * KAP_S);
+        members_run(m, 10 * KAP_S);
         REQUIRE(m, members_stands_back(m, other));
         if (cause == KILLED)
             members_kill(m, leader);
         members_freeze(m, leader, cause == SUSPENDED);
-        members_deafen(m, leader, cause == WITHOUT_DATA);
-        members_bar(m, leader, cause == WITHOUT_ENDPOINT);
-        members_impair(m, leader, cause == WITHOUT_INPUT ? KAP_IMPAIRED_INPUT : 0);
-        members_run(m, cause <= SUSPENDED ? 8 * KAP_S : 25 * KAP_S);
+        members_run(m, 10 * KAP_S);
         for (int i = 0; i < 15; i++)
             REQUIRE(m, find_senders(m, 2 * KAP_S) >> other & 1);
         members_freeze(m, leader, false);
-        members_deafen(m, leader, false);
-        members_bar(m, leader, false);
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, false);
         (void)recover(m);
         members_free(m);
     }
+}
+
+TEST(a_member_continues_when_its_clients_later_lose_the_majority)
+{
+    struct members *m = start_cluster(1, 3, MEMBERS_TELEGRAF);
+    members_block(m, 0, ALL_MESSAGES);
+    members_run(m, 30 * KAP_S);
+    REQUIRE(m, members_stands_back(m, 0));
+    members_deafen(m, 1, true);
+    members_deafen(m, 2, true);
+    REQUIRE(m, find_senders(m, 3 * KAP_MINUTE) & 1);
+    members_deafen(m, 1, false);
+    members_deafen(m, 2, false);
+    (void)recover(m);
+    members_free(m);
 }
 
 TEST(arbitrary_beacons_do_not_disturb_a_whole_view)
@@ -235,6 +237,56 @@ TEST(arbitrary_beacons_do_not_disturb_a_whole_view)
                                   kap_strn((const char *)words, kap_random_below(&m->random, sizeof words)));
         members_run(m, 5 * KAP_MS);
     }
+    finish_unharmed(m, KAP_S);
+}
+
+/* --- Narrow links --- */
+
+static uint64_t count_views(const struct members *m)
+{
+    uint64_t views = 0;
+    for (int i = 0; i < m->n; i++)
+        views += members_stats(m, i).views;
+    return views;
+}
+
+/* Starts a cluster whose leader gets 40 kB of points a second, and throttles the links of the member after it. */
+static struct members *start_throttled(int members, size_t bytes_per_second)
+{
+    const struct members_options o = {
+        .members = members, .feed = MEMBERS_ONE_ADDRESS, .gossips = true, .point_bytes = 10000
+    };
+    struct members *m = members_new(1, &o);
+    members_run(m, 8 * KAP_S);
+    members_address(m, members_leader(m));
+    members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+    members_throttle(m, (members_leader(m) + 1) % members, bytes_per_second);
+    return m;
+}
+
+TEST(a_follower_behind_a_narrow_link_is_named_and_delays_nothing)
+{
+    for (int members = 2; members <= 3; members++) {
+        struct members *m = start_throttled(members, 12000);
+        const int leader = members_leader(m), follower = (leader + 1) % members;
+        members_run(m, 30 * KAP_S);
+        const uint64_t views = count_views(m);
+        m->well_since = m->sim->now_ns;
+        members_run(m, 2 * KAP_MINUTE);
+        REQUIRE(m, count_views(m) == views && kap_member_is_cut_off(members_get_condition(m, leader, follower)));
+        REQUIRE(m, members_stats(m, leader).link_bytes < 100000 && members_judge(m).pause_ns < KAP_S);
+        members_throttle(m, follower, 0);
+        REQUIRE(m, !recover(m).lost && members_leader(m) == leader);
+        members_free(m);
+    }
+}
+
+TEST(a_link_with_twice_the_needed_bandwidth_changes_nothing)
+{
+    struct members *m = start_throttled(2, 80000);
+    const uint64_t views = count_views(m);
+    members_run(m, KAP_MINUTE);
+    REQUIRE(m, count_views(m) == views);
     finish_unharmed(m, KAP_S);
 }
 
@@ -258,14 +310,6 @@ static void change_faults(struct members *m)
         members_impair(m, i, impairments[kap_random_below(&m->random, KAP_COUNT(impairments) - has_large)]);
         members_run(m, (int64_t)kap_random_below(&m->random, 3 * KAP_S));
     }
-}
-
-static uint64_t count_views(const struct members *m)
-{
-    uint64_t views = 0;
-    for (int i = 0; i < m->n; i++)
-        views += members_stats(m, i).views;
-    return views;
 }
 
 /* Some member always sends, and the leadership settles. */

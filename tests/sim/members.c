@@ -25,6 +25,7 @@ struct delivery {
     struct delivery *next;
     struct kap_replog_key key;
     int event, handler, number;
+    bool is_repetition;
     enum { WAITING, CONNECTING, LEFT } state;
     int64_t since;
 };
@@ -122,12 +123,16 @@ static struct delivery **find_delivery(struct node *n, struct kap_replog_key key
     return at;
 }
 
-static void arrive(struct node *n, int event, int handler)
+static void arrive(struct node *n, int event, int handler, bool is_repetition)
 {
     struct members *m = n->m;
     struct event *e = &m->events[event];
     KAP_GROW(m->arrivals, m->arrivals_cap, m->narrivals + 1);
-    m->arrivals[m->narrivals++] = (struct arrival){ event, handler, n->number, m->sim->now_ns };
+    struct kap_str leader;
+    const int led_by = kap_replog_view(n->core, &leader, 1) ? id_number(leader) : -1;
+    m->arrivals[m->narrivals++] = (struct arrival){ event,          handler, n->number,
+                                                    m->sim->now_ns, led_by,  kap_replog_stats(n->core).view,
+                                                    is_repetition };
     sim_trace(m->sim, "%s %d/%d arrives from %d%s", handler_names[handler], e->source, e->number, n->number,
               e->count[handler] ? " AGAIN" : "");
     if (!e->count[handler]++) {
@@ -190,7 +195,7 @@ static void travel(struct later *l)
     struct node *n = l->node;
     struct delivery *del = delivery_of(l);
     if (!n->dark) {
-        arrive(n, del->event, del->handler);
+        arrive(n, del->event, del->handler, del->is_repetition);
         then(del, n, n->m->options.endpoint_ns / 2, answered);
     } else if (!n->frozen && is_over(n) && n->m->sim->now_ns - del->since > KAP_S) {
         failed(n, del);
@@ -269,6 +274,7 @@ static void deliver(void *ctx, const struct kap_replog_event *ev, struct kap_str
     *del = (struct delivery){ .next = n->queue,
                               .key = ev->key,
                               .event = index_of(ev),
+                              .is_repetition = ev->is_repetition,
                               .handler = handler.p[1] - '0',
                               .number = ++n->m->deliveries };
     n->queue = del;
@@ -502,6 +508,7 @@ static void load(struct node *n)
 /* On a connection that loses packets, a packet after a lost one arrives after it. */
 struct packet {
     struct later later;
+    struct packet *next; /* The next packet at a bottleneck. */
     int from, connection;
     size_t n;
     char bytes[];
@@ -569,6 +576,36 @@ bool node_awaits_answer(const struct node *n, const struct node *other)
     return other->core && is_linked(n, other) && is_stalled(n, other);
 }
 
+/* Returns the bytes a second that the connection between two members carries, or 0 if there is no limit. */
+static size_t get_bandwidth(const struct members *m, int from, int to)
+{
+    return KAP_MAX(m->nodes[from].bytes_per_second, m->nodes[to].bytes_per_second);
+}
+
+static void queue_at_bottleneck(struct bottleneck *b, struct kap_str bytes)
+{
+    struct packet *p = kap_alloc(sizeof *p + bytes.n);
+    *p = (struct packet){ .n = bytes.n };
+    memcpy(p->bytes, bytes.p, bytes.n);
+    *(b->first ? &b->last->next : &b->first) = p;
+    b->last = p;
+}
+
+/* Sends the messages that have passed a throttled connection in this time. */
+static void drain_bottleneck(struct members *m, int from, int to, int64_t passed_ns)
+{
+    struct bottleneck *b = &m->bottlenecks[from][to];
+    const size_t bandwidth = get_bandwidth(m, from, to);
+    b->passed_bytes = bandwidth ? b->passed_bytes + bandwidth * (size_t)passed_ns / KAP_S : SIZE_MAX;
+    for (struct packet *p; (p = b->first) && p->n <= b->passed_bytes; kap_free(p)) {
+        b->first = p->next;
+        b->passed_bytes -= p->n;
+        sim_send(m->sim, from, to, KIND, kap_strn(p->bytes, p->n));
+    }
+    if (!b->first)
+        b->passed_bytes = 0;
+}
+
 static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
 {
     const struct node *n = ctx;
@@ -580,8 +617,10 @@ static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
     if (!is_linked(n, other) || n->m->sim->now_ns < *blocked_until)
         return;
     n->m->messages++;
-    if (n->slow_ns || other->slow_ns || n->m->lost_percent[n->number][to] ||
-        n->m->stalled_until[n->number][to] > n->m->sim->now_ns)
+    if (get_bandwidth(n->m, n->number, to) || n->m->bottlenecks[n->number][to].first)
+        queue_at_bottleneck(&n->m->bottlenecks[n->number][to], bytes);
+    else if (n->slow_ns || other->slow_ns || n->m->lost_percent[n->number][to] ||
+             n->m->stalled_until[n->number][to] > n->m->sim->now_ns)
         send_on_stream(n, other, bytes);
     else
         sim_send(n->m->sim, n->number, to, KIND, bytes);
@@ -608,8 +647,13 @@ static void on_wake(void *ctx)
 
 static void notice(void *ctx, const struct kap_replog_notice *what)
 {
-    static const char *const names[] = { "leads",       "follows",       "is left out:",
-                                         "bad message", "hands over to", "stands back for" };
+    static const char *const names[] = { "leads",
+                                         "follows",
+                                         "is left out:",
+                                         "bad message",
+                                         "hands over to",
+                                         "stands back for",
+                                         "finds the link congested to" };
     const struct node *n = ctx;
     n->m->hand_overs += what->kind == KAP_REPLOG_HANDS_OVER;
     sim_trace(n->m->sim, "member %d %s %.*s %s", n->number, names[what->kind], KAP_STR_ARG(what->member), what->text);
@@ -653,6 +697,8 @@ static void look_around(void *ctx)
     struct members *m = ctx;
     for (int i = 0; i < m->n; i++) {
         struct node *n = &m->nodes[i];
+        for (int to = 0; to < m->n; to++)
+            drain_bottleneck(m, i, to, 20 * KAP_MS);
         if (!n->core || n->frozen)
             continue;
         report_members(n);
@@ -1009,12 +1055,68 @@ void members_block(struct members *m, int member, size_t bytes)
     strike(m, member);
 }
 
+void members_throttle(struct members *m, int member, size_t bytes_per_second)
+{
+    sim_trace(m->sim, "member %d is throttled to %zu bytes a second", member, bytes_per_second);
+    m->nodes[member].bytes_per_second = bytes_per_second;
+}
+
+static void ignore_store(void *ctx, const struct kap_replog_store *op)
+{
+}
+
+void members_run_clone(struct members *m, int member, int64_t for_ns)
+{
+    struct node *n = &m->nodes[member];
+    const struct kap_replog_config config = { .self = kap_str(n->id),
+                                              .clock = sim_clock(m->sim, member),
+                                              .seed = kap_random_u64(&m->random) };
+    const struct kap_replog_io io = {
+        .send = send_to, .send_ctx = n, .store = ignore_store, .notice = notice, .ctx = n
+    };
+    struct kap_replog *clone = kap_replog_new(&config, &io);
+    struct kap_member_life list[MEMBERS_MAX];
+    for (int i = 0; i < m->n; i++)
+        list[i] = (struct kap_member_life){ .id = kap_str(m->nodes[i].id) };
+    sim_trace(m->sim, "a clone of member %d starts", member);
+    strike(m, member);
+    kap_replog_set_members(clone, list, (size_t)m->n);
+    for (; for_ns > 0; for_ns -= 100 * KAP_MS) {
+        kap_replog_tick(clone);
+        members_run(m, 100 * KAP_MS);
+    }
+    kap_replog_free(clone);
+}
+
+void members_starve(struct members *m, unsigned starved, int64_t for_ns)
+{
+    for (int i = 0; i < m->n; i++)
+        m->nodes[i].is_starved = starved >> i & 1;
+    for (const int64_t end_ns = m->sim->now_ns + for_ns; m->sim->now_ns < end_ns;) {
+        for (int i = 0; i < m->n; i++)
+            members_freeze(m, i, starved >> i & 1);
+        members_run(m, (300 + (int64_t)kap_random_below(&m->random, 700)) * KAP_MS);
+        for (int i = 0; i < m->n; i++)
+            members_freeze(m, i, false);
+        members_run(m, 15 * KAP_MS);
+    }
+    for (int i = 0; i < m->n; i++)
+        m->nodes[i].is_starved = false;
+}
+
+enum kap_member_condition members_get_condition(const struct members *m, int member, int other)
+{
+    struct kap_unwell_member unwell[KAP_MEMBERS_MAX + 1];
+    const size_t n = m->nodes[member].core ? kap_replog_list_unwell(m->nodes[member].core, unwell) : 0;
+    for (size_t i = 0; i < n; i++)
+        if (kap_str_is(unwell[i].id, m->nodes[other].id))
+            return unwell[i].condition;
+    return KAP_MEMBER_WELL;
+}
+
 bool members_stands_back(const struct members *m, int member)
 {
-    const struct node *n = &m->nodes[member];
-    struct kap_unwell_member unwell[KAP_MEMBERS_MAX + 1];
-    return n->core && kap_replog_list_unwell(n->core, unwell) > 0 && kap_str_is(unwell[0].id, n->id) &&
-           unwell[0].condition == KAP_MEMBER_STANDS_BACK;
+    return members_get_condition(m, member, member) == KAP_MEMBER_STANDS_BACK;
 }
 
 int members_count_hand_overs(const struct members *m)

@@ -22,6 +22,7 @@ enum members_feed {
     MEMBERS_TELEGRAF, /* each member has a writer, which sends all points in order and keeps those that are not taken */
     MEMBERS_SUBSCRIPTION, /* each point has a write of its own to each member: after a cut they arrive late, in no order */
     MEMBERS_BALANCER, /* clients write to any one member, in order, and to the next one after a refusal or a timeout */
+    MEMBERS_ONE_ADDRESS, /* One writer sends all points to the member of members_address(), and keeps refused ones. */
 };
 
 struct members_options {
@@ -38,16 +39,18 @@ struct members_options {
     bool repeats;        /* all events are CRITICAL */
     /* as with a batch task, the events of each member are dated this much later than those of the previous one */
     int64_t phase_ns;
-    int64_t late_ns;     /* half of the sources date their data up to this time ago, in no order */
-    int64_t unit_ns;     /* data times are rounded down to this precision, so that many are equal */
-    int64_t ahead_ns;    /* data are dated by the wall clock, and one event of each source this much ahead */
-    bool slow_states;    /* it takes seconds to get the state of another replica */
-    bool leaves_at_once; /* an attempt that has begun is completed, whatever happens meanwhile */
-    size_t state_bytes;  /* additional size of each state */
-    size_t event_bytes;  /* additional size of each event */
-    bool silences;       /* see members_silence() */
-    bool gossips;        /* The members exchange their beacons. */
-    uint32_t without;    /* disabled rules: see enum kap_replog_rule */
+    int64_t late_ns;         /* half of the sources date their data up to this time ago, in no order */
+    int64_t unit_ns;         /* data times are rounded down to this precision, so that many are equal */
+    int64_t ahead_ns;        /* data are dated by the wall clock, and one event of each source this much ahead */
+    bool slow_states;        /* it takes seconds to get the state of another replica */
+    bool leaves_at_once;     /* an attempt that has begun is completed, whatever happens meanwhile */
+    size_t state_bytes;      /* additional size of each state */
+    size_t event_bytes;      /* additional size of each event */
+    size_t point_bytes;      /* Each point takes this many additional bytes in the log. */
+    bool silences;           /* see members_silence() */
+    bool gossips;            /* The members exchange their beacons. */
+    bool without_forwarding; /* The members do not know that the clients of a balancer can turn to another one. */
+    uint32_t without;        /* disabled rules: see enum kap_replog_rule */
 };
 
 struct members *members_new(uint64_t seed, const struct members_options *options);
@@ -57,8 +60,10 @@ struct kap_random *members_random(struct members *m);
 
 /* Each source gets a point every `every_ns`, for this time; the simulation continues. */
 void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns);
-/* An agent on the machine of that member writes one more source to it, also while it is cut off. Only with subscriptions. */
+/* An agent on the machine of that member writes one more source to it, also while it is cut off. Beside subscriptions it sends each point once, and otherwise it keeps those that are refused. */
 void members_feed_locally(struct members *m, int member, int source, int64_t every_ns);
+/* Sets the one member that the writer of MEMBERS_ONE_ADDRESS knows. */
+void members_address(struct members *m, int member);
 /* Only its replica raises a CRITICAL event of this ID, as a `deadman` does for data that it lacks. */
 void members_raise_false(struct members *m, int member, int id);
 void members_end_feed(struct members *m);      /* no more points are made */
@@ -104,6 +109,14 @@ void members_impair(struct members *m, int member, unsigned impairments);
 /* Drops the messages of the log from and to this member that have at least `bytes`, while gossip still works. The
  * value 0 ends that. It needs the option `gossips`. */
 void members_block(struct members *m, int member, size_t bytes);
+/* Limits each connection from and to this member to so many bytes a second. The value 0 ends that. */
+void members_throttle(struct members *m, int member, size_t bytes_per_second);
+/* Runs the simulation while a second process with this member's ID sends messages to the others. It gets no responses. */
+void members_run_clone(struct members *m, int member, int64_t for_ns);
+/* Lets the members with a bit in `starved` run for only a few milliseconds at a time. */
+void members_starve(struct members *m, unsigned starved, int64_t for_ns);
+/* Returns what `member` reports about `other`, which may be itself. */
+enum kap_member_condition members_get_condition(const struct members *m, int member, int other);
 bool members_stands_back(const struct members *m, int member);
 int members_count_hand_overs(const struct members *m); /* Returns how often an impaired leader has handed over. */
 void members_add(struct members *m, int member);

@@ -7,6 +7,8 @@
 #include "members.h"
 #include "stream/runtime/instance.h"
 
+/* As in the server, one series stands for any points. The others are the numbers of the sources. */
+enum { ANY_SERIES = 1 << 20 };
 enum { IDS = 4096, FILLED_FROM = 256, POINTS = 1 << 15 };
 
 struct point {
@@ -14,7 +16,8 @@ struct point {
     int64_t time_ns, made_at;
     int64_t given_at; /* when it first reached a member */
     int32_t level;
-    bool is_committed; /* a writer was told so */
+    const struct node *machine; /* The member on whose machine an agent has made the point, or NULL. */
+    bool is_committed;          /* a writer was told so */
 };
 
 /* What an undisturbed server raises. Without real tasks each point has one event, with the same index. */
@@ -52,6 +55,7 @@ struct writer {
     int number, member;
     int fed, sent; /* its points before these were committed, and are in the request */
     bool holds;
+    bool is_local; /* It is the agent on the member's machine. */
     struct request *request;
 };
 
@@ -64,8 +68,10 @@ struct node {
     uint16_t replica;  /* how often its task has started */
     uint64_t executed; /* its latest command that the leader has executed */
     bool frozen, dark, leaves, listed, barred;
+    bool is_starved; /* Its pauses are short, so clients wait for it. See members_starve(). */
     int64_t slow_ns;
-    size_t blocked_bytes; /* see members_block() */
+    size_t blocked_bytes;    /* see members_block() */
+    size_t bytes_per_second; /* see members_throttle() */
     int64_t away_since;
     int64_t linked_at; /* connections are opened again after a while without any */
     struct input *input;
@@ -95,6 +101,10 @@ struct members {
     struct arrival {
         int event, handler, member;
         int64_t at;
+        /* The sender's view: its leader, which is -1 outside of a view, and its number. */
+        int leader;
+        uint64_t view;
+        bool is_repetition; /* The event is sent again on purpose, as the newest one when two views merge. */
     } * arrivals;
     size_t narrivals, arrivals_cap;
     struct strike { /* deliveries that were in progress at that time may be repeated */
@@ -102,7 +112,7 @@ struct members {
         int64_t at;
     } * strikes;
     size_t nstrikes, strikes_cap;
-    struct writer writers[MEMBERS_MAX];
+    struct writer writers[MEMBERS_MAX], agents[MEMBERS_MAX];
     struct request *requests;
     bool has_ended;                    /* no more points are made */
     struct members_input_verdict seen; /* what is counted as it happens */
@@ -113,8 +123,13 @@ struct members {
     int lost_percent[MEMBERS_MAX][MEMBERS_MAX];
     int64_t stalled_until[MEMBERS_MAX][MEMBERS_MAX]; /* a connection that has lost packets */
     int64_t blocked_until[MEMBERS_MAX][MEMBERS_MAX]; /* A blocked message holds up its connection until it is closed. */
-    uint64_t messages;                               /* see members_messages() */
-    int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
+    /* The messages that wait for a throttled connection, and how many bytes of the first one have passed. */
+    struct bottleneck {
+        struct packet *first, *last;
+        size_t passed_bytes;
+    } bottlenecks[MEMBERS_MAX][MEMBERS_MAX];
+    uint64_t messages;                        /* see members_messages() */
+    int connection[MEMBERS_MAX][MEMBERS_MAX]; /* packets of an earlier connection never arrive */
     unsigned left;
     int64_t parted_at, whole_at;       /* the latest partition */
     int64_t returned_at;               /* from a suspension or a cut of members_away() */

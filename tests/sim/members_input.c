@@ -86,6 +86,7 @@ struct input {
             int64_t apart_ns;
         } members[MEMBERS_MAX];
         uint64_t views;
+        kap_position view_position; /* The log's position when the view last changed. */
         int64_t stepped_at;
         struct {
             int64_t position_ns, clock_ns, ahead_ns, at;
@@ -332,14 +333,16 @@ static void look_for_state(struct node *n)
 
 static void propose(struct node *n, struct request *r, const int *points, size_t npoints)
 {
-    struct write *w = kap_alloc(sizeof *w + npoints * sizeof *points);
+    const size_t size = npoints * (sizeof *points + n->m->options.point_bytes);
+    struct write *w = kap_calloc(1, sizeof *w + size);
     memcpy(w->points, points, npoints * sizeof *points);
-    const struct kap_str bytes = kap_strn((const char *)w->points, npoints * sizeof *points);
+    const struct kap_str bytes = kap_strn((const char *)w->points, size);
     w->w = (struct kap_replog_write){ .bytes = bytes,
                                       .digest = kap_str_hash(bytes) << 1 | !r, /* see on_entry() */
                                       .points = r ? (uint32_t)npoints : 0,
                                       .is_resubmitted = !r,
-                                      .is_load_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
+                                      .is_load_balanced = r && !r->is_local && n->m->options.feed == MEMBERS_BALANCER &&
+                                                          !n->m->options.without_forwarding,
                                       /* As in kap_cluster_input_send_input(), a subscription is never refused. */
                                       .timeout_ns = r && r->writer ? PATIENCE_NS : 0 };
     w->request = r;
@@ -384,6 +387,13 @@ static void repeat_or_refuse_write(struct node *n, struct write *w)
 /* A server without other members does not use the log. */
 void input_write(struct node *n, struct request *r)
 {
+    if (kap_replog_stands_back(n->core)) {
+        kap_replog_note_refused_series(n->core,
+                                       r->is_local ? ANY_SERIES : (uint32_t)n->m->points[r->points[r->n - 1]].source);
+        n->m->seen.refused++;
+        writers_answer(r, false);
+        return;
+    }
     if (n->input->run.has_members) {
         propose(n, r, r->points, r->n);
         return;
@@ -573,7 +583,8 @@ static void on_entry(void *node, const struct kap_replog_entry *e)
         drop_entries(n);
     /* The lowest bit of the digest marks points that a member has added to the log when it joined. */
     const struct item head = { .kind = ENTRY, .position_ns = e->position, .is_resubmitted = e->digest & 1 };
-    queue(run, &head, e->bytes);
+    const size_t npoints = e->bytes.n / (sizeof(int) + n->m->options.point_bytes);
+    queue(run, &head, kap_strn(e->bytes.p, npoints * sizeof(int)));
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
 }
@@ -606,9 +617,23 @@ static void on_ticked(void *node)
 {
     struct node *n = node;
     const uint64_t views = kap_replog_stats(n->core).views;
-    if (views != n->input->run.views)
-        note_view(n, is_in_sync(n, NULL));
+    if (views == n->input->run.views)
+        return;
+    note_view(n, is_in_sync(n, NULL));
     n->input->run.views = views;
+    n->input->run.view_position = kap_replog_position(n->core);
+}
+
+static bool receives_series(void *node, uint32_t series)
+{
+    const struct node *n = node;
+    const struct disk *disk = &n->input->disk;
+    const kap_position after = KAP_MAX(n->input->run.view_position, wall(n) - KAP_REPLOG_SERIES_MEMORY_NS);
+    for (size_t i = disk->n; i-- > 0 && disk->log[i].position_ns > after;)
+        if (!disk->log[i].is_resubmitted &&
+            (series == ANY_SERIES || n->m->points[disk->log[i].point].source == (int)series))
+            return true;
+    return false;
 }
 
 static int64_t judges_after(void *node)
@@ -700,7 +725,7 @@ void input_start(struct node *n)
     for (size_t i = 0; i < disk->n; i++)
         add(&run->known, disk->log[i].point);
     kap_replog_set_reader(n->core, &(struct kap_replog_reader){ on_entry, on_step, on_answer, on_ticked, NULL, n,
-                                                                judges_after, brings_after });
+                                                                judges_after, brings_after, NULL, receives_series });
     kap_replog_load_input(n->core, disk->n ? disk->log[disk->n - 1].position_ns : 0);
     list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
     seek(n);

@@ -36,7 +36,7 @@ static void arrive(void *request)
         if (sim->now_ns + r->pause_ns - r->sent_at < (r->writer ? CLIENT_WAITS_NS : WRITER_WAITS_NS))
             sim_at(sim, sim->now_ns + r->pause_ns, arrive, r);
     } else if (n->frozen) {
-        sim_at(sim, sim->now_ns + r->pause_ns / 4, arrive, r);
+        sim_at(sim, sim->now_ns + (n->is_starved ? 10 * KAP_MS : r->pause_ns / 4), arrive, r);
     } else if (!n->core || n->leaves || !n->listed) {
         writers_answer(r, false);
     } else {
@@ -71,13 +71,14 @@ static void send_next(void *writer)
 {
     struct writer *w = writer;
     struct members *m = w->m;
-    const bool is_balanced = m->options.feed == MEMBERS_BALANCER;
+    const bool is_balanced = m->options.feed == MEMBERS_BALANCER && !w->is_local;
     int points[BATCH];
     size_t n = 0;
     if (w->request)
         return;
     for (w->sent = w->fed; w->sent < (int)m->npoints && n < BATCH; w->sent++)
-        if (!is_balanced || m->points[w->sent].source % CLIENTS == w->number)
+        if (m->points[w->sent].machine == (w->is_local ? &m->nodes[w->member] : NULL) &&
+            (!is_balanced || m->points[w->sent].source % CLIENTS == w->number))
             points[n++] = w->sent;
     if (n == 0)
         return;
@@ -85,6 +86,7 @@ static void send_next(void *writer)
         w->member = (w->member + 1) % m->n;
     w->request = request_new(m, w->member, points, n);
     w->request->writer = w;
+    w->request->is_local = w->is_local;
     sim_at(m->sim, m->sim->now_ns + 100 * KAP_US, arrive, w->request);
     sim_at(m->sim, m->sim->now_ns + CLIENT_WAITS_NS, time_out, w->request);
 }
@@ -92,7 +94,7 @@ static void send_next(void *writer)
 static void end_request(struct writer *w, int64_t next_ns)
 {
     w->request = NULL;
-    if (w->m->options.feed == MEMBERS_BALANCER)
+    if (w->m->options.feed == MEMBERS_BALANCER && !w->is_local)
         sim_at(w->m->sim, w->m->sim->now_ns + next_ns, send_next, w);
 }
 
@@ -132,7 +134,7 @@ static void flush(void *writer)
     if (!n->listed) /* The writer does not know it, and so keeps nothing for it that the cluster has. */
         while (w->fed < (int)m->npoints && m->points[w->fed].is_committed)
             w->fed++;
-    else if (n->core && !n->frozen && !n->dark && !w->holds)
+    else if (n->core && (!n->frozen || n->is_starved) && (!n->dark || w->is_local) && !w->holds)
         send_next(w);
     sim_at(m->sim, m->sim->now_ns + m->options.flush_ns, flush, w);
 }
@@ -211,10 +213,11 @@ static void make_point(void *ctx)
                                               .time_ns = epoch_ns + now_ns + (is_ahead ? m->options.ahead_ns : 0) -
                                                          late_ns - (m->options.shares_id ? s->source * 3 * KAP_S : 0),
                                               .made_at = m->sim->now_ns,
+                                              .machine = s->machine,
                                               .level = is_bad ? 3 : 0 };
     s->number++;
     expect_events(m, (int)m->npoints - 1);
-    if (s->machine)
+    if (s->machine && m->options.feed == MEMBERS_SUBSCRIPTION)
         send_locally(m, s->machine->number, (int)m->npoints - 1);
     else if (m->options.feed == MEMBERS_SUBSCRIPTION)
         send_to_subscribers(m, (int)m->npoints - 1);
@@ -237,6 +240,15 @@ void members_feed_locally(struct members *m, int member, int source, int64_t eve
     struct source_of_points *s = KAP_NEW(struct source_of_points);
     *s = (struct source_of_points){ m, source, .every_ns = every_ns, .until = INT64_MAX, .machine = &m->nodes[member] };
     make_point(s);
+    if (m->options.feed == MEMBERS_SUBSCRIPTION || m->agents[member].is_local)
+        return;
+    m->agents[member] = (struct writer){ .m = m, .member = member, .is_local = true };
+    flush(&m->agents[member]);
+}
+
+void members_address(struct members *m, int member)
+{
+    flush(&m->writers[member]);
 }
 
 void members_end_feed(struct members *m)

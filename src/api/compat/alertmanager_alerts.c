@@ -14,6 +14,7 @@
 #include "base/data/point.h"
 #include "api/compat/routes.h"
 #include "cluster/alerts/alerts.h"
+#include "cluster/input/writes.h"
 #include "cluster/alerts/alerts_api.h"
 #include "config/config.h"
 
@@ -299,6 +300,8 @@ static void post_alerts(void *ctx, struct kap_request *rq)
     json_auto_t *alerts = json_loadb(body.p, body.n, 0, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
+    if (api->cluster_input)
+        kap_cluster_input_note_offered_alerts(api->cluster_input);
     if (kap_api_is_waiting(api, true, &problem)) {
         kap_alertmanager_refuse_invalid(rq, 503, 503, problem.p);
     } else if (json_is_array(alerts)) {

@@ -21,9 +21,8 @@
 bool kap_api_is_waiting(const struct kap_api *api, bool for_data, struct kap_buf *why)
 {
     const enum kap_member_condition condition = kap_cluster_get_condition(api->cluster);
-    if (condition != KAP_MEMBER_WELL) {
-        if (for_data)
-            kap_cluster_note_refused_data(api->cluster);
+    /* A slow member accepts data, as its clients may know no other one. */
+    if (condition == KAP_MEMBER_STANDS_BACK || (condition == KAP_MEMBER_STARVED && !for_data)) {
         kap_buf_adds(why, condition == KAP_MEMBER_STARVED
                               ? "this member is much slower than the others: try another one"
                               : "this member stands back: it has no working RPC connection to the others");

@@ -244,8 +244,8 @@ static bool is_traced(const struct kap_api *api)
 void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given)
 {
     struct kap_write w = *given;
-    /* The write will be refused, and parsing it would take the little time that a starved member has. */
-    if (kap_cluster_get_condition(api->cluster) != KAP_MEMBER_WELL)
+    /* The write will be refused, and note_refused_write() needs its body. */
+    if (kap_cluster_get_condition(api->cluster) == KAP_MEMBER_STANDS_BACK)
         return NULL;
     if (is_traced(api)) /* Tracing logs the whole body, so it must be kept. */
         return NULL;
@@ -303,6 +303,20 @@ void kap_write_intake_done(void *intake)
     kap_input_free(i->input);
 }
 
+/* Lets a member that stands back find out whether the points of a write that it refuses reach another member. */
+static void note_refused_write(const struct kap_api *api, const struct kap_write *w)
+{
+    struct kap_input *input = NULL;
+    struct kap_error err;
+    size_t points;
+    if (!w->is_ordered || w->db.n == 0 || kap_cluster_get_condition(api->cluster) != KAP_MEMBER_STANDS_BACK)
+        return;
+    (void)kap_engine_parse(api->engine, w, &input, &points, &err);
+    if (input)
+        kap_cluster_input_note_offered_points(api->cluster_input, kap_input_points(input));
+    kap_input_free(input);
+}
+
 void kap_api_write(const struct kap_api *api, struct kap_request *rq, const struct kap_write *given,
                    const struct kap_write_responses *responses)
 {
@@ -327,6 +341,8 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     }
     KAP_AUTO_BUF struct kap_buf reason = { 0 };
     if (kap_api_is_waiting(api, true, &reason)) {
+        if (!intake)
+            note_refused_write(api, &w);
         responses->on_refused(api, rq, &w, 503, reason.p);
         return;
     }

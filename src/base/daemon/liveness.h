@@ -100,7 +100,15 @@ enum kap_member_condition {
     KAP_MEMBER_STARVED,
     /* The member cannot exchange the log with the others, and leaves all work to them. */
     KAP_MEMBER_STANDS_BACK,
+    /* The member cannot exchange the log with this one, and works separately, as in a partition. */
+    KAP_MEMBER_SEPARATED,
 };
+
+/* Returns whether a member with this condition lacks our input, so that it cannot do any work for us. */
+static inline bool kap_member_is_cut_off(enum kap_member_condition condition)
+{
+    return condition == KAP_MEMBER_STANDS_BACK || condition == KAP_MEMBER_SEPARATED;
+}
 
 struct kap_unwell_member {
     /* ID of the member, borrowed. */

@@ -235,6 +235,8 @@ void cluster_input_apply_entry(struct kap_cluster_input *input, struct kap_str b
         kap_engine_apply_control_entry(input->opts.engine, decoded.control, at->clock_ns);
     const bool has_points = decoded.kind == CLUSTER_INPUT_ENTRY_POINTS && !is_quarantined(&work);
     struct kap_input *in = has_points ? parse_entry(input, bytes) : NULL;
+    if (in && !(bytes.p[0] & (CLUSTER_INPUT_OWN | CLUSTER_INPUT_RESUBMITTED)))
+        cluster_input_record_series(input, kap_input_points(in), at->position_ns);
     if (in)
         await_engine_space(input, in);
     kap_lock(&input->window_lock);

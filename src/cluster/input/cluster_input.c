@@ -239,9 +239,12 @@ static void on_ticked(void *cluster_input)
     if (!input->has_members)
         return;
     const uint64_t views = kap_replog_stats(input->replog).views;
-    if (views != input->views)
+    if (views != input->views) {
         update_view(input, cluster_input_is_in_sync(input));
+        cluster_input_restart_series_watch(input);
+    }
     input->views = views;
+    cluster_input_tick_series_watch(input);
     if (input->is_alone &&
         !has_writes(input)) /* Direct input has to wait for the pending writes, or it would overtake them. */
         set_has_members(input, false, 0);
@@ -381,7 +384,8 @@ enum kap_status kap_cluster_input_start(struct kap_cluster_input *input, struct 
     kap_replog_set_reader(input->replog,
                           &(struct kap_replog_reader){ on_entry, on_view_change, on_write_result, on_ticked,
                                                        cluster_input_store_response, input, get_evaluated_after,
-                                                       get_resubmitted_after, input->opts.median_clock });
+                                                       get_resubmitted_after, input->opts.median_clock,
+                                                       cluster_input_receives_series });
     kap_replog_load_input(input->replog, kap_transfer_logged_position(state_transfer));
     set_members(input, peers, n,
                 (last_position ? last_position : kap_clock_wall(input->opts.clock)) - UNNOTICED_PARTITION_NS);
@@ -444,6 +448,7 @@ void kap_cluster_input_free(struct kap_cluster_input *input)
     cluster_input_free_by_database(input->databases);
     cluster_input_free_by_database(input->copies.by_database);
     kap_dedup_window_free(input->arrivals.table);
+    kap_free(input->series_watch.received);
     sem_destroy(&input->engine_space);
     pthread_cond_destroy(&input->write_completed);
     pthread_cond_destroy(&input->has_items);

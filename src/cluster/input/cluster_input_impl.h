@@ -7,12 +7,13 @@
  *
  * Each subject has a header in internal/, which says what it owns and what other files may call:
  *
- *   writes.h     from a client to the replicated log
- *   entries.h    the format of the entries
- *   apply.h      from the replicated log to the tasks
- *   dedup.h      recognizing copies of points
- *   merge.h      catching up after this member has joined a view
- *   task_data.h  sideload files, and the responses to the requests of tasks
+ *   writes.h        from a client to the replicated log
+ *   entries.h       the format of the entries
+ *   apply.h         from the replicated log to the tasks
+ *   dedup.h         recognizing copies of points
+ *   merge.h         catching up after this member has joined a view
+ *   series_watch.h  whether the points that this member refuses reach another one
+ *   task_data.h     sideload files, and the responses to the requests of tasks
  *
  * A view is the list of members that reach each other and share one replicated log. The input log is a different
  * thing: this member's record on disk of the points that its engine has received. */
@@ -22,6 +23,7 @@
 #include "base/numbers/random.h"
 #include "base/threads/lock.h"
 #include "cluster/input/internal/merge.h"
+#include "cluster/input/internal/series_watch.h"
 #include "cluster/input/internal/writes.h"
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -78,6 +80,7 @@ struct kap_cluster_input {
     _Atomic kap_position restored_position;
     /* A random number that identifies this process in trailers. */
     uint64_t process_id;
+    struct cluster_input_series_watch series_watch;
 
     struct {
         /* Number of points that were left out as copies. */

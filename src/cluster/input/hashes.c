@@ -144,6 +144,13 @@ void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version versi
     }
 }
 
+uint64_t kap_hash_series(const struct kap_line_point *p)
+{
+    const struct kap_family *family = p->series->family;
+    return scramble_bits(
+        mix(scramble_bits(family->source->db->hash) + family->name->hash, kap_series_tags(p->series)->hash));
+}
+
 struct kap_dedup_key kap_hash_make_own_key(const struct kap_dedup_key *p, const struct kap_dedup_marker *m)
 {
     const uint64_t salt = scramble_bits((uint64_t)m->kind << 32 | m->origin);

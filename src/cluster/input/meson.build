@@ -16,6 +16,7 @@ sources += files(
     'merge_requests.c',
     'newest_times.c',
     'responses.c',
+    'series_watch.c',
     'sideload_offers.c',
     'sideloads.c',
     'trailers.c',

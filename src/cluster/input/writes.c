@@ -471,6 +471,8 @@ static size_t make_dedup_write_for_lines(struct kap_cluster_input *input, const 
     if (!in)
         (void)kap_engine_parse(input->opts.engine, &lines, &in, &n, &err);
     const struct kap_line_batch *b = in ? kap_input_points(in) : &no_points;
+    if (!w->is_own && !w->is_scraped && !w->loop)
+        kap_cluster_input_note_offered_points(input, b);
     cluster_input_make_dedup_write(
         input, b, &(struct cluster_input_origin){ w->is_subscribed, w->is_own || w->is_scraped, w->loop }, ret);
     n = b->n;

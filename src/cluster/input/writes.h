@@ -12,6 +12,7 @@
 struct kap_input; /* Defined in stream/engine/engine.h. */
 struct kap_write;
 struct kap_cluster_input;
+struct kap_line_batch;
 
 /* Receives the result of a write, on any thread, and possibly before the function that sends the write has returned.
  * `why` explains a failure, and is a string constant. The status is:
@@ -35,6 +36,11 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *input);
 /* Returns why the clients of that database have to use another member, as a string constant, or NULL if this member
  * accepts them. */
 const char *kap_cluster_input_get_refusal(struct kap_cluster_input *input, struct kap_str database);
+/* Notes points that a client offers. A member that stands back has to know them, as it resumes its work if they reach
+ * no other member. On any other member this does nothing. */
+void kap_cluster_input_note_offered_points(struct kap_cluster_input *input, const struct kap_line_batch *b);
+/* Notes for the same purpose that a client posts alerts. Call it whether or not they are accepted. */
+void kap_cluster_input_note_offered_alerts(struct kap_cluster_input *input);
 /* Proposes the points of a client, and reports the result to `done`. Both callbacks get `done_ctx`. Takes ownership of
  * `in`, which must have at least one point, and must have been parsed with kap_write.is_ordered.
  *

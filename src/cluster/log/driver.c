@@ -20,7 +20,7 @@ struct kap_replog_driver {
     struct kap_replog_hooks hooks;
     /* The connections to the other members. It is NULL until kap_replog_driver_start(). */
     struct kap_cluster *cluster;
-    /* The log's count of views when the cluster was last given the current view. */
+    /* The log's count of views when the cluster was last given the current view, or 0 outside of a view. */
     uint64_t shown_views;
     /* When exchange_health() last ran, by the monotonic clock. */
     int64_t health_exchanged_ns;
@@ -55,6 +55,7 @@ static void log_notice(void *ctx, const struct kap_replog_notice *n)
         [KAP_REPLOG_BAD_MESSAGE] = { KAP_LOG_WARN, "invalid message about alert events" },
         [KAP_REPLOG_HANDS_OVER] = { KAP_LOG_WARN, "this member is impaired, and hands the lead to another one" },
         [KAP_REPLOG_STANDS_BACK] = { KAP_LOG_WARN, "this member stands back, as others work without it" },
+        [KAP_REPLOG_CONGESTED] = { KAP_LOG_WARN, "the link to a member is too slow, so this one works without it" },
     };
     static struct kap_log_limit limits[KAP_COUNT(texts)];
     kap_log_limited(&limits[n->kind], texts[n->kind].level, "alert", texts[n->kind].text, kap_kv_n("member", n->member),
@@ -68,7 +69,7 @@ static void publish_view(struct kap_replog_driver *d)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
     /* Views are counted, as two views may have the same number. */
-    const uint64_t views = kap_replog_stats(d->replog).views;
+    const uint64_t views = kap_replog_view(d->replog, ids, 1) ? kap_replog_stats(d->replog).views : 0;
     if (views == d->shown_views)
         return;
     d->shown_views = views;
@@ -96,8 +97,6 @@ static void exchange_health(struct kap_replog_driver *d, int64_t now_ns)
     kap_replog_set_impairments(d->replog,
                                (can_read ? 0 : KAP_IMPAIRED_INPUT) | (kap_disk_is_stalled() ? KAP_IMPAIRED_DISK : 0));
     d->is_leader_impaired = kap_replog_get_leader_impairments(d->replog) != 0;
-    if (kap_cluster_take_refused_data(d->cluster))
-        kap_replog_note_refused_data(d->replog);
     kap_cluster_set_beacon(d->cluster, kap_replog_get_beacon(d->replog));
 }
 

@@ -314,9 +314,9 @@ static void publish_liveness(struct kap_cluster *c, const struct kap_member_life
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_find_link(c, lives[i].id) : NULL;
-        const bool stands_back = link && link->condition == KAP_MEMBER_STANDS_BACK;
+        const bool is_cut_off = link && kap_member_is_cut_off(link->condition);
         const bool is_alive = i == 0 ? !c->is_disabling_tasks && c->readiness != KAP_CLUSTER_EXCLUDED
-                                     : kap_life_keeps_tasks(lives[i].life, is_starting) && !stands_back;
+                                     : kap_life_keeps_tasks(lives[i].life, is_starting) && !is_cut_off;
         candidates[i] = (struct kap_placement_member){ lives[i].id, is_alive,
                                                        i == 0 ? c->is_leaving : link && link->is_leaving };
         if (i == 0)

@@ -148,12 +148,10 @@ void kap_cluster_on_beacon(struct kap_cluster *c, void (*fn)(void *ctx, struct k
                            void *ctx);
 /* Sets the conditions that the replicated log has found. All members that are not in the list are well. */
 void kap_cluster_set_unwell_members(struct kap_cluster *c, const struct kap_unwell_member *unwell, size_t n);
-/* Returns the condition of this member. It is ready and accepts data only if it is well. Any thread. */
+/* Returns the condition of this member. It is ready only if it is well. Any thread. */
 enum kap_member_condition kap_cluster_get_condition(const struct kap_cluster *c);
-/* Notes that a client's data were refused for that reason. Any thread. */
-void kap_cluster_note_refused_data(struct kap_cluster *c);
-/* Returns whether that has happened since the previous call. */
-bool kap_cluster_take_refused_data(struct kap_cluster *c);
+/* Returns whether other members are known to send alerts without this one. Any thread. */
+bool kap_cluster_is_separated(const struct kap_cluster *c);
 
 /* Marks a member as leaving, so that placement gives it no tasks unless all running members are leaving, or revokes
  * that mark. An empty `member` means this one. */

@@ -6,8 +6,6 @@
 
 #include "base/encoding/base64.h"
 
-#include <stdatomic.h>
-
 /* --- Beacons --- */
 
 void kap_cluster_on_beacon(struct kap_cluster *c, void (*fn)(void *ctx, struct kap_str member, struct kap_str bytes),
@@ -52,6 +50,10 @@ static enum kap_member_condition find_condition(const struct kap_unwell_member *
 void kap_cluster_set_unwell_members(struct kap_cluster *c, const struct kap_unwell_member *unwell, size_t n)
 {
     c->condition = find_condition(unwell, n, c->opts.identity->server_id);
+    bool is_separated = c->condition == KAP_MEMBER_STANDS_BACK;
+    for (size_t i = 0; i < n; i++)
+        is_separated |= unwell[i].condition == KAP_MEMBER_SEPARATED;
+    c->is_separated = is_separated;
     for (struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++) {
         const enum kap_member_condition condition = find_condition(unwell, n, link->id);
         if (condition == link->condition)
@@ -67,12 +69,7 @@ enum kap_member_condition kap_cluster_get_condition(const struct kap_cluster *c)
     return c->condition;
 }
 
-void kap_cluster_note_refused_data(struct kap_cluster *c)
+bool kap_cluster_is_separated(const struct kap_cluster *c)
 {
-    c->has_refused_data = true;
-}
-
-bool kap_cluster_take_refused_data(struct kap_cluster *c)
-{
-    return atomic_exchange(&c->has_refused_data, false);
+    return c->is_separated;
 }

@@ -146,9 +146,9 @@ struct kap_cluster {
     /* The function that kap_cluster_on_beacon() has set. */
     void (*on_beacon)(void *ctx, struct kap_str member, struct kap_str bytes);
     void *on_beacon_ctx;
-    /* The results of kap_cluster_get_condition() and kap_cluster_take_refused_data(). Any thread may use them. */
+    /* The results of kap_cluster_get_condition() and kap_cluster_is_separated(). Any thread may read them. */
     _Atomic enum kap_member_condition condition;
-    _Atomic bool has_refused_data;
+    _Atomic bool is_separated;
     /* Gossip has been told to leave. New tags would announce this member as alive again. */
     bool has_begun_leave;
     struct kap_cluster_logged logged[KAP_CLUSTER_WARNINGS_MAX];

@@ -216,6 +216,10 @@ static void raise_problem(struct status_query *l, enum kap_problem_kind kind, co
     va_start(ap, fmt);
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
+    /* The others are a working majority, so the fault is here. An alert about them would page when this member returns.
+     */
+    if (m && l->c->condition == KAP_MEMBER_STANDS_BACK)
+        m = kap_members_at(l->c->members, 0);
     kap_problem_raise(kind, m ? m->rpc_address : KAP_STR(""), "%s", b.p);
     l->result.may_be_transient |= may_be_transient;
 }
@@ -277,8 +281,8 @@ static bool report_other_protocol(struct status_query *l, const struct kap_membe
 static bool is_link_unstable(const struct kap_cluster *c, const struct kap_cluster_link *link)
 {
     const bool is_new = kap_clock_mono(c->opts.clock) - link->up_since_ns < KAP_CLUSTER_STABLE_LINK_NS;
-    return (link->is_up && link->condition == KAP_MEMBER_STANDS_BACK) ||
-           (is_new && link->short_lives >= SHORT_LIVES_TO_REPORT);
+    return is_new &&
+           ((link->is_up && kap_member_is_cut_off(link->condition)) || link->short_lives >= SHORT_LIVES_TO_REPORT);
 }
 
 /* Raises the problems of another member: it is unreachable by RPC or gossip, is slow, has another time zone, or lacks
@@ -306,6 +310,11 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
             l, KAP_PROBLEM_MEMBER_DOWN, m, false,
             "the RPC connection to member %s (%.*s) keeps breaking: does the network lose large packets (MTU)?", m->id,
             KAP_STR_ARG(m->rpc_address));
+    else if (linked && link && kap_member_is_cut_off(link->condition))
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+                      "member %s (%.*s) does not keep up with this one, so they work separately: "
+                      "does the link between them lack bandwidth or lose packets?",
+                      m->id, KAP_STR_ARG(m->rpc_address));
     else if (strcmp(status, "alive") != 0)
         report_not_alive(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))

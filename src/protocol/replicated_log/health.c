@@ -22,10 +22,6 @@
  * below the second share. */
 #define SLOW_SHARE 0.5
 #define PROMPT_SHARE 0.15
-/* Beyond this share, a member beside a prompt leader also refuses data, once it has not been prompt for this time. A
- * member that recovers sooner accepts all writes. */
-#define STARVED_SHARE 0.7
-#define STARVED_NS (8 * KAP_S)
 /* A follower must be healthier for this long, so that a fault which all members find, or lose, at slightly different
  * times moves nothing. A slow leader does not wait, as its lateness is an average already. */
 #define HEALTHIER_NS (4 * KAP_S)
@@ -75,10 +71,8 @@ static void measure_lateness(struct kap_replog *replog)
     const double late = passed_ns > PUNCTUAL_NS && replog->health.has_regular_ticks ? 1 : 0;
     replog->health.has_paused = replog->health.has_regular_ticks && passed_ns >= KAP_SILENCE_NS;
     replog->health.has_regular_ticks = replog->nlisted > 0;
-    if (is_prompt(replog)) {
+    if (is_prompt(replog))
         replog->health.prompt_at = replog->now;
-        replog->health.late_since = replog->ticked_at;
-    }
     replog->health.late_share += (late - replog->health.late_share) * (double)passed_ns / (double)AVERAGE_NS;
     replog->health.is_slow = replog->health.late_share > SLOW_SHARE || (replog->health.is_slow && !is_prompt(replog));
 }
@@ -122,34 +116,9 @@ static const struct peer *find_prompt_leader(const struct kap_replog *replog)
     return NULL;
 }
 
-/* Decides whether this member turns its clients away, which would otherwise wait for it until their timeouts. */
-static void update_starvation(struct kap_replog *replog)
-{
-    const bool is_late = replog->health.late_share > (replog->health.is_starved ? SLOW_SHARE : STARVED_SHARE) &&
-                         replog->now - replog->health.late_since >= STARVED_NS;
-    const struct peer *leader = is_late ? find_prompt_leader(replog) : NULL;
-    replog->health.is_starved = leader != NULL;
-    replog->health.is_needed &= replog->health.is_slow;
-    if (!leader || leader->contact.status.data_seconds != replog->health.leader_data_seconds)
-        replog->health.sole_data_since = 0;
-    replog->health.leader_data_seconds = leader ? leader->contact.status.data_seconds : 0;
-}
-
-void kap_replog_note_refused_data(struct kap_replog *replog)
-{
-    replog_enter(replog);
-    standing_back_note_data(replog);
-    if (!replog->health.is_starved)
-        return;
-    if (!replog->health.sole_data_since)
-        replog->health.sole_data_since = replog->now;
-    replog->health.is_needed |= replog->now - replog->health.sole_data_since >= SOLE_DATA_NS;
-}
-
 void health_tick(struct kap_replog *replog)
 {
     measure_lateness(replog);
-    update_starvation(replog);
     if (!health_find_successor(replog))
         replog->health.healthier_since = 0;
     else if (!replog->health.healthier_since)
@@ -182,16 +151,26 @@ void health_note_hand_over(struct kap_replog *replog, const struct peer *success
                        describe_worst(replog->health.former_impairments));
 }
 
+/* Returns whether this member and the peer both work, each in its own view. A congested link may lose beacons too. */
+static bool is_separated(const struct kap_replog *replog, const struct peer *p)
+{
+    const bool is_running = replog->now - p->contact.received_at < KAP_MOVE_NS && peer_liveness(replog, p) != KAP_DOWN;
+    return replog->view.role != ROLE_OUTSIDE && p->is_listed &&
+           ((p->congestion.is_congested && is_running) || standing_back_is_separated_from(replog, p));
+}
+
 size_t kap_replog_list_unwell(const struct kap_replog *replog, struct kap_unwell_member ret[static KAP_MEMBERS_MAX + 1])
 {
     size_t n = 0;
     if (replog->standing_back.is_active)
         ret[n++] = (struct kap_unwell_member){ replog->config.self, KAP_MEMBER_STANDS_BACK };
-    else if (replog->health.is_starved && !replog->health.is_needed)
+    else if (replog->health.is_slow && find_prompt_leader(replog))
         ret[n++] = (struct kap_unwell_member){ replog->config.self, KAP_MEMBER_STARVED };
     for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++) {
         if (standing_back_is_reported_by(replog, p))
             ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STANDS_BACK };
+        else if (is_separated(replog, p))
+            ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_SEPARATED };
         else if (p->is_listed && health_is_peer_starved(replog, p) && peer_liveness(replog, p) <= KAP_QUIET)
             ret[n++] = (struct kap_unwell_member){ kap_str(p->id), KAP_MEMBER_STARVED };
     }

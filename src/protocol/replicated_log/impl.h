@@ -53,6 +53,7 @@ struct peer {
 
     struct link link;
     struct contact contact;
+    struct peer_congestion congestion;
     struct peer_relay relay;
     struct peer_view view;
     struct peer_join join;

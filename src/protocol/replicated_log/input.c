@@ -234,15 +234,17 @@ static void adjust_clock(struct kap_replog *replog)
 
 /* --- When the leader may append writes --- */
 
-/* Returns whether a follower may have moved on to another leader: it has a later view, or has not responded since we
- * became isolated. After a cut, its messages may arrive here long before ours reach it, and before those of the next
- * leader arrive. If they ended our isolation, our tasks would run ahead without the writes of the others. */
+/* Returns whether a follower may have moved on to another leader: it has a later view, has missed our messages for
+ * longer than any lease, or has not responded since we became isolated. After a cut, its messages may arrive here long
+ * before ours reach it, and before those of the next leader arrive. If they ended our isolation, our tasks would run
+ * ahead without the writes of the others. */
 static bool may_have_left(const struct kap_replog *replog, const struct peer *p)
 {
     const struct status *s = &p->contact.status;
     const bool has_later_view = s->role != ROLE_OUTSIDE && s->leader != replog->process &&
                                 s->view_number > replog->view.leads_from;
-    return replog->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < replog->input.isolated_since);
+    const int64_t expected_echo_at = KAP_MAX(replog->input.isolated_since, replog->now - KAP_SLOW_LEASE_NS);
+    return replog->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < expected_echo_at);
 }
 
 /* Counts the members that are with this one and those that may be in another view, and updates `isolated_since` and
@@ -337,10 +339,14 @@ static bool is_any_full(const struct kap_replog *replog)
     return latest_at && (!some_work || replog->now - latest_at < KAP_TAKEOVER_NS);
 }
 
-/* Returns whether points began to arrive so long ago that running members would have been reached since. */
+/* Returns whether points began to arrive so long ago that running members would have been reached since. There is no
+ * need to wait for that if beacons show that the log cannot reach them. */
 static bool has_network(const struct kap_replog *replog)
 {
-    return replog->input.first_data_at && replog->now - replog->input.first_data_at >= RECONNECT_NS;
+    bool is_separated = true;
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
+        is_separated &= !p->is_listed || standing_back_is_separated_from(replog, p);
+    return replog->input.first_data_at && (is_separated || replog->now - replog->input.first_data_at >= RECONNECT_NS);
 }
 
 static bool should_delay_writes(const struct kap_replog *replog)
@@ -471,8 +477,8 @@ static void append_all(struct kap_replog *replog)
 /* Advances `committed_index` to the last entry that the members have, and notifies the followers that wait for it.
  *
  * A silent or lagging member is not waited for, as long as half of the members have the entry. Running members outside
- * of the view count too. Together with the silent ones they could form a larger view, in which the write would come
- * after its client's next ones. */
+ * of the view count too, even if only their beacons arrive. Together with the silent ones they could form a larger
+ * view, in which the write would come after its client's next ones. */
 static void commit_writes(struct kap_replog *replog)
 {
     uint64_t index = replog->log.last, silent_index = 0;
@@ -481,7 +487,7 @@ static void commit_writes(struct kap_replog *replog)
         const struct peer *p = &replog->peers[i];
         if (!view_has(replog, p->contact.process) || p->join.admission_index) {
             outside += p->is_listed && peer_liveness(replog, p) != KAP_DOWN &&
-                       replog->now - p->contact.received_at < KAP_TAKEOVER_NS;
+                       replog->now - KAP_MAX(p->contact.received_at, p->standing_back.received_at) < KAP_TAKEOVER_NS;
             continue;
         }
         const uint64_t peer_index = peer_last_index(replog, p);
@@ -497,6 +503,9 @@ static void commit_writes(struct kap_replog *replog)
     if ((silent && awaited < silent + outside) || index <= replog->input.committed_index)
         return;
     replog->input.committed_index = index;
+    for (const struct kap_replog_write *w = replog->input.first; w && w->index && w->index <= index; w = w->next)
+        replog->input.has_minority_commit |= w->points > 0;
+    replog->input.has_minority_commit &= 2 * awaited <= replog->nlisted + 1;
     if (silent == awaited)
         outweigh_silent_half(replog, silent_index);
     for (size_t i = 0; i < replog->npeers; i++)
@@ -522,6 +531,17 @@ static void send_writes(struct kap_replog *replog, struct peer *leader)
         kap_buf_add(&replog->scratch, w->bytes);
         link_add_part(leader, PART_WRITE, kap_buf_str(&replog->scratch));
     }
+}
+
+/* The backlog of a member that has just joined says nothing about whether the link keeps up with new writes. */
+int64_t input_get_link_wait(const struct kap_replog *replog, const struct peer *p)
+{
+    const struct kap_replog_write *next = NULL;
+    if (replog->view.role == ROLE_LEADER && p->link.unacked_bytes >= LINK_BYTES)
+        next = replog->input.unlogged;
+    else if (p->contact.process == replog->view.leader && !link_has_capacity(p))
+        next = replog->input.unsent;
+    return next && !next->is_resubmitted ? replog->now - next->arrived_at : 0;
 }
 
 void input_on_write_in_log(struct kap_replog *replog, const struct peer *from, struct reader *r)
@@ -652,8 +672,6 @@ void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w)
     w->index = 0;
     count_members(replog);
     w->is_before_isolation = !replog->input.isolated_since;
-    if (w->points)
-        standing_back_note_data(replog);
     if (w->is_resubmitted && replog->now < replog->input.delays_until)
         add_resubmitted(replog, w);
     else if (w->is_looped && replog->view.role == ROLE_LEADER && should_delay_writes(replog))
@@ -715,6 +733,7 @@ void input_note_step(struct kap_replog *replog, enum kap_replog_step step)
             w->index = 0;
         replog->input.unlogged = replog->input.unsent = replog->input.first;
         replog->input.committed_index = 0;
+        replog->input.has_minority_commit = false;
         forget_digests(replog);
     }
     replog->input.delays_until = step == KAP_REPLOG_JOINED && replog->input.was_partitioned
@@ -761,14 +780,16 @@ void input_tick(struct kap_replog *replog)
     if (replog->now - replog->input.rotated_at >= 2 * REMEMBERED_NS)
         forget_digests(replog);
     note_logged(replog);
+    /* These writes are proposed again in their sender's next view. */
+    for (struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
+        if (replog->view.role != ROLE_LEADER || p->congestion.is_congested)
+            input_forget(p);
     if (leader && replog->now >= replog->input.delays_until)
         send_writes(replog, leader);
     if (replog->view.role == ROLE_LEADER) {
         append_all(replog);
         commit_writes(replog);
     }
-    for (size_t i = 0; i < replog->npeers && replog->view.role != ROLE_LEADER; i++)
-        input_forget(&replog->peers[i]);
     finish_committed(replog);
 }
 

@@ -92,6 +92,10 @@ struct kap_replog_reader {
     kap_position (*resubmits_after)(void *ctx, size_t outside, int64_t partitioned_ns);
     /* The median of the members' clocks, which overrules a leader's clock that is far off. May be NULL. */
     const struct kap_clock *median_clock;
+    /* Returns whether this view has got points of a series since its members last changed, and within once or twice
+     * KAP_REPLOG_SERIES_MEMORY_NS. `series` is what another member has passed to kap_replog_note_refused_series(). May
+     * be NULL. */
+    bool (*receives_series)(void *ctx, uint32_t series);
 };
 
 /* Sets the callbacks, which are copied. Call it before the first input. */

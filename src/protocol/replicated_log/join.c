@@ -307,7 +307,7 @@ bool join_is_receiving(const struct kap_replog *replog)
 {
     for (size_t i = 0; i < replog->npeers; i++) {
         const struct peer *p = &replog->peers[i];
-        if ((p->join.progress || p->join.pending_keys) &&
+        if ((p->join.progress || p->join.pending_keys) && !congestion_blocks_link(replog, p) &&
             kap_liveness_by_time(p->contact.received_at, replog->now) != KAP_SILENT)
             return true;
     }

@@ -13,7 +13,7 @@
  * (relay.c).
  *
  * internal/link.h describes the exported functions. link_add_part() queues a part, link_flush() sends, link_tick()
- * resends and schedules heartbeats, and link_receive() processes a message. The peer_by_*() functions look up other
+ * relays and schedules heartbeats, and link_receive() processes a message. The peer_by_*() functions look up other
  * members. */
 #include "protocol/replicated_log/impl.h"
 
@@ -33,6 +33,8 @@ enum {
     IMPAIRMENTS_SHIFT = 9,
     RISKS_SHIFT = 12,
     IMPAIRMENTS_MASK = 7,
+    /* Kapacitor 0.5.0 ignores this flag. */
+    FINDS_LINK_UNUSABLE = 1 << 15,
     /* The bits of the flags from this one up contain the points of the view's weight. */
     WEIGHT_SHIFT = 16,
     /* Most bytes that are sent and not acknowledged. More would keep the receiver busy for longer than milliseconds. */
@@ -41,8 +43,6 @@ enum {
 #define RESEND_NS (20 * KAP_MS) /* Shortest time between two resends. A longer round trip extends it. */
 /* A connection counts as stalled when an acknowledgement is this much later than two round trips. */
 #define STALL_NS (250 * KAP_MS)
-/* Packets are resent when none was acknowledged for this long, although messages of the peer arrive. */
-#define OVERDUE_NS KAP_S
 
 struct peer *peer_by_id(struct kap_replog *replog, struct kap_str id)
 {
@@ -64,7 +64,7 @@ struct peer *peer_by_process(struct kap_replog *replog, uint64_t process)
 static void seal_packet(struct link *l)
 {
     struct packet *packet = kap_alloc(sizeof *packet + l->out.n);
-    *packet = (struct packet){ .number = ++l->number, .n = l->out.n };
+    *packet = (struct packet){ .number = ++l->number, .queued_at = l->ticked_at, .n = l->out.n };
     memcpy(packet->bytes, l->out.p, l->out.n);
     *l->last = packet;
     l->last = &packet->next;
@@ -139,6 +139,7 @@ static void put_header(const struct kap_replog *replog, const struct peer *p, ui
     put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(replog) ? IS_READY_TO_LEAVE : 0) |
                       (replog->log.is_incomplete ? IS_INCOMPLETE : 0) | (replog->input.first ? AWAITS_COMMIT : 0) |
                       (replog->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(replog) ? IS_RESUBMITTING : 0) |
+                      (congestion_is_found_here(replog, p) ? FINDS_LINK_UNUSABLE : 0) |
                       pack_weight(replog->weight.reported) | pack_health(health_make_report(replog)));
     put_number(b, replog->view.role);
     put_number(b, replog->view.number);
@@ -173,11 +174,12 @@ static void transmit(struct kap_replog *replog, struct peer *p, const struct pac
     transmit_message(replog, p, packet, false);
 }
 
-/* Returns when the connection counts as stalled if no acknowledgement arrives, or INT64_MAX if none is awaited. */
+/* Returns when the connection counts as stalled if no acknowledgement arrives, or INT64_MAX if none is awaited. A
+ * packet that is still missing after some copies gets no more, as they would fill a slow link. */
 static int64_t stalls_at(const struct peer *p)
 {
-    return p->link.in_flight_bytes
-               ? KAP_MAX(p->link.resent_at + 2 * p->contact.min_rtt_ns + STALL_NS, p->relay.stalled_at + OVERDUE_NS)
+    return p->link.in_flight_bytes && p->relay.stalled_at - p->link.first->queued_at < KAP_FRESH_NS
+               ? KAP_MAX(p->link.resent_at + 2 * p->contact.min_rtt_ns + STALL_NS, p->relay.stalled_at + KAP_SILENCE_NS)
                : INT64_MAX;
 }
 
@@ -197,7 +199,7 @@ static void resend_by_relay(struct kap_replog *replog, struct peer *p)
 /* Sends all packets again that were sent and are not acknowledged. */
 static void resend_packets(struct kap_replog *replog, struct peer *p)
 {
-    p->link.resent_at = replog->now;
+    p->link.resent_at = p->link.lost_at = replog->now;
     const struct packet *first = has_rule(replog, KAP_REPLOG_RESEND) ? p->link.first : p->link.unsent;
     for (const struct packet *packet = first; packet != p->link.unsent; packet = packet->next)
         transmit(replog, p, packet);
@@ -249,10 +251,8 @@ void link_tick(struct kap_replog *replog)
 {
     for (size_t i = 0; i < replog->npeers; i++) {
         struct peer *p = &replog->peers[i];
-        if (p->link.in_flight_bytes && replog->now - p->link.resent_at >= KAP_MAX(p->contact.last_rtt_ns, OVERDUE_NS) &&
-            p->contact.received_at > p->link.resent_at)
-            resend_packets(replog, p);
-        else if (replog->now >= stalls_at(p))
+        p->link.ticked_at = replog->now;
+        if (replog->now >= stalls_at(p))
             resend_by_relay(replog, p);
         if (replog->now - p->link.sent_at >= heartbeat_interval(replog, p))
             p->link.is_header_due = true;
@@ -263,6 +263,11 @@ static bool has_to_send(const struct peer *p)
 {
     return p->link.is_header_due ||
            (p->contact.process && (p->link.out.n || (p->link.unsent && p->link.in_flight_bytes < WINDOW_BYTES)));
+}
+
+int64_t link_get_delay(const struct kap_replog *replog, const struct peer *p)
+{
+    return p->link.first ? replog->now - p->link.first->queued_at : 0;
 }
 
 bool link_has_capacity(const struct peer *p)
@@ -331,6 +336,7 @@ static bool get_header(struct reader *r, struct header *h)
     h->status.health = (struct health_report){ h->flags & HAS_HEALTH, h->flags >> IMPAIRMENTS_SHIFT & IMPAIRMENTS_MASK,
                                                h->flags >> RISKS_SHIFT & IMPAIRMENTS_MASK };
     h->status.awaits_commit = h->flags & AWAITS_COMMIT;
+    h->status.finds_link_unusable = h->flags & FINDS_LINK_UNUSABLE;
     h->status.is_full = h->flags & IS_FULL;
     h->status.is_resubmitting = h->flags & IS_RESUBMITTING;
     h->status.view_size = (size_t)get_number(r);
@@ -341,22 +347,36 @@ static bool get_header(struct reader *r, struct header *h)
     return !r->bad && h->from;
 }
 
+/* Moves the unacknowledged packets to a new stream, whose numbers begin at 1. */
+static void restart_stream(struct link *l)
+{
+    l->stream++;
+    l->number = 0;
+    for (struct packet *packet = l->first; packet; packet = packet->next)
+        packet->number = ++l->number;
+}
+
 /* Drops the packets that a header acknowledges, and resends the others if it shows that some were lost. */
 static void apply_acknowledgement(struct kap_replog *replog, struct peer *p, const struct header *h)
 {
     struct link *l = &p->link;
-    if (h->in_stream != l->stream)
-        return;
-    const bool has_progress = l->first != l->unsent && l->first->number <= h->in_number;
-    while (l->first != l->unsent && l->first->number <= h->in_number)
+    const uint64_t acknowledged = h->in_stream == l->stream ? h->in_number : 0;
+    const bool has_progress = l->first != l->unsent && l->first->number <= acknowledged;
+    while (l->first != l->unsent && l->first->number <= acknowledged)
         drop_packet(l);
-    if (has_progress)
-        l->resent_at = replog->now;
-    /* The peer has received a header that we sent after the packets, so these were lost, as when a connection is
+    if (has_progress) {
+        l->resent_at = l->acknowledged_at = replog->now;
+        congestion_note_acknowledgement(replog, p);
+    }
+    /* The peer has forgotten packets that it had acknowledged, because it has talked to a clone of this member. */
+    if (l->first && acknowledged + 1 < l->first->number && (int64_t)h->echo > l->acknowledged_at)
+        restart_stream(l);
+    /* The peer has received a header that we sent after the oldest packet, so that was lost, as when a connection is
      * replaced. */
-    const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS;
+    const bool has_later_message = (int64_t)h->echo > KAP_MIN(l->packet_sent_at, l->resent_at) + RESEND_NS;
     const bool has_gap = !has_progress && h->flags & HAS_GAP &&
                          replog->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
+    /* Only such evidence causes a resend. A timeout would fill a slow link with copies. */
     if (l->in_flight_bytes && (has_later_message || has_gap))
         resend_packets(replog, p);
 }
@@ -436,7 +456,10 @@ static void note_status(struct kap_replog *replog, struct peer *p, const struct 
         p->contact.echoed_at = KAP_MAX(p->contact.echoed_at, KAP_MIN((int64_t)h->echo, replog->now));
     if (is_with_us && h->status.view_number == replog->view.number)
         view_confirm(replog, p);
+    const bool was_unusable = congestion_is_found_here(replog, p);
     apply_acknowledgement(replog, p, h);
+    /* The peer waits for the end of that report before it joins. */
+    p->link.is_header_due |= was_unusable && !congestion_is_found_here(replog, p);
     if (replog->view.role == ROLE_FOLLOWER && replog->view.leader == h->from &&
         h->status.view_number == replog->view.number)
         log_trim(replog, h->stable);
@@ -450,8 +473,10 @@ void link_receive(struct kap_replog *replog, struct peer *p, struct kap_str byte
         replog_send_notice(replog, KAP_REPLOG_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
         return;
     }
-    if (h.from == p->contact.former_process)
-        return; /* The message is from before the peer's restart. */
+    /* Ignore a late message from before the peer's restart. But if the newer process has fallen silent, it may have
+     * been a clone, and the former one is still running. */
+    if (h.from == p->contact.former_process && replog->now - p->contact.received_at < KAP_TAKEOVER_NS)
+        return;
     if (h.from != p->contact.process)
         reset_for_process(p, h.from);
     note_received(replog, p, &h, direct);

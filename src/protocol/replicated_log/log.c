@@ -166,7 +166,10 @@ void log_send_after(struct kap_replog *replog, struct peer *to, enum part part, 
 
 bool kap_replog_is_replicated(const struct kap_replog *replog)
 {
-    return replog->view.n > 1 || sync_is_running(replog);
+    bool has_reader = replog->view.n > 1 || sync_is_running(replog);
+    for (size_t i = 0; i < replog->npeers && !has_reader; i++)
+        has_reader = congestion_wants_probes(replog, &replog->peers[i]);
+    return has_reader;
 }
 
 struct kap_buf *log_begin_entry(struct kap_replog *replog, enum log_kind kind)
@@ -187,6 +190,8 @@ void log_end_entry(struct kap_replog *replog)
     for (size_t i = 0; i < replog->npeers; i++)
         if (view_has(replog, replog->peers[i].contact.process) || sync_receives_log(&replog->peers[i]))
             link_add_part(&replog->peers[i], PART_LOG_ENTRY, entry);
+        else if (congestion_wants_probes(replog, &replog->peers[i]))
+            link_add_part(&replog->peers[i], PART_PROBE, entry);
 }
 
 void log_append(struct kap_replog *replog, enum log_kind kind, struct kap_str body)

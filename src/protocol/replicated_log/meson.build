@@ -1,6 +1,7 @@
 sources += files(
     'calls.c',
     'commands.c',
+    'congestion.c',
     'health.c',
     'input.c',
     'invariants.c',

@@ -30,15 +30,16 @@ static size_t peer_slot(const struct kap_replog *replog, const struct peer *p)
     return (size_t)(p - replog->peers);
 }
 
-/* Returns a peer that we reach directly and that reaches `to`. Returns NULL if there is none, or the direct connection
- * works. */
+/* Returns a peer that we reach directly and without delay, and that reaches `to`. Returns NULL if there is none, or the
+ * direct connection works. */
 static struct peer *find_relay(struct kap_replog *replog, const struct peer *to)
 {
     if ((is_reachable(replog, to) && !is_stalled(replog, to)) || !has_rule(replog, KAP_REPLOG_RELAY))
         return NULL;
     for (size_t i = 0; i < replog->npeers; i++) {
         struct peer *p = &replog->peers[i];
-        if (p != to && p->is_listed && is_reachable(replog, p) && p->relay.reached_peers >> peer_slot(replog, to) & 1)
+        if (p != to && p->is_listed && is_reachable(replog, p) && link_get_delay(replog, p) < KAP_SILENCE_NS &&
+            p->relay.reached_peers >> peer_slot(replog, to) & 1)
             return p;
     }
     return NULL;

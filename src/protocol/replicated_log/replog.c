@@ -82,7 +82,7 @@ void replog_dispatch_part(struct kap_replog *replog, struct peer *from, enum par
     case PART_EXECUTED: commands_on_executed(replog, &r); break;
     case PART_WRITE: input_on_write(replog, from, &r); break;
     case PART_WRITE_IN_LOG: input_on_write_in_log(replog, from, &r); break;
-    case PART_SELECT: break;
+    case PART_PROBE: break;
     case PART_CALL:
     case PART_RESPONSE:
     case PART_CALL_MADE:
@@ -403,6 +403,7 @@ void kap_replog_tick(struct kap_replog *replog)
     trim_free_lists(replog);
     sync_tick(replog);
     link_flush(replog);
+    congestion_tick(replog);
     replog->ticked_at = replog->now;
     replog_check_invariants(replog);
     if (replog->input.reader.on_tick)

@@ -164,6 +164,8 @@ enum kap_replog_notice_kind {
     KAP_REPLOG_HANDS_OVER,
     /* This member stands back, as the view of `member` works without it (health.h). */
     KAP_REPLOG_STANDS_BACK,
+    /* The link to `member` does not keep up with the log, so the two members work separately. */
+    KAP_REPLOG_CONGESTED,
 };
 
 /* A report for the server's log. `text` has the details, and may be empty. */

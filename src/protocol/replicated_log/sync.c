@@ -236,10 +236,12 @@ void sync_cancel(struct peer *p)
     p->sync.step = SYNC_NONE;
 }
 
-/* Returns whether the sync should go on: the peer is alive, and this member still has its role in the join. */
+/* Returns whether the sync should go on: the peer is alive and keeps up, and this member still has its role in the
+ * join. */
 static bool should_continue(const struct kap_replog *replog, const struct peer *p)
 {
-    if (!p->is_listed || kap_liveness_by_time(p->contact.received_at, replog->now) == KAP_SILENT)
+    if (!p->is_listed || p->congestion.is_congested ||
+        kap_liveness_by_time(p->contact.received_at, replog->now) == KAP_SILENT)
         return false;
     if (p->sync.is_from_leader)
         return replog->view.role == ROLE_LEADER && !(replog->view.is_leaving && replog->view.n > 1);

@@ -37,8 +37,6 @@
 /* Longest time that an impaired leader waits for its deliveries in progress, and for its followers to have its log.
  * Writes wait meanwhile, and their clients commonly give up after 5 s. */
 #define HAND_OVER_WAIT_NS (3 * KAP_S)
-/* A starved follower is removed from the view when it is this many bytes behind, which limits the leader's memory. */
-enum { STARVED_BACKLOG_BYTES = 32 << 20 };
 
 bool view_has(const struct kap_replog *replog, uint64_t process)
 {
@@ -188,16 +186,18 @@ static void begin_view(struct kap_replog *replog)
 
 /* --- Members that are gone --- */
 
-/* Returns whether a follower has given up on this leader and stands back. If only the leader's messages are lost, the
- * follower confirms the view until then, so waiting for its silence would double the pause. A member that is joining
- * still stands back, and is given the usual time. */
+/* Returns whether our follower or our leader has given up the view and stands back. Waiting for its silence would
+ * prolong the pause, as its earlier messages may still be arriving. A member that is joining still stands back, and is
+ * given the usual time. */
 static bool has_given_up(const struct kap_replog *replog, const struct peer *p)
 {
-    return replog->view.role == ROLE_LEADER && standing_back_is_reported_by(replog, p) && !p->join.admission_index &&
+    return (replog->view.role == ROLE_LEADER || p->contact.process == replog->view.leader) &&
+           standing_back_is_reported_by(replog, p) && !p->join.admission_index &&
            p->standing_back.received_at > p->view.confirmed_at;
 }
 
-/* Returns whether a member of the view has restarted, left or failed, or has been silent for too long. */
+/* Returns whether a member of the view has restarted, left or failed, does not keep up, or has been silent for too
+ * long. */
 static bool is_gone(const struct kap_replog *replog, const struct view_member *s)
 {
     if (s->process == replog->process)
@@ -213,8 +213,7 @@ static bool is_gone(const struct kap_replog *replog, const struct view_member *s
         if (p->contact.status.is_ready_to_leave && p->contact.status.role == ROLE_FOLLOWER &&
             replog->view.role == ROLE_LEADER)
             return true; /* The follower has announced that it leaves. */
-        if (replog->view.role == ROLE_LEADER && health_is_peer_starved(replog, p) &&
-            p->link.unacked_bytes > STARVED_BACKLOG_BYTES)
+        if (congestion_excludes_peer(replog, p))
             return true;
         /* Silence counts from the last change of the view, as a member needs time to follow a new one. But if it sends
          * nothing at all, the removal of another silent member must not extend the wait. */
@@ -324,7 +323,8 @@ static bool is_leader_alive(struct kap_replog *replog)
 {
     const struct peer *p = replog->view.role == ROLE_FOLLOWER ? peer_by_process(replog, replog->view.leader) : NULL;
     return p && p->contact.status.role == ROLE_LEADER && peer_liveness(replog, p) != KAP_DOWN &&
-           replog->now - p->contact.received_at < KAP_LEASE_NS && has_rule(replog, KAP_REPLOG_ONE_LEADER);
+           replog->now - p->contact.received_at < KAP_LEASE_NS && !has_given_up(replog, p) &&
+           !congestion_excludes_peer(replog, p) && has_rule(replog, KAP_REPLOG_ONE_LEADER);
 }
 
 /* Follows a candidate, and sends it the entries that it lacks. An outdated claim is dropped. Of two claims with the
@@ -476,10 +476,12 @@ static struct strength strength_of(const struct peer *p)
                           p->contact.status.view_number,   p->contact.process,          p->contact.status.weight };
 }
 
-/* Returns whether a recent message of the peer has arrived, so that its status is up to date. */
+/* Returns whether a recent message of the peer has arrived, so that its status is up to date, and the link to it could
+ * carry a join. */
 static bool is_fresh(const struct kap_replog *replog, const struct peer *p)
 {
-    return p->is_listed && p->contact.process && peer_liveness(replog, p) == KAP_HEARD;
+    return p->is_listed && p->contact.process && peer_liveness(replog, p) == KAP_HEARD &&
+           !congestion_blocks_link(replog, p);
 }
 
 static bool is_other_leader(const struct kap_replog *replog, const struct peer *p)
@@ -539,7 +541,7 @@ static void join_or_begin(struct kap_replog *replog)
         return;
     }
     if ((!replog->has_definitions && replog->now - replog->started_at < KAP_START_LEAD_NS) ||
-        standing_back_knows_better_view(replog))
+        standing_back_defers_to_majority(replog))
         return;
     for (size_t i = 0; i < replog->npeers; i++)
         if (should_wait_for(replog, &replog->peers[i]))
@@ -600,10 +602,12 @@ enum kap_replog_side kap_replog_get_side(const struct kap_replog *replog)
     return missing > with_us ? KAP_REPLOG_MINORITY : missing == with_us ? KAP_REPLOG_HALF : KAP_REPLOG_MAJORITY;
 }
 
-static bool is_rival(const struct kap_replog *replog, const struct peer *p)
+/* Returns whether the peer is in another view, with which ours can merge. */
+static bool is_rival(struct kap_replog *replog, const struct peer *p)
 {
+    const struct peer *leader = peer_by_process(replog, p->contact.status.leader);
     return view_is_peer_missing(replog, p) && is_fresh(replog, p) && p->contact.status.role != ROLE_OUTSIDE &&
-           p->contact.status.view_size > 0;
+           p->contact.status.view_size > 0 && !(leader && congestion_blocks_link(replog, leader));
 }
 
 void view_check_rivals(struct kap_replog *replog)
@@ -685,14 +689,13 @@ static bool should_yield(struct kap_replog *replog)
     }
     if (!replog->view.stronger_since)
         replog->view.stronger_since = replog->now;
-    /* The last messages of a former leader that was killed may arrive late, all at once. One that is running sends
-     * further ones. */
-    const bool may_be_dead = p->contact.status.view_number < replog->view.number &&
-                             p->contact.received_at - replog->view.stronger_since < YIELD_AFTER_NS / 2;
+    /* Old messages of a former leader may arrive late, after it was killed or has given up its view. So it must have
+     * responded to a message from our current view. */
+    const bool may_be_outdated = p->contact.received_at - p->contact.last_rtt_ns < replog->view.changed_at;
     /* A new member without data has nothing to lose, so it yields at once. The cluster's deliveries wait until it has
      * joined. */
     const bool is_new = replog->view.n == 1 && !replog->input.data_seconds && p->contact.status.data_seconds;
-    return !may_be_dead &&
+    return !may_be_outdated &&
            replog->now - replog->view.stronger_since >= (replog->pending.nin_progress ? YIELD_BUSY_AFTER_NS
                                                          : is_new                     ? 0
                                                                                       : YIELD_AFTER_NS);

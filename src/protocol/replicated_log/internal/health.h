@@ -7,12 +7,12 @@
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 
+#include "base/containers/map.h"
 #include "protocol/replicated_log/health.h"
 #include "protocol/replicated_log/internal/messages.h"
 
-/* A member that refuses data accepts them again when they have kept coming for this long while the others got none. Its
- * clients then know no other member. Load balancers need some of this time to notice the refusals. */
-#define SOLE_DATA_NS (15 * KAP_S)
+/* Most series in one beacon, which has to fit into a tag of gossip. */
+enum { BEACON_SERIES_MAX = 12 };
 
 /* How fit a member is to lead (health.c). */
 struct health_report {
@@ -28,18 +28,12 @@ struct health {
     unsigned driver_impairments;
     /* The share of the recent time in which ticks were overdue, from 0 to 1. */
     double late_share;
-    /* The latest tick before which that share was low, and the tick before that one. */
-    int64_t prompt_at, late_since;
+    /* The latest tick before which that share was low. */
+    int64_t prompt_at;
     /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
     bool has_regular_ticks, is_slow;
     /* The latest tick came a second or more after the one before it. */
     bool has_paused;
-    /* `is_starved`: this member is so much slower than the leader that it refuses data. `is_needed`: it accepts them
-     * all the same, as no other member gets any. */
-    bool is_starved, is_needed;
-    /* The leader's `data_seconds`, and since when this member has refused data without a change of that count. */
-    uint64_t leader_data_seconds;
-    int64_t sole_data_since;
     /* Since when this leader has a healthier follower, or 0 if it has none. */
     int64_t healthier_since;
     /* The impairments at the latest hand-over, its time, and for how long after it they count as risks. */
@@ -53,11 +47,10 @@ struct beacon {
     uint64_t serial;
     /* Number of members that respond in its view, or 0 if no other member should stand back for that view. */
     uint64_t size;
-    /* The cluster's clock when the member began to lead, or INT64_MAX if it does not lead. */
-    int64_t leads_since_ns;
-    /* Number of seconds in which its log got points. */
-    uint64_t data_seconds;
     bool stands_back;
+    /* With `stands_back`, hashes of series that the member has refused. Otherwise those of them that it receives. */
+    uint32_t series[BEACON_SERIES_MAX];
+    size_t nseries;
 };
 
 /* What standing_back.c knows about a peer. */
@@ -77,16 +70,17 @@ struct standing_back {
     /* Our encoded beacon, which is empty if none is needed, and when it was made. */
     struct kap_buf beacon;
     int64_t updated_at;
-    /* The value of the same name in our beacon, and the `leads_from` of the view for which it was set. */
-    int64_t leads_since_ns;
-    uint64_t leads_from;
-    /* The counters of the same names in `stats` at the previous tick. */
-    uint64_t delivered, failed;
-    /* Since when all attempts to deliver have failed, or 0 if they have not. */
-    int64_t failing_since;
-    /* Since when clients write to this member while the other view gets no data, and from when on this member therefore
-     * ignores that view. Each is 0 if it does not apply. */
-    int64_t sole_data_since, needed_at;
+    /* The refused series that the majority has not confirmed yet, the oldest first. */
+    struct refused_series {
+        uint32_t series;
+        int64_t refused_at;
+    } refused[BEACON_SERIES_MAX];
+    size_t nrefused;
+    /* The set of the series that the majority has confirmed since that time. It is NULL unless `is_active` is set. */
+    struct kap_map *confirmed;
+    int64_t confirmed_since;
+    /* Some data reach only this member, so it does not stand back again until it has been in a majority. */
+    bool is_needed;
 };
 
 /* --- health.c: when an impaired leader hands over --- */
@@ -106,12 +100,14 @@ void health_note_hand_over(struct kap_replog *replog, const struct peer *success
 /* --- standing_back.c: leaving the work to a view that cannot be joined --- */
 /* Decides whether this member stands back, and updates its beacon. */
 void standing_back_tick(struct kap_replog *replog);
-/* Returns whether beacons show a working view that ranks above ours. Any view does if this member is in none. */
-bool standing_back_knows_better_view(const struct kap_replog *replog);
+/* Returns whether beacons show a majority to which this member should leave the work. */
+bool standing_back_defers_to_majority(const struct kap_replog *replog);
 /* Returns whether the peer's beacons say that it stands back. */
 bool standing_back_is_reported_by(const struct kap_replog *replog, const struct peer *p);
-/* Notes that data from outside have arrived at this member, whether or not it accepts them. */
-void standing_back_note_data(struct kap_replog *replog);
+/* Returns whether beacons show that the peer is running, although it cannot share a view with this member. */
+bool standing_back_is_separated_from(const struct kap_replog *replog, const struct peer *p);
+/* Returns for how long a refused series has waited for the confirmation of the majority, or 0 if none waits. */
+int64_t standing_back_get_unconfirmed_age(const struct kap_replog *replog);
 /* Frees our beacon. */
 void standing_back_done(struct kap_replog *replog);
 

@@ -47,6 +47,8 @@ struct input {
     uint64_t view;
     /* Writes up to this log entry may be acknowledged to their clients. */
     uint64_t committed_index;
+    /* This leader has acknowledged a write that no majority has yet. */
+    bool has_minority_commit;
     /* Two generations of the set of digests of recent writes in the log. */
     struct kap_map *newer_digests, *older_digests;
     /* When the generations were last rotated, and when the writes were last checked for timeouts. */
@@ -112,6 +114,8 @@ void input_done(struct kap_replog *replog);
 void input_tick(struct kap_replog *replog);
 /* Returns when the waiting writes are next checked. */
 int64_t input_deadline(const struct kap_replog *replog);
+/* Returns for how long our next write has waited if the link to this peer is too full for it, and otherwise 0. */
+int64_t input_get_link_wait(const struct kap_replog *replog, const struct peer *p);
 /* Notes that the log has got the result of a query, which adds one point to the weight of the view. If there were no
  * recent writes, it also shows an isolated member that its network works. */
 void input_note_rows(struct kap_replog *replog);

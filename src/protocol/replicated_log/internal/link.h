@@ -1,8 +1,9 @@
 /* Links: reliable, ordered messages between two members.
  *
  * link.c owns the queue of packets for each peer (struct link), and what the peer's messages have shown about it
- * (struct contact). relay.c sends messages through a third member when the direct connection fails. Other files
- * queue their requests with link_add_part(), and read struct contact. */
+ * (struct contact). relay.c sends messages through a third member when the direct connection fails. congestion.c finds
+ * the links that cannot carry the log. Other files queue their requests with link_add_part(), and read struct contact.
+ */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_LINK_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_LINK_H
 
@@ -17,6 +18,7 @@ enum { PACKET_BYTES = 64 << 10 };
 struct packet {
     struct packet *next;
     uint64_t number;
+    int64_t queued_at;
     size_t n;
     char bytes[];
 };
@@ -41,6 +43,10 @@ struct link {
     int64_t resent_at, sent_at;
     /* When the latest message with a packet was sent. */
     int64_t packet_sent_at;
+    /* When a packet was last acknowledged, and when packets were last found to be lost. */
+    int64_t acknowledged_at, lost_at;
+    /* The latest tick. It dates the packets that are filled before the next one. */
+    int64_t ticked_at;
     /* A packet from the peer is missing, so the peer has to resend. */
     bool has_gap;
     /* A message has to be sent, even if it has only a header. */
@@ -85,9 +91,21 @@ struct contact {
         bool awaits_commit, is_full;
         /* The peer has points from another view that our log still lacks. */
         bool is_resubmitting;
+        /* The peer finds its link to this member congested or stuck (congestion.c). */
+        bool finds_link_unusable;
     } status;
     /* The peer left its view in an orderly way before its restart, and has delivered nothing since. */
     bool has_left_cleanly;
+};
+
+/* What congestion.c knows about the link to a peer. */
+struct peer_congestion {
+    /* Rises while data are late on the link, and falls more slowly while they are not. */
+    int64_t late_ns;
+    /* When the first message of the peer arrived since the data became late, or 0. */
+    int64_t responds_since;
+    /* `late_ns` has reached its limit, and has not fallen to 0 since. */
+    bool is_congested;
 };
 
 /* What relay.c knows about a peer. */
@@ -112,8 +130,10 @@ void link_free(struct link *l);
 void link_schedule_header(struct peer *p);
 /* Sends the queued parts and scheduled headers to all listed peers, as far as flow control allows. */
 void link_flush(struct kap_replog *replog);
-/* Resends overdue packets, and schedules heartbeats. */
+/* Relays overdue packets, and schedules heartbeats. */
 void link_tick(struct kap_replog *replog);
+/* Returns for how long the oldest packet has waited for its acknowledgement, or 0 if there is none. */
+int64_t link_get_delay(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether so few bytes are unacknowledged that bulk data may be added. */
 bool link_has_capacity(const struct peer *p);
 /* Returns whether a peer that has sent a message in the last second has not acknowledged all parts yet. */
@@ -122,6 +142,21 @@ bool link_is_busy(const struct kap_replog *replog);
 int64_t link_deadline(const struct kap_replog *replog);
 /* Processes a message of a peer: its header, and then its parts. `direct` is false if it came through a relay. */
 void link_receive(struct kap_replog *replog, struct peer *p, struct kap_str bytes, bool direct);
+
+/* --- congestion.c: links that cannot carry the log --- */
+/* Measures how late the data on each link are. Call it after link_flush(). */
+void congestion_tick(struct kap_replog *replog);
+/* Is called when the peer acknowledges a packet. Marks the link as congested if it delivers, but too late. */
+void congestion_note_acknowledgement(struct kap_replog *replog, struct peer *p);
+/* Returns whether the peer stays so far behind that this member goes on without it. */
+bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer *p);
+/* Returns whether our data for the peer or its leader are stuck, or congest the link. Our headers report that to the
+ * peer. */
+bool congestion_is_found_here(const struct kap_replog *replog, const struct peer *p);
+/* Returns whether either side has found that. Neither member then tries to join the other. */
+bool congestion_blocks_link(const struct kap_replog *replog, const struct peer *p);
+/* Returns whether the peer should get the next log entry as a PART_PROBE. */
+bool congestion_wants_probes(const struct kap_replog *replog, const struct peer *p);
 
 /* --- relay.c: forwarding through a third member --- */
 /* Sends a message to a peer, and a copy through a third member if the direct connection is down or stalls. With

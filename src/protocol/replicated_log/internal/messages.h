@@ -73,8 +73,8 @@ enum part {
     PART_DATA,
     /* The entry with which a leader has passed on the lead, forwarded between the next leader and its followers. */
     PART_LEADER_TRANSFER,
-    /* Unused. It reserves its number, so that the later parts keep theirs. */
-    PART_SELECT,
+    /* A log entry that only tests whether a congested link has recovered. The receiver ignores it. */
+    PART_PROBE,
     /* A joining member withdraws its changes of an alert, and needs the leader's state of it. */
     PART_RETRACTED,
 };
