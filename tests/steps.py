@@ -149,6 +149,7 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             Step('golden', Load.WAITS, f'scripts/run-golden {b.debug} --timed no', (DEBUG,), slots=3),
             Step('golden.timed', Load.ALONE, f'scripts/run-golden {b.debug} --timed yes', (DEBUG,)),
             Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
+            Step('sim/faults', Load.COMPUTES, f'{b.release}/tests/sim/sim_faults', (RELEASE,)),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs', (DEBUG,)),
             Step('judges/year.verdict', Load.COMPUTES, f'{PYTHON} tests/judges/test_year.py'),
             Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
@@ -164,7 +165,7 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
 
 def split_simulations(seed: int) -> dict[str, str]:
     """10,000 seeds take a simulator up to three hours, so each thousand is a step. The first one also has the scenarios."""
-    seeded_tests = dict.fromkeys(SIMULATORS, 'random_*') | {'delivery': '*_runs', 'membership': 'after_any_faults_*'}
+    seeded_tests = dict.fromkeys([*SIMULATORS, 'faults'], 'random_*') | {'delivery': '*_runs', 'membership': 'after_any_faults_*'}
     return {f'sim/{name}.{piece}': f'KAP_SOAK=1 KAP_SEED={seed + 1000 * piece} KAP_SEEDS=1000 {ASSERTIONS}/tests/sim/sim_{name}'
                                    + (f" '{tests}'" if piece else '')
             for piece in range(10) for name, tests in seeded_tests.items()}

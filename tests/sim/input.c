@@ -968,6 +968,20 @@ TEST_WITH(all_readers_are_stuck, NULL, count_failures)
 
 /* ---- random runs ---- */
 
+struct leader_count {
+    struct members *m;
+    int members, leaders;
+};
+
+static void count_leaders(void *leader_count)
+{
+    struct leader_count *c = leader_count;
+    int leaders = 0;
+    for (int i = 0; i < c->members; i++)
+        leaders += members_stats(c->m, i).leads;
+    c->leaders = KAP_MAX(c->leaders, leaders);
+}
+
 /* A member that clients reach and no other member does continues alone when the others seem to be gone. If not all
  * of them were well at that moment it cannot know this: then, as with two members, each point counts once, in no
  * order. The same applies when no member without a fault is left, or when faults overlap for so long that a missed member no longer
@@ -1002,8 +1016,14 @@ static void run(uint64_t seed)
         well_at = are_well ? members_sim(m)->now_ns : well_at;
         in_order &= members_sim(m)->now_ns - well_at < KAP_CUT_OFF_NS;
         in_order = in_order && !is_last && !leaves_halves && !has_only_copy && (fault != PART || are_well);
-        members_away(m, fault, member,
-                     (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
+        const int64_t away_ns = (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]);
+        /* Two halves also remain if the survivors of a kill have not reconnected after an earlier fault, and both lead. */
+        struct leader_count survivors = { m, members, 0 };
+        for (int64_t ns = 0; fault == KILL && members == 3 && !members_are_linked(m) && ns < away_ns;
+             ns += 100 * KAP_MS)
+            sim_at(members_sim(m), members_sim(m)->now_ns + ns, count_leaders, &survivors);
+        members_away(m, fault, member, away_ns);
+        in_order &= survivors.leaders < 2;
     }
     judge_as(m, "a random run", 0, in_order);
 }
@@ -1061,6 +1081,11 @@ TEST_WITH(a_write_whose_entry_is_skipped_is_not_confirmed, NULL, count_failures)
 TEST_WITH(a_follower_notices_that_its_leader_leads_another_view, NULL, count_failures)
 {
     stall(27010227);
+}
+
+TEST_WITH(each_point_counts_once_if_the_survivors_of_a_kill_are_parted, NULL, count_failures)
+{
+    run(27010837);
 }
 
 TEST_WITH(random_runs, NULL, count_failures)
