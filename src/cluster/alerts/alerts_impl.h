@@ -45,8 +45,8 @@ struct kap_alerts {
     /* After this member is removed from its cluster, its alerts belong to the other members.
      * - ALERTS_ACTIVE: the normal state.
      * - ALERTS_REMOVED: events are dropped until the tasks are disabled.
-     * - ALERTS_IDLE: no row is reconciled until there are new alerts, or the rows were merged with those of other
-     *   members. */
+     * - ALERTS_IDLE: nothing is sent for the rows of the alert table until there are new alerts, or the rows were
+     * merged with those of other members. */
     enum { ALERTS_ACTIVE, ALERTS_REMOVED, ALERTS_IDLE } mode;
     /* This member leads and may act on the table. It is a copy of kap_replog_may_decide() for other threads. */
     _Atomic bool is_deciding;
@@ -95,7 +95,8 @@ struct kap_alerts {
     struct {
         /* Held while a thread of the dispatcher reads `tasks`. */
         kap_mutex lock;
-        /* The tasks whose scripts notifications describe. NULL before they start, and after they end. */
+        /* The tasks, so that a notification can describe the script that raised its alert. NULL before they start, and
+         * after they end. */
         struct kap_tasks *tasks;
     } scripts;
     /* The handlers that are to get the current event. It is reused for each event. */
@@ -147,7 +148,7 @@ struct kap_alerts {
 };
 
 /* --- alerts.c --- */
-/* Schedules a run of the replicated log, which alerts_run_due_work() follows. */
+/* Schedules a run of the replicated log. alerts_run_due_work() is called after it. */
 void kap_alerts_schedule_work(struct kap_alerts *a);
 /* Does all work that is due in the alert table at the monotonic time `now`. Returns when more is due, or INT64_MAX. */
 int64_t alerts_run_due_work(void *alerts, int64_t now, bool has_log_ticked);

@@ -67,8 +67,8 @@ struct kap_cluster_input {
     _Atomic kap_position first_position;
     /* Position at which this member last got in sync. */
     _Atomic kap_position merged_position;
-    /* The responses of tasks for all points from this position on were loaded from the input log. It is 0 if none
-     * were. */
+    /* The responses to the tasks' requests for all points from this position on were loaded from the input log. It is 0
+     * if none were. */
     _Atomic kap_position responses_from;
     /* Statistics:
      * - `sent`: writes that were proposed.
@@ -78,7 +78,7 @@ struct kap_cluster_input {
     _Atomic uint64_t sent, received, repeated, refused, merges, gaps;
     /* Points up to this position arrived before the dedup window was restored, so `arrivals` does not have them. */
     _Atomic kap_position restored_position;
-    /* A random number that identifies this process in trailers. */
+    /* A random number that identifies this process in its entries (internal/entries.h). */
     uint64_t process_id;
     struct cluster_input_series_watch series_watch;
 
@@ -87,7 +87,8 @@ struct kap_cluster_input {
         _Atomic uint64_t points;
         /* The same number for each database, as uint64_t. Guarded by `lock`. */
         struct kap_map *by_database;
-        /* Recent lines without a time, indexed by their hash. They belong to the apply thread. */
+        /* Recent lines that arrived without a time and were given one, indexed by their hash. They belong to the apply
+         * thread. */
         struct cluster_input_dated_line dated[256];
     } copies;
 
@@ -105,7 +106,7 @@ struct kap_cluster_input {
     struct kap_random random;
     /* The proposed writes that have a trailer. */
     TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed;
-    /* The input log has recorded the position from which it has all responses of tasks. */
+    /* The input log has recorded the position from which it has all responses to the tasks' requests. */
     bool has_all_responses;
     /* `is_closed` is set by kap_cluster_input_close(). `is_alone` means that the list of members is empty;
      * `has_members` then stays set until the remaining writes have completed. */

@@ -1,4 +1,4 @@
-/* The state of the state transfer (transfer.h), which moves tasks between members together with their windows,
+/* The private fields of the state transfer (transfer.h), which moves tasks between members together with their windows,
  * counters and alert levels.
  *
  * The transfer thread works in rounds. In each round it asks the other members about the tasks that wait for a
@@ -12,7 +12,8 @@
  *   sessions.h       sending states, checkpoints and missed input in pieces
  *
  * transfer.c owns the thread, and the tasks that leave this member. transfer_change.c owns the change entries: the
- * entries of the replicated log at which all replicas of an edited task switch to its next run.
+ * entries of the replicated log at which all replicas of an edited task restart with its new definition, which begins a
+ * new run.
  *
  * Times are monotonic (transfer_now()) unless noted. */
 #ifndef KAP_CLUSTER_TRANSFER_TRANSFER_IMPL_H
@@ -32,8 +33,8 @@
 struct kap_transfer_stats {
     /* Numbers of waiting tasks, and of tasks that continue here until other members have them. */
     size_t waiting, leaving;
-    /* Numbers of states received and sent, of tasks started without a donor, of checkpoints sent and stored for other
-     * members, and of failed attempts to receive a state. */
+    /* Numbers of states received and sent, of tasks started without a state from another member, of checkpoints sent
+     * and stored for other members, and of failed attempts to receive a state. */
     uint64_t received, sent, from_checkpoint, checkpoints_sent, checkpoints_stored, failed;
 };
 
@@ -49,7 +50,8 @@ struct kap_transfer {
     bool was_alone;
     /* Other members continued when the previous process of this member was stopped. */
     bool others_continued;
-    /* By this much the input log counts as older when members that start together are ranked, because it has a gap. */
+    /* Is subtracted from the position of our input log if that has a gap, so that a member with a complete one is
+     * preferred after a restart. */
     int64_t gap_penalty_ns;
     /* The input position (not a clock time) up to which the previous process had input. After a restart, the member
      * with the highest one starts the tasks. It is INT64_MAX until it is known, and 0 if there was no input or once the

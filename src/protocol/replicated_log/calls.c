@@ -51,9 +51,9 @@ static void set_owner(struct kap_replog *replog, struct response *r, uint64_t ow
     for (struct kap_replog_call *c = replog->calls.first; c; c = c->next) {
         if (c->key != r->key)
             continue;
-        c->is_assigned = owner == replog->process && replog->now >= c->yields_until;
+        c->is_assigned = owner == replog->process && replog->now >= c->awaits_resubmitted_until;
         if (!owner)
-            c->request_at = KAP_MAX(replog->now, c->yields_until);
+            c->request_at = KAP_MAX(replog->now, c->awaits_resubmitted_until);
         replog->calls.has_news = true;
     }
 }
@@ -105,7 +105,7 @@ static const struct response *apply_response(struct kap_replog *replog, struct r
     r->size = size;
     replog->calls.has_news |= replog->calls.first != NULL;
     if (size > 0)
-        input_note_rows(replog);
+        input_note_query_result(replog);
     if (size == 0 && replog->input.reader.on_response)
         replog->input.reader.on_response(replog->input.reader.ctx, key, code);
     return r;
@@ -307,9 +307,9 @@ static void advance_call(struct kap_replog *replog, struct kap_replog_call *c)
         read_response(replog, c, r);
         return;
     }
-    if (replog->now < c->yields_until && replog->view.n > 1)
+    if (replog->now < c->awaits_resubmitted_until && replog->view.n > 1)
         return;
-    c->yields_until = 0;
+    c->awaits_resubmitted_until = 0;
     /* The assignment may be out of date after a suspension of this process, or outside of a view. */
     c->is_assigned &= replog->view.role != ROLE_OUTSIDE && replog->now >= replog->passive_until;
     if (!c->is_assigned && replog->view.role == ROLE_LEADER)
@@ -341,7 +341,7 @@ void kap_replog_begin_call(struct kap_replog *replog, struct kap_replog_call *ca
     call->timeout_ns = KAP_MIN(call->timeout_ns, KAP_RESPONSE_NS);
     call->request_at = replog->now + (replog->calls.has_made_latest ? 0 : YIELD_NS);
     if (call->yields || (replog->calls.is_yielding && !call->is_of_leader))
-        call->request_at = call->yields_until = replog->now + ASK_AGAIN_NS;
+        call->request_at = call->awaits_resubmitted_until = replog->now + ASK_AGAIN_NS;
     call->next = replog->calls.first;
     replog->calls.first = call;
     advance_call(replog, call);
@@ -403,7 +403,7 @@ void kap_replog_confirm_call(struct kap_replog *replog, struct kap_replog_call *
 void kap_replog_release_call(struct kap_replog *replog, struct kap_replog_call *call, int64_t took_ns)
 {
     replog_enter_with_work(replog);
-    call->request_at = call->yields_until = replog->now + KAP_MIN(ASK_AGAIN_NS + took_ns, EXTRA_WAIT_NS);
+    call->request_at = call->awaits_resubmitted_until = replog->now + KAP_MIN(ASK_AGAIN_NS + took_ns, EXTRA_WAIT_NS);
     call->is_assigned = call->is_decided = false;
     replog->calls.is_yielding = replog->calls.has_news = true;
     note_outcome(replog, call, false);

@@ -48,7 +48,7 @@ struct kap_replog_call {
     /* When it last requested a chunk of a large response, or 0 if it has not. */
     int64_t read_at;
     /* Until this time it leaves the call to other members. */
-    int64_t yields_until;
+    int64_t awaits_resubmitted_until;
     /* `is_assigned`: the leader has assigned the call to this member. `is_decided`: `on_decision` has been called.
      * `is_made`: the driver has called kap_replog_confirm_call(). */
     bool is_assigned, is_decided, is_made;

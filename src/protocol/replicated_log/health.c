@@ -49,7 +49,7 @@ static bool is_prompt(const struct kap_replog *replog)
 struct health_report health_make_report(const struct kap_replog *replog)
 {
     const unsigned impairments = replog->health.driver_impairments | (replog->health.is_slow ? KAP_IMPAIRED_SPEED : 0);
-    const unsigned former = replog->now - replog->health.handed_over_at < replog->health.doubt_ns
+    const unsigned former = replog->now - replog->health.handed_over_at < replog->health.risk_period_ns
                                 ? replog->health.former_impairments
                                 : 0;
     return (struct health_report){ .is_known = true,
@@ -140,10 +140,11 @@ static const char *describe_worst(unsigned impairments)
 
 void health_note_hand_over(struct kap_replog *replog, const struct peer *successor)
 {
-    const bool is_repeated = replog->health.doubt_ns &&
+    const bool is_repeated = replog->health.risk_period_ns &&
                              replog->now - replog->health.handed_over_at < 2 * LONGEST_DOUBT_NS;
-    replog->health.doubt_ns = is_repeated ? KAP_MIN(DOUBT_GROWTH * replog->health.doubt_ns, LONGEST_DOUBT_NS)
-                                          : FIRST_DOUBT_NS;
+    replog->health.risk_period_ns = is_repeated
+                                        ? KAP_MIN(DOUBT_GROWTH * replog->health.risk_period_ns, LONGEST_DOUBT_NS)
+                                        : FIRST_DOUBT_NS;
     replog->health.handed_over_at = replog->now;
     replog->health.former_impairments = health_make_report(replog).impairments;
     replog->health.healthier_since = 0;

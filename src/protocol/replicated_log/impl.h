@@ -98,7 +98,8 @@ struct kap_replog {
     struct join join;
     struct weight_count weight;
     struct retraction retraction;
-    /* Encoded copies of the retracted events that the winner cannot raise yet. */
+    /* Encoded copies of the events that this member withdrew after a partition, until the other side can raise them
+     * again (internal/join.h). */
     struct kap_buf retracted_events;
     struct input input;
     struct proposals proposals;
@@ -117,8 +118,9 @@ struct kap_replog {
     struct kap_buf scratch, message_scratch;
 };
 
-/* Returns whether an event with this data time is so old that a later recovery may have been forgotten already. */
-static inline bool is_beyond_memory(const struct kap_replog *replog, int64_t time_ns)
+/* Returns whether an event with this data time is so old that its alert may have returned to OK since, and the record
+ * of that may have expired. */
+static inline bool is_past_retention(const struct kap_replog *replog, int64_t time_ns)
 {
     return replog->config.forget_ns > 0 && time_ns < kap_clock_wall(replog->config.clock) - replog->config.forget_ns;
 }

@@ -281,7 +281,7 @@ static void count_members(struct kap_replog *replog)
     if (replog->input.isolated_since && !is_isolated &&
         (!replog->input.first_data_at || replog->now - replog->input.first_data_at < RECONNECT_NS)) {
         replog->input.gathers_until = replog->now + GATHER_NS;
-        replog->input.yields_until = replog->now + RESUBMIT_WAIT_NS;
+        replog->input.awaits_resubmitted_until = replog->now + RESUBMIT_WAIT_NS;
     }
     replog->input.isolated_since = !is_isolated                   ? 0
                                    : replog->input.isolated_since ? replog->input.isolated_since
@@ -308,7 +308,7 @@ static void note_data(struct kap_replog *replog)
 
 /* The result of a query shows that the network works only if the cluster has had no recent writes. Otherwise those may
  * have stopped with the other members, and a `deadman` on them would raise an alert. */
-void input_note_rows(struct kap_replog *replog)
+void input_note_query_result(struct kap_replog *replog)
 {
     if (!replog->input.counted_at || replog->now - replog->input.counted_at > KAP_CUT_OFF_NS)
         note_data(replog);
@@ -449,7 +449,7 @@ static void append_received(struct kap_replog *replog, struct peer *from)
  * points in order, while the writes that were delayed here may be a backlog of the same points in no order. */
 static bool yields_to_resubmitted(const struct kap_replog *replog)
 {
-    for (size_t i = 0; i < replog->npeers && replog->now < replog->input.yields_until; i++)
+    for (size_t i = 0; i < replog->npeers && replog->now < replog->input.awaits_resubmitted_until; i++)
         if (replog->peers[i].contact.status.is_resubmitting)
             return true;
     return false;
@@ -649,7 +649,7 @@ bool input_is_resubmitting(const struct kap_replog *replog)
 {
     if (replog->view.role == ROLE_OUTSIDE)
         return replog->input.was_partitioned;
-    return replog->now < replog->input.delays_until ||
+    return replog->now < replog->input.holds_writes_until ||
            (replog->input.unlogged && replog->input.unlogged->is_resubmitted);
 }
 
@@ -661,7 +661,7 @@ void kap_replog_end_resubmission(struct kap_replog *replog)
     replog->input.is_merging &= replog->view.role == ROLE_OUTSIDE;
     if (replog->view.role != ROLE_OUTSIDE)
         retraction_end(replog);
-    replog->input.delays_until = 0;
+    replog->input.holds_writes_until = 0;
     replog->input.last_resubmitted = NULL;
 }
 
@@ -672,7 +672,7 @@ void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w)
     w->index = 0;
     count_members(replog);
     w->is_before_isolation = !replog->input.isolated_since;
-    if (w->is_resubmitted && replog->now < replog->input.delays_until)
+    if (w->is_resubmitted && replog->now < replog->input.holds_writes_until)
         add_resubmitted(replog, w);
     else if (w->is_looped && replog->view.role == ROLE_LEADER && should_delay_writes(replog))
         add_looped(replog, w);
@@ -736,9 +736,9 @@ void input_note_step(struct kap_replog *replog, enum kap_replog_step step)
         replog->input.has_minority_commit = false;
         forget_digests(replog);
     }
-    replog->input.delays_until = step == KAP_REPLOG_JOINED && replog->input.was_partitioned
-                                     ? replog->now + RESUBMIT_WAIT_NS
-                                     : 0;
+    replog->input.holds_writes_until = step == KAP_REPLOG_JOINED && replog->input.was_partitioned
+                                           ? replog->now + RESUBMIT_WAIT_NS
+                                           : 0;
     replog->input.is_merging |= step == KAP_REPLOG_JOINED;
     replog->input.leader_ns = 0;
     replog->input.was_partitioned &= step != KAP_REPLOG_JOINED;
@@ -784,7 +784,7 @@ void input_tick(struct kap_replog *replog)
     for (struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++)
         if (replog->view.role != ROLE_LEADER || p->congestion.is_congested)
             input_forget(p);
-    if (leader && replog->now >= replog->input.delays_until)
+    if (leader && replog->now >= replog->input.holds_writes_until)
         send_writes(replog, leader);
     if (replog->view.role == ROLE_LEADER) {
         append_all(replog);

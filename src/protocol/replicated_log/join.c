@@ -144,7 +144,7 @@ static void rebase_indexes(struct kap_replog *replog, uint64_t last)
     i = 0;
     for (struct source *s; (s = kap_table_next(&replog->sources.by_key, &i));) {
         if (retraction_covers_record(replog, &s->record) ||
-            (s->record.level && is_beyond_memory(replog, s->record.message_ns)))
+            (s->record.level && is_past_retention(replog, s->record.message_ns)))
             source_set_record(s, &(struct source_record){ 0 }, 0);
         s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, replog->log.last), last);
     }
@@ -329,14 +329,14 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
 {
     /* This repetition is out of date. The alert's newer state is pending, was delivered by the member, or is muted. */
     if (e->ev.is_repetition && e->ev.time_ns < e->alert_queue->time_ns) {
-        lead_mark_delivered(replog, e, NULL, 0);
+        lead_drop_deliveries(replog, e, NULL, 0);
         return;
     }
     const bool pending_there = from->join.pending_keys && kap_map_get(from->join.pending_keys, key_as_str(&e->ev.key));
     if (pending_there || (e->index <= common_index && !knows_deliveries(from)))
         return;
     if (e->index <= common_index) {
-        lead_mark_delivered(replog, e, NULL, 0);
+        lead_drop_deliveries(replog, e, NULL, 0);
         return;
     }
     struct progress *progress = get_progress(from, e->ev.source);
@@ -346,11 +346,11 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
         return;
     struct pending_event *before = KAP_STEAL(progress->maybe_same);
     if (before)
-        lead_mark_delivered(replog, before, NULL, 0);
+        lead_drop_deliveries(replog, before, NULL, 0);
     if (has_pending && e->report.level == progress->first_pending.level)
         progress->maybe_same = e;
     else
-        lead_mark_delivered(replog, e, NULL, 0);
+        lead_drop_deliveries(replog, e, NULL, 0);
 }
 
 /* Ends all deliveries that the joining member has made. Nothing can be concluded from an incomplete log. */
@@ -385,7 +385,7 @@ static void merge_event(struct kap_replog *replog, struct peer *from, struct rea
     struct pending_event *known = r->bad ? NULL : pending_find(replog, ev.key);
     if (known) {
         note_undelivered(from, known->ev.key);
-        lead_mark_delivered(replog, known, handlers, n);
+        lead_drop_deliveries(replog, known, handlers, n);
     }
     if (r->bad || known)
         return;
@@ -422,7 +422,7 @@ static void merge_event(struct kap_replog *replog, struct peer *from, struct rea
 static bool is_from_forgotten_past(const struct kap_replog *replog, const struct peer *from, int64_t time_ns)
 {
     return from->join.common_index == 0 && replog->log.nterms == TERMS_MAX && !from->join.has_kept_running &&
-           is_beyond_memory(replog, time_ns);
+           is_past_retention(replog, time_ns);
 }
 
 /* Merges a source record of the joining member. If it is further than ours, it is logged for the followers too. */

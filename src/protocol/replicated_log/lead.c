@@ -375,7 +375,7 @@ static bool is_one_of(const char *name, const char *const *v, size_t n)
     return false;
 }
 
-void lead_mark_delivered(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t nbut)
+void lead_drop_deliveries(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t nbut)
 {
     const struct kap_replog_key key = e->ev.key;
     KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, e->ndeliveries);

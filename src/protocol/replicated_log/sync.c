@@ -75,7 +75,7 @@ static void send_retraction(struct peer *to, const struct alert_queue *aq, bool 
 /* Returns whether the alert is open here, but may have ended so long ago that the leader has deleted its state. */
 static bool may_have_ended_unnoticed(const struct kap_replog *replog, const struct alert_queue *aq)
 {
-    return is_beyond_memory(replog, aq->time_ns) && replog->io.is_open &&
+    return is_past_retention(replog, aq->time_ns) && replog->io.is_open &&
            replog->io.is_open(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq));
 }
 

@@ -43,8 +43,8 @@ struct lead {
     /* Alerts to check: those with a new event or a delivery to retry, and those whose previous delivery has just
      * ended. */
     struct check_queue after_commit, after_delivery;
-    /* Alerts with events from before this member led or lost members. They have their own queue, so that new events do
-     * not wait for all of them. */
+    /* Alerts whose events were pending when this member became the leader, or when its view shrank. They have their own
+     * queue, so that new events do not wait for all of them. */
     struct check_queue backlog;
     /* Results of deliveries that ended here while this member did not lead, and that no leader has received yet. */
     struct late_result {
@@ -123,7 +123,7 @@ void lead_log_state(struct kap_replog *replog, struct alert_queue *aq, struct la
 /* On the leader: ends the deliveries of an event as dropped, because a joining member has made them or they are out of
  * date. Those to the `n` interned handlers in `but` stay. An attempt that has been sent already is left to finish, and
  * is not retried. The event may be freed. */
-void lead_mark_delivered(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t n);
+void lead_drop_deliveries(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t n);
 /* Reports to a new leader the deliveries that have ended here, and whose results the log lacks. */
 void lead_report_late(struct kap_replog *replog);
 /* Saves the results of such deliveries for lead_report_late(). Call it before pending events are dropped. */
@@ -137,7 +137,7 @@ bool route_delegate(struct kap_replog *replog, struct pending_delivery *delivery
 void route_note_failure(struct kap_replog *replog, struct pending_delivery *delivery, bool is_unreached);
 /* Returns whether another member would try the delivery if the endpoint refused it from this one. */
 bool route_passes_on_refusal(struct kap_replog *replog, const struct pending_delivery *delivery);
-/* Implements kap_replog_pass_on_refusal(). */
+/* Lets another member try a delivery that the endpoint has refused from this one. */
 void route_note_refusal(struct kap_replog *replog, struct kap_replog_key key, struct kap_str handler);
 /* Notes that the leader has reached the endpoint itself. */
 void route_note_reached(struct kap_replog *replog, const struct pending_delivery *delivery);

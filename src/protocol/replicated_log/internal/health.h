@@ -2,8 +2,9 @@
  * functions for the driver.
  *
  * health.c owns the measurement of this member's health, and chooses the successor of an impaired leader.
- * standing_back.c owns the beacons, and the decision to leave the work to other members. Neither changes the view
- * itself: they call view.c, or are asked by it. */
+ * standing_back.c owns the beacons (status messages that gossip carries when the log does not reach a peer), and the
+ * decision to leave the work to other members. Neither changes the view itself: they call view.c, or are asked by it.
+ */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 
@@ -38,7 +39,7 @@ struct health {
     int64_t healthier_since;
     /* The impairments at the latest hand-over, its time, and for how long after it they count as risks. */
     unsigned former_impairments;
-    int64_t handed_over_at, doubt_ns;
+    int64_t handed_over_at, risk_period_ns;
 };
 
 /* What a member announces by gossip while the log does not reach some peer (standing_back.c). */
@@ -48,7 +49,8 @@ struct beacon {
     /* Number of members that respond in its view, or 0 if no other member should stand back for that view. */
     uint64_t size;
     bool stands_back;
-    /* With `stands_back`, hashes of series that the member has refused. Otherwise those of them that it receives. */
+    /* With `stands_back`, hashes of series that the member has refused. Otherwise hashes of series that other members
+     * have refused, and that it receives. */
     uint32_t series[BEACON_SERIES_MAX];
     size_t nseries;
 };
@@ -57,9 +59,9 @@ struct beacon {
 struct peer_standing_back {
     /* The peer's latest beacon. */
     struct beacon beacon;
-    /* When its current series of beacons began, and when the latest one arrived. */
+    /* When it began to send beacons, and when the latest one arrived. */
     int64_t first_at, received_at;
-    /* The series has lasted long enough to act on it. */
+    /* The peer has sent beacons for long enough to act on them. */
     bool is_trusted;
 };
 
@@ -76,7 +78,8 @@ struct standing_back {
         int64_t refused_at;
     } refused[BEACON_SERIES_MAX];
     size_t nrefused;
-    /* The set of the series that the majority has confirmed since that time. It is NULL unless `is_active` is set. */
+    /* The set of the series that the majority has confirmed since `confirmed_since`. It is NULL unless `is_active` is
+     * set. */
     struct kap_map *confirmed;
     int64_t confirmed_since;
     /* Some data reach only this member, so it does not stand back again until it has been in a majority. */

@@ -79,8 +79,8 @@ struct input {
     int64_t counted_second;
     /* First entry that carries the current value of `data_seconds`. */
     uint64_t counted_index;
-    /* Since when this member may be cut off, as at least as many members are unreachable as are with it. On a leader it
-     * then stays set until `expects_until` while any member is unreachable. Otherwise it is 0. */
+    /* Since when this member lacks a majority, or 0. A leader that regains one clears this when all members are back,
+     * or at `expects_until`. */
     int64_t isolated_since;
     /* A leader that has regained its majority waits until this time for the remaining members. */
     int64_t expects_until;
@@ -91,7 +91,7 @@ struct input {
     /* Until this time the leader appends no writes, so that the followers can send their older ones first. */
     int64_t gathers_until;
     /* Until this time the leader lets the resubmitted points of joining members go first. */
-    int64_t yields_until;
+    int64_t awaits_resubmitted_until;
     /* Since when too many entries wait for this member's tasks, or 0 if they do not. */
     int64_t full_since;
     /* This member has joined a view, and does not have that view's earlier input yet. */
@@ -100,7 +100,7 @@ struct input {
     bool was_partitioned;
     /* After a join, this member's new writes wait until this time or kap_replog_end_resubmission(), so that its
      * resubmitted points go first. It is 0 if writes do not wait. */
-    int64_t delays_until;
+    int64_t holds_writes_until;
     /* During that wait, the latest resubmitted write in the queue, or NULL. */
     struct kap_replog_write *last_resubmitted;
 };
@@ -118,7 +118,7 @@ int64_t input_deadline(const struct kap_replog *replog);
 int64_t input_get_link_wait(const struct kap_replog *replog, const struct peer *p);
 /* Notes that the log has got the result of a query, which adds one point to the weight of the view. If there were no
  * recent writes, it also shows an isolated member that its network works. */
-void input_note_rows(struct kap_replog *replog);
+void input_note_query_result(struct kap_replog *replog);
 /* Notes that our log has entries that the log of the leader which we join lacks. */
 void input_note_partitioned(struct kap_replog *replog);
 /* Returns whether this member has points from another view that it has still to get into the log. */

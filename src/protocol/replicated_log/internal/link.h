@@ -56,7 +56,7 @@ struct link {
 /* What the messages of a peer show about it. Each header carries the sender's clock, and *echoes* the latest clock
  * value that the sender has received from the other side. */
 struct contact {
-    /* When its latest message arrived by any path, and without a relay. */
+    /* When its latest message arrived, and when its latest message arrived that no third member had relayed. */
     int64_t received_at, direct_at;
     /* Our latest clock value that the peer has echoed while it was in our view or joining it. Leases count from this
      * time. */
@@ -153,7 +153,7 @@ bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer
 /* Returns whether our data for the peer or its leader are stuck, or congest the link. Our headers report that to the
  * peer. */
 bool congestion_is_found_here(const struct kap_replog *replog, const struct peer *p);
-/* Returns whether either side has found that. Neither member then tries to join the other. */
+/* Returns whether we or the peer find the link stuck or congested. Neither member then tries to join the other. */
 bool congestion_blocks_link(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether the peer should get the next log entry as a PART_PROBE. */
 bool congestion_wants_probes(const struct kap_replog *replog, const struct peer *p);

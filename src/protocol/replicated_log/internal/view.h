@@ -12,8 +12,9 @@
 
 #include "protocol/replicated_log/internal/messages.h"
 
-/* A number of seconds that is significant when views are compared, as the length of a partition or as a lead in the
- * number of seconds with points (`data_seconds`). Two sides that both get data differ by less after a failover. */
+/* A threshold for comparing views: a partition is long after this many seconds, and a difference in the number of
+ * seconds with points (`data_seconds`) counts from this size. Two sides that both get data differ by less after a
+ * failover. */
 enum { SIGNIFICANT_SECONDS = 10 };
 
 /* The role of a member in its view. */
@@ -73,7 +74,7 @@ struct view {
 struct peer_view {
     /* When a message last showed that the peer is in our view. */
     int64_t confirmed_at;
-    /* Since when the peer echoes our headers late, or 0 if it does not. */
+    /* Since when the peer is slow to confirm our messages, or 0 if it is not. */
     int64_t slow_since;
     /* View number of the latest claim that we have sent to the peer. */
     uint64_t sent_claim;
