@@ -164,6 +164,9 @@ static struct alert *find_or_create_alert(const struct kap_monitor *m, const str
     struct alert *a = kap_map_get(m->alerts[p->kind], p->subject);
     if (a || kap_map_len(m->alerts[p->kind]) >= ALERTS_MAX)
         return a;
+    /* A member that stands back could deliver the alert only after its return, which ends most of its problems. */
+    if (kap_cluster_get_condition(m->api->cluster) == KAP_MEMBER_STANDS_BACK)
+        return NULL;
     json_t *labels = make_labels(m, p);
     if (!p->has_alert && !kap_api_is_alert_open(m->api, labels)) {
         json_decref(labels);
