@@ -143,7 +143,7 @@ static struct kap_graph *get_task_graph(void *ctx, struct kap_str id)
 }
 
 /* Lists up to `most` other open alerts of the alert's incident that did not begin after it, and returns their
- * number. */
+ * number. Those of its own task come first, since only they can pass an acknowledgement on. */
 static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena,
                                   struct kap_row_name *ret, size_t most)
 {
@@ -151,10 +151,12 @@ static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *aler
     size_t n = 0;
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_at(all, alert->id, alert->open_ns);
-    for (const struct kap_incident_alert *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
-         p = p->next)
-        if (!p->ended_ns && !kap_str_eq(p->id, alert->id))
-            ret[n++] = (struct kap_row_name){ kap_sym_str(p->topic), kap_arena_str(arena, p->id) };
+    for (int pass = 0; pass < 2; pass++)
+        for (const struct kap_incident_alert *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
+             p = p->next)
+            if (!p->ended_ns && kap_str_eq(kap_sym_str(p->task), alert->task) == (pass == 0) &&
+                !kap_str_eq(p->id, alert->id))
+                ret[n++] = (struct kap_row_name){ kap_sym_str(p->topic), kap_arena_str(arena, p->id) };
     kap_incidents_unlock(all);
     return n;
 }

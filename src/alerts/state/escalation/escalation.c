@@ -12,6 +12,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/events/labels.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -346,8 +347,18 @@ static bool concerns_receiver(const struct kap_reconcile *v, const struct kap_es
     return kap_row_was_sent_to(v->ts, v->alert, receiver);
 }
 
+static bool is_of_same_rule(struct kap_reconcile *v, const struct kap_active_alert *other)
+{
+    const struct kap_event *ours = kap_reconcile_get_representative(v);
+    struct kap_event *theirs = kap_row_decode_event(other, kap_row_get_representative(v->ts, other));
+    const bool ret = kap_events_have_same_rule(ours, theirs);
+    kap_event_unref(theirs);
+    return ret;
+}
+
 /* Asks the driver to acknowledge this alert too, if `earlier` has an acknowledgement for the whole incident that is
- * valid for this alert's level and start. Returns whether it did. */
+ * valid for this alert's level and start. Returns whether it did. Both must be of one rule: whoever has acknowledged
+ * a high load on a host does not know that its database has failed since. */
 static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalation *e,
                                     const struct kap_active_alert *earlier)
 {
@@ -356,7 +367,7 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
     if (!kap_due_find_acknowledgement(v->ts, earlier, v->now_ns, copy_acknowledgement, &a) ||
         !a.entry.covers_incident || a.entry.level < v->alert->level || v->alert->timestamps.began_ns < a.entry.seen_ns)
         return false;
-    if (a.entry.sent_to.n && !concerns_receiver(v, e, earlier, a.entry.sent_to))
+    if (!is_of_same_rule(v, earlier) || (a.entry.sent_to.n && !concerns_receiver(v, e, earlier, a.entry.sent_to)))
         return false;
     struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COPY_ACK, kap_row_get_name(v->alert));
     to->by = kap_arena_str(v->effects->arena, a.by);

@@ -66,3 +66,9 @@ void kap_labels_set_texts(struct kap_event *ev)
     ev->message = title.n ? title : ev->id;
     ev->details = find_annotation(ev, "description");
 }
+
+bool kap_events_have_same_rule(const struct kap_event *a, const struct kap_event *b)
+{
+    return kap_str_eq(a->task, b->task) && kap_str_eq(a->node, b->node) &&
+           kap_str_eq(*kap_event_get_alertname(a), *kap_event_get_alertname(b));
+}

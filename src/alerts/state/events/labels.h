@@ -20,4 +20,7 @@ void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struc
  * already. */
 void kap_labels_set_texts(struct kap_event *ev);
 
+/* Returns whether one rule has raised both events: the same alert node, or a sender with the same `alertname`. */
+bool kap_events_have_same_rule(const struct kap_event *a, const struct kap_event *b);
+
 #endif

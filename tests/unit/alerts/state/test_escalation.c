@@ -261,6 +261,22 @@ WORLD_TEST(the_acknowledgement_of_an_incident_covers_alerts_that_are_not_worse)
     STR_EQ(kap_buf_str(&w->covered), "same by ann");
 }
 
+WORLD_TEST(the_acknowledgement_of_an_incident_does_not_cover_another_rule)
+{
+    w->elder = row_of("t", "x");
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, w->elder, "ann", (struct kap_silence_alert){ .covers_incident = true });
+    struct kap_event *of_task = event_now(w, "t", "y", KAP_LEVEL_CRITICAL);
+    struct kap_event *of_node = event_now(w, "t", "z", KAP_LEVEL_CRITICAL);
+    of_task->task = KAP_STR("raid");
+    of_node->node = KAP_STR("alert5");
+    submit(w, of_task);
+    submit(w, of_node);
+    advance(w, 3 * KAP_MINUTE);
+    STR_EQ(kap_buf_str(&w->covered), "");
+    SENT(w, "ann/chat:CRITICAL ann/chat:CRITICAL ann/chat:CRITICAL ann/pager:CRITICAL ann/pager:CRITICAL");
+}
+
 static void begin_storm(struct world *w)
 {
     w->has_storm = true;
