@@ -628,6 +628,11 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
     if (!r || kap_due_is_refused(r, h))
         return;
     inherit_entry(v->alert, r);
+    /* The handler was replaced while its notification is pending, so a refusal will not be final. The row records that,
+     * because only the members that have not restarted since know of the replacement. */
+    if (kap_nflog_is_pending(r) && h->replaces_ns > r->queued_ns &&
+        r->handler_version == kap_due_get_handler_version(h))
+        r->handler_version = 0;
     /* The handler has changed since the refusal. That is recorded even while the row is muted, because a restart
      * forgets the replacement. */
     if (r->result == KAP_RESULT_REFUSED) {
