@@ -131,7 +131,7 @@ static bool is_orphan(const struct kap_active_alert *o, const struct kap_nflog_e
 static struct kap_nflog_entry *adopt_orphan(const struct kap_active_alert *o, const struct kap_handler *h,
                                             uint64_t address)
 {
-    for (size_t i = 0; i < o->nflog_count && !kap_is_contact(h->id); i++) {
+    for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
         if (r->destination.address == address && !kap_is_contact(kap_sym_str(r->handler)) && is_orphan(o, r)) {
             r->handler = h->name;
@@ -176,16 +176,41 @@ static struct kap_nflog_entry *readdress_entry(const struct kap_active_alert *o,
     return NULL;
 }
 
-/* Returns the existing entry for the handler and destination, even after a rename or a change of address, or NULL. */
-static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, const struct kap_handler *h,
-                                          struct kap_destination to)
+static bool has_orphans(const struct kap_active_alert *o, struct kap_nflog_pass *pass)
 {
-    struct kap_nflog_entry *r = kap_nflog_find(o, h->name, to.address);
-    if (r && !kap_is_contact(h->id))
+    if (pass->orphans == KAP_ORPHANS_UNKNOWN) {
+        size_t i = 0;
+        while (i < o->nflog_count && (kap_is_contact(kap_sym_str(o->nflog[i].handler)) || !is_orphan(o, &o->nflog[i])))
+            i++;
+        pass->orphans = i < o->nflog_count ? KAP_ORPHANS_SOME : KAP_ORPHANS_NONE;
+    }
+    return pass->orphans == KAP_ORPHANS_SOME;
+}
+
+/* Does what kap_nflog_find() does, but usually finds the entry at the first try. */
+static struct kap_nflog_entry *find_in_pass(const struct kap_active_alert *o, struct kap_nflog_pass *pass,
+                                            const struct kap_sym *handler, uint64_t address)
+{
+    const size_t n = o->nflog_count - KAP_MIN(pass->nadded, (size_t)o->nflog_count);
+    for (size_t tried = 0; tried < n; tried++) {
+        struct kap_nflog_entry *r = &o->nflog[pass->next++ % n];
+        if (r->handler == handler && r->destination.address == address)
+            return r;
+    }
+    return NULL;
+}
+
+/* Returns the existing entry for the handler and destination, even after a rename or a change of address, or NULL. */
+static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, struct kap_nflog_pass *pass,
+                                          const struct kap_handler *h, struct kap_destination to)
+{
+    struct kap_nflog_entry *r = find_in_pass(o, pass, h->name, to.address);
+    const bool may_use_orphan = !kap_is_contact(h->id) && (!r || r->is_out_of_date) && has_orphans(o, pass);
+    if (r && may_use_orphan)
         copy_from_orphan(o, r);
-    if (!r)
+    if (!r && may_use_orphan)
         r = adopt_orphan(o, h, to.address);
-    if (!r)
+    if (!r && (may_use_orphan || kap_is_contact(h->id)))
         r = readdress_entry(o, h, to);
     if (r)
         r->destination = to;
@@ -194,13 +219,14 @@ static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, cons
 
 /* Returns the entry for the handler and destination, and creates it if necessary. A destination that is new to a row
  * that `was_open` has missed the start of the alert. So it is out of date, unless its handler gets every event. */
-static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, const struct kap_handler *h,
-                                            struct kap_destination to, bool was_open)
+static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, struct kap_nflog_pass *pass,
+                                            const struct kap_handler *h, struct kap_destination to, bool was_open)
 {
-    struct kap_nflog_entry *r = find_entry(o, h, to);
+    struct kap_nflog_entry *r = find_entry(o, pass, h, to);
     if (r)
         return r;
     r = kap_nflog_add(o, h->name, to);
+    pass->nadded++;
     r->is_out_of_date = was_open && !gets_every_event(h);
     return r;
 }
@@ -320,10 +346,11 @@ static bool is_muted_or_off(const struct kap_new_event *e, const struct kap_hand
 }
 
 /* Decides whether a pinned handler gets this recovery, and updates its entry. */
-static bool decide_pinned_recovery(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h)
+static bool decide_pinned_recovery(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h)
 {
-    struct kap_nflog_entry *r = e->alert->level == KAP_LEVEL_OK ? find_entry(e->alert, h, get_destination(ts, h, e->ev))
-                                                                : NULL;
+    struct kap_nflog_entry *r = e->alert->level == KAP_LEVEL_OK
+                                    ? find_entry(e->alert, &e->pass, h, get_destination(ts, h, e->ev))
+                                    : NULL;
     struct kap_event ev = kap_event_borrow(e->ev);
     /* The preceding event may have been the recovery of another group, so the row's previous level is used. */
     ev.level_before = e->alert->previous;
@@ -376,7 +403,7 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
         return defer_to_reconcile(e, h);
     if (is_ok && is_pinned(h))
         return decide_pinned_recovery(ts, e, h);
-    struct kap_nflog_entry *r = ensure_entry(e->alert, h, get_destination(ts, h, ev), e->was_open);
+    struct kap_nflog_entry *r = ensure_entry(e->alert, &e->pass, h, get_destination(ts, h, ev), e->was_open);
     if (is_muted_or_off(e, h)) {
         /* Reconciling a muted row sets no timer for the handler's hours, and this event may have ended the muting. */
         e->needs_reconcile |= h->rules.nhours && (!r->is_out_of_date || e->has_changed || !e->alert->timer_slot);
@@ -435,13 +462,13 @@ void kap_due_finish_event(struct kap_new_event *e)
     }
 }
 
-bool kap_due_decide_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h)
+bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h)
 {
     if (!is_candidate(ts, h, e->ev) || h->type->internal || (is_pinned(h) && e->alert) || e->ev->is_quiet ||
         kap_handler_has_groups(h))
         /* Pinned destinations need no repetition, because merging the rows has marked those that may differ. */
         return false;
-    struct kap_nflog_entry *r = e->alert ? ensure_entry(e->alert, h, h->destination, false) : NULL;
+    struct kap_nflog_entry *r = e->alert ? ensure_entry(e->alert, &e->pass, h, h->destination, false) : NULL;
     const bool is_muted = is_muted_or_off(e, h);
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
     if (r && is_muted) {
@@ -476,7 +503,8 @@ bool kap_due_has_destination(struct kap_reconcile *v, const struct kap_handler *
 
 struct kap_nflog_entry *kap_due_ensure_nflog_entry(struct kap_reconcile *v, const struct kap_handler *h)
 {
-    return ensure_entry(v->alert, h, get_present_destination(v, h), !kap_is_contact(h->id));
+    return ensure_entry(v->alert, &(struct kap_nflog_pass){ 0 }, h, get_present_destination(v, h),
+                        !kap_is_contact(h->id));
 }
 
 /* The function changed() in the expression compares the event's level with `previous`. */
@@ -613,7 +641,7 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
 }
 
 /* Applies rules 2 and 4 to 6 to one handler of the row's topic. */
-static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
+static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pass, struct kap_handler *h)
 {
     const enum kap_level level = is_pinned(h) ? v->alert->level : v->alert->state->level;
     /* If the clock was set back, each refusal would seem older than the handler's replacement, and cause another
@@ -624,7 +652,8 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_handler *h)
     const bool repeats = h->rules.repeat_ns && level != KAP_LEVEL_OK && !h->type->internal;
     const struct kap_destination to = get_present_destination(v, h);
     const bool needs_entry = level != KAP_LEVEL_OK && (!gets_every_event(h) || repeats);
-    struct kap_nflog_entry *r = needs_entry ? ensure_entry(v->alert, h, to, true) : find_entry(v->alert, h, to);
+    struct kap_nflog_entry *r = needs_entry ? ensure_entry(v->alert, pass, h, to, true)
+                                            : find_entry(v->alert, pass, h, to);
     if (!r || kap_due_is_refused(r, h))
         return;
     inherit_entry(v->alert, r);
@@ -675,10 +704,11 @@ static void detect_lost_deliveries(struct kap_reconcile *v)
 void kap_due_reconcile(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
+    struct kap_nflog_pass pass = { 0 };
     struct kap_handler *h;
     detect_lost_deliveries(v);
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
-        reconcile_handler(v, h);
+        reconcile_handler(v, &pass, h);
     kap_groups_reconcile_row(v);
     for (size_t i = o->nflog_count; i-- > 0 && o->level == KAP_LEVEL_OK;) {
         struct kap_nflog_entry *r = &o->nflog[i];
@@ -697,11 +727,12 @@ void kap_due_reconcile(struct kap_reconcile *v)
 void kap_due_assume_nflog(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
+    struct kap_nflog_pass pass = { 0 };
     struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
         if (h->type->escalates || kap_handler_has_groups(h))
             continue;
-        struct kap_nflog_entry *r = ensure_entry(o, h, get_present_destination(v, h), false);
+        struct kap_nflog_entry *r = ensure_entry(o, &pass, h, get_present_destination(v, h), false);
         const bool was_sent = o->assumed_level != o->level || h->rules.end == KAP_END_ALWAYS ||
                               kap_due_matches(v, h, KAP_LEVEL_OK);
         r->level = r->confirmed_level = o->assumed_level;

@@ -173,6 +173,17 @@ bool kap_due_is_muted(const struct kap_handler *h, unsigned mutes);
 bool kap_due_find_acknowledgement(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns,
                                   void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                                   void *ctx);
+/* The state of one pass in which each handler of a topic looks up its notification log entry once. It keeps the cost
+ * of the pass linear in the number of handlers. It is initially zero. */
+struct kap_nflog_pass {
+    /* Index at which the next search begins. Entries are usually in the order of their handlers. */
+    size_t next;
+    /* Number of entries that the pass has appended. No later handler needs to search them. */
+    size_t nadded;
+    /* Whether the row has entries whose handler was removed or has another address. */
+    enum { KAP_ORPHANS_UNKNOWN, KAP_ORPHANS_NONE, KAP_ORPHANS_SOME } orphans;
+};
+
 /* The context in which the leader decides which handlers get an event. */
 struct kap_new_event {
     struct kap_topic *topic;
@@ -186,6 +197,7 @@ struct kap_new_event {
     bool was_open, has_changed;
     /* Output: the row must be reconciled after the event. */
     bool needs_reconcile;
+    struct kap_nflog_pass pass;
 };
 
 /* Returns whether the handler gets the new event, and records the decision in the notification log. */
@@ -193,7 +205,7 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
 /* Updates the remaining notification log entries after all handlers were decided. The row must have an active alert. */
 void kap_due_finish_event(struct kap_new_event *e);
 /* Returns whether the handler gets the event that kap_topics_repeat() repeats, and updates the notification log. */
-bool kap_due_decide_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h);
+bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);

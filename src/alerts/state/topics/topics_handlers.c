@@ -74,8 +74,13 @@ static enum kap_status create_handler(struct kap_topics *ts, const struct kap_ha
 static size_t find_defined_index(const struct kap_topic *t, struct kap_str id, bool *found)
 {
     size_t i = 0;
-    while (i < t->ndefined && kap_str_cmp(t->defined[i].handler->id, id) < 0)
-        i++;
+    for (size_t end = t->ndefined; i < end;) {
+        const size_t middle = i + (end - i) / 2;
+        if (kap_str_cmp(t->defined[middle].handler->id, id) < 0)
+            i = middle + 1;
+        else
+            end = middle;
+    }
     *found = i < t->ndefined && kap_str_eq(t->defined[i].handler->id, id);
     return i;
 }
@@ -190,13 +195,19 @@ bool kap_topics_has_handlers(struct kap_topics *ts, struct kap_str topic)
     return has_some;
 }
 
+static struct kap_handler *find_handler(const struct kap_topic *t, struct kap_str id)
+{
+    for (size_t i = 0; i < t->ninlines; i++)
+        if (kap_str_eq(t->inlines[i]->id, id))
+            return t->inlines[i];
+    bool found;
+    const size_t i = find_defined_index(t, id, &found);
+    return found ? t->defined[i].handler : NULL;
+}
+
 struct kap_handler *kap_topic_find_handler(const struct kap_topic *t, const struct kap_sym *id)
 {
-    struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
-        if (h->name == id)
-            return h;
-    return NULL;
+    return find_handler(t, kap_sym_str(id));
 }
 
 struct kap_handler *kap_topics_find_contact(struct kap_topics *ts, struct kap_str id)
@@ -229,9 +240,7 @@ struct kap_handler *kap_topics_find_handler(struct kap_topics *ts, struct kap_st
 {
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
-    struct kap_handler *h = NULL;
-    for (size_t i = 0; t && (h = kap_topic_handler_at(t, i)) && !kap_str_eq(h->id, id);)
-        i++;
+    struct kap_handler *h = t ? find_handler(t, id) : NULL;
     if (h)
         kap_handler_ref(h);
     else
