@@ -1706,7 +1706,7 @@ paths:
         '409': {description: The alert was answered since. Nothing was changed., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
   /a/twilio/{token}:
     parameters:
-    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 64}, description: From the request to Twilio.}
+    - {name: token, in: path, required: true, schema: {type: string, maxLength: 64}, description: 'From the request to Twilio. It is `test` for the test of a contact.'}
     post:
       operationId: receiveTwilioCallback
       tags: [alerts]
@@ -1716,6 +1716,8 @@ paths:
       parameters:
         - {name: 'on', in: query, schema: {type: string, enum: [key, status]}, description: What is reported.}
         - {name: level, in: query, schema: {type: string}, description: The highest level that the person was told of.}
+        - {name: event, in: query, schema: {type: string}, description: Identifies a test.}
+        - {name: contact, in: query, schema: {type: string}, description: The contact that is tested.}
       responses:
         '200': {description: What the call says next., content: {text/xml: {schema: {type: string}}}}
         '204': {description: The status was received.}
@@ -1870,7 +1872,7 @@ paths:
       operationId: escalateAlerts
       tags: [alerts]
       summary: Take the next step of the escalation of alerts at once.
-      description: 'Alerts without a further step, and those whose escalation is paused, are left out. 404 if none remains.'
+      description: 'Alerts without a further step, and those whose escalation is paused by anything but an acknowledgement, are left out. 404 if none remains.'
       requestBody:
         required: true
         content:
@@ -2227,6 +2229,8 @@ paths:
                         contact: {type: string}
                         success: {type: boolean}
                         message: {type: string, description: Why it failed.}
+                        receipts: {type: string, description: 'The event ID under which GET /alerts/deliveries will list what Twilio reports.'}
+                        asks-key: {type: boolean, description: The message is a call that asks the person to press 1.}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -4951,6 +4955,7 @@ components:
               round: {type: integer, description: 'From 1; 0: none has begun.'}
               step: {type: integer, description: 'The present one, from 1.'}
               paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+              can-escalate: {type: boolean, description: POST /alerts/escalate would take a further step.}
               next:
                 type: array
                 description: The steps that are still to come in this round.

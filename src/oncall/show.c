@@ -255,6 +255,22 @@ static void collect_oncall_handler(void *ctx, struct kap_str topic, struct kap_s
     all->v[all->n++][1] = kap_arena_str(all->arena, id);
 }
 
+char *kap_oncall_list_handlers(struct kap_oncall *o, struct kap_str schedule)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct handlers all = { .arena = arena };
+    kap_topics_each_handler(o->opts.topics, collect_oncall_handler, &all);
+    for (size_t i = 0; i < all.n; i++) {
+        struct kap_handler *h = kap_topics_find_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
+        if (h && h->type->escalates && kap_str_eq(*(const struct kap_str *)h->options, schedule))
+            kap_buf_addf(&text, "%shandler %.*s of topic %.*s", text.n ? ", " : "", KAP_STR_ARG(h->id),
+                         KAP_STR_ARG(all.v[i][0]));
+        kap_handler_unref(h);
+    }
+    return text.n ? kap_strdup(text.p) : NULL;
+}
+
 /* Writes the key "problems" with a message for each on-call handler whose schedule does not exist. The caller must not
  * hold the lock, because the lock of the topics has to be taken before it. */
 static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)

@@ -196,6 +196,47 @@ class Calls(WithTwilio):
         second = self.expect('Call', ANN, r'^This is Kapacitor\. CRITICAL: open, used is 97\. Press')
         self.assertGreater(second.time - first.time, 9.9)
 
+    def test_one_call_has_all_topics_and_its_key_leaves_the_alert_that_still_waits(self):
+        self.start(interval='5s', ann=[make_contact(ANN)])
+        for name in 'abcde':
+            self.define(name, f".id('{name}').onCall('db')")
+        self.server.write('\n'.join(f'{name},host=db-1 used={97 if name == "d" else 85}' for name in 'abcd'))
+        call = self.expect('Call', ANN, r'4 alerts\. CRITICAL: d, used is 97\. (WARNING: [abc], used is 85\. ){3}Press')
+        self.server.write('e,host=db-1 used=97')
+        wait_for('it is open', lambda: len(self.server.get('/alerts/events')['events']) == 5)
+        self.assertEqual(call.press('1'), '4 alerts are acknowledged.')
+        self.expect('Call', ANN, r'Kapacitor\. CRITICAL: e,')
+
+    def test_a_silence_drops_waiting_calls_until_it_ends(self):
+        self.start(interval='6s', ann=[make_contact(ANN)])
+        self.server.post('/alerts/topics/disk/handlers', make_contact(BEN, id='phone'))
+        self.write(97, 'first')
+        wait_for('both calls', lambda: len(self.twilio.sent) == 2)
+        self.write(97, 'db-1')
+        wait_for('both wait', lambda: sum(d['event'] == 'db-1' for d in self.server.get('/alerts/deliveries')['deliveries']) == 2)
+        self.server.post('/alerts/silences', {'id': 'work', 'tags': {'host': 'db-1'}, 'duration': '1h'})
+        wait_delivered(self.members)
+        self.assertEqual([r['result'] for r in self.server.get('/alerts/why/disk/db-1')['receivers']], ['not sent'] * 2)
+        self.assertEqual(len(self.twilio.sent), 2)
+        self.server.request('DELETE', '/kapacitor/v1/alerts/silences/work')
+        wait_for('both calls', lambda: len(self.twilio.sent) == 4)
+        wait_delivered(self.members)
+        for call in self.twilio.sent[2:]:
+            call.end('no-answer')
+        wait_for('the receipts', lambda: [r['result'] for r in self.server.get('/alerts/why/disk/db-1')['receivers']] == ['not reached'] * 2)
+
+    def test_a_request_for_help_and_a_handover_say_what_they_are(self):
+        self.start(ann=[make_contact(ANN)], ben=[make_contact(BEN), make_contact(BEN, call=False, after='1h')])
+        self.write(97, 'db-1')
+        self.expect('Call', ANN, 'db-1').press('1')
+        self.assertEqual(self.server.get('/alerts/why/disk/db-1')['held-by'].count('acknowledgement'), 1)
+        self.server.client('kapacitor', 'alert', 'escalate', 'disk/db-1')
+        self.expect('Call', BEN, r'Help needed for ann\. CRITICAL: db-1')
+        self.server.client('kapacitor', 'alert', 'ack', '-to', 'ben', 'disk/db-1')
+        self.expect('Call', BEN, r'Handed over to ben\. CRITICAL: db-1').end('no-answer')
+        self.expect('Message', BEN, r'^Handed over to ben\. CRITICAL: db-1')
+        self.assertIn('which is still named by handler', self.server.client('kapacitor', 'oncall', 'delete', 'schedule', 'db')[1])
+
     def test_the_handler_of_a_topic_does_not_call_for_each_point(self):
         self.start(console='')
         self.server.post('/alerts/topics/disk/handlers', make_contact(ANN, id='phone'))
@@ -267,9 +308,69 @@ class Sms(WithTwilio):
     def test_the_example_of_the_manual(self):
         self.start()
         self.apply_person('ann', EXAMPLES[0])
-        self.server.client('kapacitor', 'oncall', 'test', 'ann')
-        self.expect('Message', ANN, 'Test message')
-        self.assertIsNone(self.expect('Call', ANN, 'Test message').key_url)
+        with subprocess.Popen([BUILD / 'cmd/kapacitor', '-url', self.server.url, 'oncall', 'test', 'ann'],
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as client:
+            sms, call = self.expect('Message', ANN, 'Test message'), self.expect('Call', ANN, 'Test message')
+            self.assertEqual(post(call.key_url, call.make_form(Digits='1'), 'wrong')[0], 403)
+            sms.end('undelivered', ErrorCode='30034')
+            self.assertEqual([call.press('2'), call.press('1')], ['Please try again.', 'The test has succeeded.'])
+            output, notes = client.communicate(timeout=60)
+        self.assertEqual((client.returncode, output), (3, "ann/twilio: the SMS was not delivered (Twilio's error 30034)\nann/twilio-2: sent\n"))
+        self.assertIn('ann/twilio-2: 1 was pressed', notes)
+
+    def test_it_names_the_broken_object_and_not_its_exporter(self):
+        self.start(ann=[make_contact(ANN, call=False)])
+        self.server.post('/alerts/topics/alertmanager/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        exporter = {'alertname': 'Down', 'instance': '10.2.3.4:8080', 'namespace': 'shop', 'pod': 'kube-state-metrics-5'}
+        for labels, name in (({'pod': 'cart-0', 'node': 'n1'}, 'cart-0 in shop'), ({'statefulset': 'db'}, 'db in shop'), ({'node': 'n1'}, 'n1'),
+                             ({'job': 'node-exporter', 'pod': 'node-exporter-x'}, '10.2.3.4:8080')):
+            self.server.request('POST', '/api/v2/alerts', json.dumps([{'labels': exporter | labels}]))
+            self.expect('Message', ANN, rf'^CRITICAL: Down \({name}\)\n')
+
+    def test_an_api_key_works_and_refusals_are_problems(self):
+        def await_problem(text):
+            wait_for(text, lambda: any(text in p['text'] for p in self.server.get('/cluster/status')['problem-list']))
+        self.twilio.config += 'api-key-sid = "SK1"\napi-key-secret = "secret"\n'
+        self.twilio.credentials = 'SK1:secret'
+        self.start(ann=[make_contact(ANN, call=False)], ben=[make_contact(BEN, call=False)])
+        self.write(97, 'db-1')
+        sms = self.expect('Message', ANN, 'db-1')
+        self.twilio.credentials = 'SK2:secret'
+        sms.end('undelivered', ErrorCode='30034')
+        for name in 'ann', 'ben':
+            await_problem(f'{name}/twilio has refused the open alert db-1')
+        wait_for('the report', lambda: 'Failed notifications: 2' in self.server.client('kapacitor', 'alert', 'report')[1])
+
+    def test_repeated_contacts_share_the_recovery(self):
+        self.start(ann=[make_contact(ANN, call=False), make_contact(ANN, call=False, after='2s')])
+        self.write(97, 'db-1')
+        for _ in range(2):
+            self.expect('Message', ANN, 'CRITICAL')
+        wait_delivered(self.members)
+        self.write(1, 'db-1')
+        self.expect('Message', ANN, 'Resolved')
+        wait_delivered(self.members)
+        self.assertEqual(len(self.twilio.sent), 3)
+
+    def test_warnings_wait_for_a_page_that_has_met_the_rate_limit(self):
+        refused, receive = [], self.twilio.receive
+
+        def limit_rate(request):
+            """Has a free request again after it has refused the page three times."""
+            if len(refused) == 3:
+                return receive(request)
+            refused.extend([request] * (b'CRITICAL' in request.body))
+            return 429
+        proxy = Endpoint(limit_rate)
+        self.addCleanup(proxy.close)
+        self.twilio.config = self.twilio.config.replace(self.twilio.url, proxy.url)
+        self.start(ann=[make_contact(ANN, call=False)])
+        for name in 'abc':
+            self.define(name, f".twilio().to('{BEN}')")
+        self.server.write('\n'.join(f'{name},host=h{i} used=85' for name in 'abc' for i in range(10)))
+        self.write(97, 'db-1')
+        self.expect('Message', ANN, 'CRITICAL')
+        self.expect('Message', BEN, 'WARNING')
 
 
 if __name__ == '__main__':

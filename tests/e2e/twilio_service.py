@@ -59,7 +59,7 @@ class Notification:
     def play(self, twiml: str) -> str:
         root = ElementTree.fromstring(twiml)
         assert root.tag == 'Response' and {verb.tag for verb in root.iter()} <= {'Response', 'Gather', 'Say'}, twiml
-        self.key_url = root[0].get('action')
+        self.key_url = next((gather.get('action') for gather in root.iter('Gather')), None)
         return ''.join(root[0].itertext()).strip()
 
     def make_form(self, **fields: str) -> Form:
@@ -85,6 +85,7 @@ class Twilio(Endpoint):
     def __init__(self, sign: Callable[[str, Form], str] = compute_signature, host: str = '127.0.0.1') -> None:
         self.sign = sign
         self.sent: list[Notification] = []
+        self.credentials = f'{ACCOUNT}:{TOKEN}'
         self.throttled = 0  # how many of the next requests exceed the rate limit
         super().__init__(self.receive, host)
         self.config = f'[twilio]\nenabled = true\nurl = "{self.url}"\naccount-sid = "{ACCOUNT}"\nauth-token = "{TOKEN}"\nfrom = "{NUMBER}"\n'
@@ -93,7 +94,7 @@ class Twilio(Endpoint):
         resource = re.fullmatch(rf'/2010-04-01/Accounts/{ACCOUNT}/(Calls|Messages)\.json', request.path)
         is_form = request.headers.get_content_type() == 'application/x-www-form-urlencoded'
         form = dict(urllib.parse.parse_qsl(request.body.decode(), errors='strict')) if is_form else {}
-        if request.headers['Authorization'] != 'Basic ' + base64.b64encode(f'{ACCOUNT}:{TOKEN}'.encode()).decode():
+        if request.headers['Authorization'] != 'Basic ' + base64.b64encode(self.credentials.encode()).decode():
             return refuse(401, 20003, 'Authenticate')
         if not resource:
             return refuse(404, 20404, f'The requested resource {request.path} was not found')

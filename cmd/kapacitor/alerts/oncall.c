@@ -6,12 +6,15 @@
  * Each subcommand calls the API below /oncall, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "client/table.h"
 #include "commands.h"
 #include "definitions/findings.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 /* The values of -from and -to. Each is NULL if the flag is not given. */
 static const char *from, *to;
@@ -218,20 +221,67 @@ static int remove_definition(struct kap_client *c, const char *kind, const char 
     return kap_command_usage_error("Must specify 'person', 'schedule' or 'override'");
 }
 
+/* Returns a new array with the receipts of a tested contact, newest first. Waits for one until `deadline_ns`. */
+static json_t *await_receipts(struct kap_client *c, const json_t *contact, int64_t deadline_ns)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_adds(&path, "/alerts/deliveries?done=true&event=");
+    kap_client_escape(&path, kap_json_get_cstr(contact, "receipts"));
+    for (;; sleep(1)) {
+        struct kap_error err;
+        json_t *response, *receipts = json_array();
+        if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) == KAP_OK) {
+            json_array_extend(receipts, json_object_get(response, "deliveries"));
+            json_decref(response);
+        }
+        if (json_array_size(receipts) || kap_clock_mono(&kap_clock_system) >= deadline_ns)
+            return receipts;
+        json_decref(receipts);
+    }
+}
+
+/* Prints on standard error what became of a test call or SMS. Turns the contact's result into a failure if Twilio
+ * reports one. */
+static void check_receipts(struct kap_client *c, json_t *contact, int64_t deadline_ns)
+{
+    const char *name = kap_json_get_cstr(contact, "contact");
+    const bool asks_key = json_is_true(json_object_get(contact, "asks-key"));
+    bool has_key = false;
+    fprintf(stderr, "%s: waiting for %s\n", name, asks_key ? "the person to press 1" : "the receipt");
+    json_auto_t *receipts = await_receipts(c, contact, deadline_ns);
+    for (size_t i = json_array_size(receipts); i-- > 0;) {
+        const json_t *receipt = json_array_get(receipts, i);
+        if (kap_json_get_str(receipt, "error").n) {
+            json_object_set_new(contact, "success", json_false());
+            json_object_set(contact, "message", json_object_get(receipt, "error"));
+            return;
+        }
+        has_key |= kap_str_is(kap_json_get_str(receipt, "answer"), "1 was pressed");
+        fprintf(stderr, "%s: %s\n", name, kap_json_get_cstr(receipt, "answer"));
+    }
+    if (json_array_size(receipts) == 0)
+        fprintf(stderr, "warning: %s: no receipt has come. Check that Twilio can reach /a/twilio/ below console-url\n",
+                name);
+    else if (asks_key && !has_key)
+        fprintf(stderr, "warning: %s: nobody has pressed 1, so a voicemail may have answered\n", name);
+}
+
 /* Lets the server send a test message to each contact of the person. Fails if any of them fails. */
 static int test_contacts(struct kap_client *c, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     struct kap_error err;
-    json_t *response;
-    const json_t *contact;
+    json_t *response, *contact;
     size_t i, failed = 0;
     kap_buf_adds(&path, "/oncall/test/");
     kap_client_escape(&path, person);
     if (kap_client_call_json(c, "POST", path.p, NULL, &response, &err) != KAP_OK)
         return kap_program_report_error(&err);
+    const int64_t deadline_ns = kap_clock_mono(&kap_clock_system) + 45 * KAP_S; /* A phone rings for 30 s. */
     json_array_foreach(json_object_get(response, "contacts"), i, contact)
     {
+        if (json_object_get(contact, "receipts"))
+            check_receipts(c, contact, deadline_ns);
         const bool sent = json_is_true(json_object_get(contact, "success"));
         failed += !sent;
         kap_buf_addf(&out, "%s: %s\n", kap_json_get_cstr(contact, "contact"),

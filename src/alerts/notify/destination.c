@@ -6,6 +6,7 @@
 #include "alerts/notify/content/event_template.h"
 #include "base/memory/mem.h"
 
+#include <assert.h>
 #include <strings.h>
 
 /* The options that say who gets a notification, in all kinds of handlers. The first NKEYS are the keys of incident
@@ -60,6 +61,31 @@ static uint64_t hash_address(const struct kap_handler_type *type, const void *op
             hash = add_hash(hash, list->v[i]);
     }
     return hash;
+}
+
+uint64_t kap_destination_hash_account(const struct kap_handler *h)
+{
+    static const char *const options[] = { "url", "channel-url", "endpoint", "workspace", "token" };
+    uint64_t hash = kap_str_hash(kap_str(h->type->kind));
+    for (const struct kap_prop *p = h->type->props; p && p->kind != KAP_PROP_END; p++)
+        for (size_t i = 0; p->kind == KAP_PROP_STRING && p->option && i < KAP_COUNT(options); i++)
+            if (strcmp(p->option, options[i]) == 0)
+                hash = add_hash(hash, *(const struct kap_str *)get_field(h->options, p));
+    return hash;
+}
+
+uint64_t kap_contact_make_key(struct kap_str handler, struct kap_destination to)
+{
+    const char *slash = memchr(handler.p, '/', handler.n);
+    assert(slash);
+    const struct kap_str person = kap_strn(handler.p, (size_t)(slash - handler.p));
+    return add_hash(kap_str_hash(person), to.options ? kap_sym_str(to.options) : handler);
+}
+
+bool kap_contacts_are_equal(const struct kap_handler *a, const struct kap_handler *b)
+{
+    return kap_is_contact(a->id) && kap_is_contact(b->id) &&
+           kap_contact_make_key(a->id, a->destination) == kap_contact_make_key(b->id, b->destination);
 }
 
 static json_t *text_to_json(struct kap_str s)

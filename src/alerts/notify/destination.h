@@ -19,6 +19,8 @@ struct kap_destination kap_destination_of(const struct kap_handler *h, const str
                                           const struct kap_handler_env *env);
 /* Returns whether the option says who is notified, or where the event is passed on to. */
 bool kap_destination_has_option(const struct kap_prop *p);
+/* Returns a hash that is equal for handlers that use one account at one service, whomever they notify. */
+uint64_t kap_destination_hash_account(const struct kap_handler *h);
 
 /* Returns whether the destination is that of a handler with `group`, whose incidents are about groups of alerts. */
 bool kap_destination_has_groups(const struct kap_sym *options);
@@ -34,6 +36,18 @@ enum kap_status kap_destination_open(const struct kap_sym *options, const struct
 static inline bool kap_is_contact(struct kap_str handler)
 {
     return handler.n && memchr(handler.p, '/', handler.n);
+}
+
+/* Returns a hash that is equal for the contacts of one person with the same kind and options. People list such
+ * *repeated contacts* with different delays, to be called again. `handler` must be the ID of a contact. */
+uint64_t kap_contact_make_key(struct kap_str handler, struct kap_destination to);
+/* Returns whether both handlers are contacts with the same key. */
+bool kap_contacts_are_equal(const struct kap_handler *a, const struct kap_handler *b);
+
+/* Returns whether the handler sends SMS or makes calls. */
+static inline bool kap_handler_uses_phone(const struct kap_handler *h)
+{
+    return h->type->makes_calls != NULL;
 }
 
 #endif

@@ -8,6 +8,8 @@
  * POST /oncall/test/PERSON sends a test message to each contact of a person. The routes run in the `http call` pool. */
 #include "oncall/oncall.h"
 
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/phone/twilio.h"
 #include "api/v1/accounts/access.h"
 #include "api/v1/validation.h"
 #include "base/daemon/author.h"
@@ -191,15 +193,17 @@ static void delete_definition(const struct kap_api *api, struct kap_request *rq,
         kap_reply_error(rq, 409, "%s", err.msg);
         return;
     }
-    KAP_AUTO_FREE char *references = kind == KAP_ONCALL_PERSON ? kap_oncall_list_references(api->oncall, id, true)
-                                                               : NULL;
+    KAP_AUTO_FREE char *references = kind == KAP_ONCALL_PERSON     ? kap_oncall_list_references(api->oncall, id, true)
+                                     : kind == KAP_ONCALL_SCHEDULE ? kap_oncall_list_handlers(api->oncall, id)
+                                                                   : NULL;
     if (kap_oncall_drop(api->oncall, kind, id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
     if (references) {
-        KAP_AUTO_FREE char *warning = kap_asprintf("nobody is notified in place of %.*s, who is still named by %.500s",
-                                                   KAP_STR_ARG(id), references);
+        KAP_AUTO_FREE char *warning = kap_asprintf("nobody is notified in place of %.*s, %s is still named by %.500s",
+                                                   KAP_STR_ARG(id), kind == KAP_ONCALL_PERSON ? "who" : "which",
+                                                   references);
         kap_reply_header(rq, "X-Kapacitor-Warning", warning);
     }
     kap_reply(rq, 204);
@@ -279,6 +283,19 @@ static void note_contact(void *ctx, struct kap_str contact)
         t->ids[t->n++] = kap_arena_str(t->arena, contact);
 }
 
+/* Writes the event ID under which the history will have Twilio's receipts for a test, if Twilio was asked for them. */
+static void write_expected_receipts(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
+                                    struct kap_json *j)
+{
+    struct kap_handler_env env;
+    kap_topics_get_env(api->topics, h->type, &env);
+    if (!kap_twilio_has_callbacks(&env))
+        return;
+    KAP_AUTO_FREE char *id = kap_asprintf(KAP_TWILIO_TEST_ID_FORMAT, (long long)time_ns);
+    kap_json_member_cstr(j, "receipts", id);
+    kap_json_member_bool(j, "asks-key", kap_handler_makes_calls(h));
+}
+
 /* Handles POST /oncall/test/PERSON, and responds with the result for each contact. A contact is a handler without a
  * topic. */
 static void test_contacts(void *ctx, struct kap_request *rq)
@@ -297,12 +314,15 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     for (size_t i = 0; i < t.n; i++) {
         struct kap_error err = { 0 };
         struct kap_handler *h = kap_topics_find_handler(api->topics, KAP_STR(""), t.ids[i]);
-        const bool sent = h && kap_handler_send_test(api, h, &err) == KAP_SENT;
-        kap_handler_unref(h);
+        const int64_t time_ns = kap_clock_wall(api->clock);
+        const bool sent = h && kap_handler_send_test_at(api, h, time_ns, &err) == KAP_SENT;
         kap_json_object(&j);
         kap_json_member_str(&j, "contact", t.ids[i]);
         kap_json_member_bool(&j, "success", sent);
         kap_json_member_cstr(&j, "message", sent ? "" : err.msg);
+        if (sent && h->type == &kap_handler_twilio)
+            write_expected_receipts(api, h, time_ns, &j);
+        kap_handler_unref(h);
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);

@@ -58,7 +58,7 @@ static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outc
     alerts_note_thread(a, o);
     if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
         report_outcome(a, o);
-    } else if (a->dispatch && o->verdict == KAP_SENT) {
+    } else if (a->dispatch && o->verdict == KAP_SENT && !o->is_dropped) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
         kap_command_replayed(o->ev, o->handler, &command);
         (void)kap_replog_send_command(a->replog, kap_buf_str(&command));

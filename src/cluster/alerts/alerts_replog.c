@@ -413,11 +413,13 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
     if (o->is_late)
         kap_replog_note_late(a->replog, o->ev->topic, o->ev->id);
     if (kap_replog_report_outcome(a->replog, key, o->handler,
-                                  o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
+                                  o->is_dropped     ? KAP_DELIVERY_DROPPED
+                                  : o->is_unreached ? KAP_DELIVERY_UNREACHED
+                                                    : verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
     kap_failing_end(a->failing, o->ev->key, o->handler);
-    if (o->verdict != KAP_SENT)
+    if (o->verdict != KAP_SENT || o->is_dropped)
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_arrived_late(o->ev, o->handler, &command);

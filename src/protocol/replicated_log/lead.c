@@ -476,7 +476,8 @@ bool lead_handle_outcome(struct kap_replog *replog, struct kap_replog_key key, c
     }
     if (delivery && replog->view.role == ROLE_LEADER)
         route_note_reached(replog, delivery);
-    *(verdict == KAP_DELIVERY_SENT ? &replog->stats.delivered : &replog->stats.gave_up) += 1;
+    replog->stats.delivered += verdict == KAP_DELIVERY_SENT;
+    replog->stats.gave_up += verdict == KAP_DELIVERY_GAVE_UP;
     if (delivery && replog->view.role == ROLE_LEADER) {
         end_pending_delivery(replog, delivery->event, handler, verdict);
     } else {

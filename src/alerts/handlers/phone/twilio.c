@@ -5,16 +5,19 @@
  * action link. Any member can handle these callbacks (api/console/links/twilio_callbacks.c).
  *
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. The
- * dispatcher combines the alerts of a call, and keeps calls apart (alerts/notify/dispatcher/dispatch_calls.c). */
+ * dispatcher combines the alerts of a call, puts the worst first, and keeps calls apart
+ * (alerts/notify/dispatcher/dispatch_pages.c). */
 #include "alerts/handlers/phone/twilio.h"
 
-#include "alerts/handlers/formatting/report_text.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/phone/twiml.h"
 #include "alerts/handlers/util.h"
 #include "alerts/notify/content/action_link.h"
-#include "alerts/state/table/receivers.h"
+#include "alerts/notify/content/report.h"
+#include "alerts/state/escalation/pages.h"
+#include "alerts/state/events/labels.h"
 #include "base/encoding/percent.h"
+#include "base/logging/log.h"
 #include "base/text/text.h"
 #include "base/time/duration.h"
 
@@ -23,8 +26,12 @@
 enum {
     /* Maximum length of the text about one alert. With a usual link, an SMS then has at most two segments. */
     HEADLINE_CHARS = 190,
-    /* Number of alerts that a call reads aloud. */
+    /* A call reads this many alerts aloud, and then the first one of each further rule. */
     SPOKEN_ALERTS = 3,
+    /* The most alerts that a call or an SMS names. */
+    NAMED_MAX = 12,
+    /* An SMS names no further alert beyond this length. Twilio accepts 1,600 characters. */
+    SMS_LIST_BYTES = 900,
     /* The numbers of digits that a phone number with its country code can have. */
     DIGITS_MIN = 7,
     DIGITS_MAX = 15,
@@ -40,7 +47,7 @@ struct options {
 /* The [twilio] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled;
-    struct kap_str account_sid, auth_token, from, url;
+    struct kap_str account_sid, auth_token, api_key_sid, api_key_secret, from, url;
     int64_t call_interval_ns;
 };
 
@@ -55,6 +62,9 @@ static const struct kap_prop config_props[] = {
     KAP_CONFIG(BOOL, enabled, "enabled", "Use Twilio."),
     KAP_CONFIG(STRING, account_sid, "account-sid", "ID of the account, which begins with AC."),
     KAP_SECRET(auth_token, "auth-token", "Auth token of the account. It also verifies Twilio's callbacks."),
+    KAP_CONFIG(STRING, api_key_sid, "api-key-sid",
+               "ID of an API key, which begins with SK. Requests then use it instead of the auth token."),
+    KAP_SECRET(api_key_secret, "api-key-secret", "Secret of that API key."),
     KAP_CONFIG(STRING, from, "from", "A phone number of the account, from which people are called and sent SMS."),
     KAP_CONFIG(STRING, url, "url", "URL of the API."),
     KAP_CONFIG(DURATION, call_interval_ns, "call-interval", "Shortest time between two calls to one number."),
@@ -78,6 +88,11 @@ struct kap_str kap_twilio_get_auth_token(const struct kap_handler_env *env)
 {
     const struct config *c = env->config;
     return env->nconfigs && c->enabled ? kap_str_trim(c->auth_token) : KAP_STR("");
+}
+
+bool kap_twilio_has_callbacks(const struct kap_handler_env *env)
+{
+    return env->links.consoles.n && env->links.token && kap_twilio_get_auth_token(env).n;
 }
 
 static bool makes_calls(const void *options)
@@ -160,15 +175,61 @@ static void add_field(struct kap_buf *form, const char *name, struct kap_str val
 static void add_headline(struct kap_buf *out, const struct kap_handler_env *env, const struct kap_event *ev,
                          struct kap_arena *arena)
 {
-    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_PLAIN, NULL, HEADLINE_CHARS, arena);
-    const struct kap_str line = text.is_report ? text.title : kap_or(kap_str_trim(text.whole), ev->id);
+    const struct kap_report report = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
+    const struct kap_str line = report.replaces ? report.short_title : kap_or(kap_str_trim(ev->message), ev->id);
+    const struct kap_str reason = kap_page_get_reason(env->topics, ev, env->links.handler, arena);
     const char *state = ev->level == KAP_LEVEL_OK ? "Resolved" : kap_level_name(ev->level);
     const size_t n = kap_prefix_length(line, HEADLINE_CHARS);
-    if (!text.is_report && !kap_str_has_prefix(line, kap_str(state)))
+    kap_text_add_valid(out, reason);
+    kap_buf_adds(out, reason.n ? ". " : "");
+    if (!report.replaces && !kap_str_has_prefix(line, kap_str(state)))
         kap_buf_addf(out, "%s: ", state);
     kap_text_add_valid(out, kap_strn(line.p, n));
     /* The character for an ellipsis is not in the alphabet of SMS, and would double the number of segments. */
     kap_buf_adds(out, n < line.n ? "..." : "");
+}
+
+/* Appends the headline of one of the events in a combined message. */
+static void add_member_headline(struct kap_buf *out, const struct kap_handler_env *env, struct kap_event *ev,
+                                struct kap_arena *arena)
+{
+    struct kap_handler_env single = *env;
+    single.links = (struct kap_link_env){
+        .title = KAP_STR(""), .handler = env->links.handler, .events = &ev, .nevents = 1
+    };
+    add_headline(out, &single, ev, arena);
+}
+
+/* Stores the open alerts that a combined message names, with the worst first, and returns their number. They are the
+ * first `always` ones, and one for each further rule and level, since the person acknowledges them all. */
+static size_t select_named_alerts(const struct kap_link_env *links, size_t always, struct kap_event *ret[NAMED_MAX])
+{
+    size_t n = 0;
+    for (enum kap_level level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
+        for (size_t i = 0; i < links->nevents && n < NAMED_MAX; i++) {
+            bool is_new = links->events[i]->level == level;
+            for (size_t k = 0; k < n && n >= always && is_new; k++)
+                is_new = ret[k]->level != level || !kap_events_have_same_rule(ret[k], links->events[i]);
+            if (is_new)
+                ret[n++] = links->events[i];
+        }
+    return n;
+}
+
+/* Returns whether the message is the test of a contact, which is the only one with a receiver but no attempt. */
+static bool is_contact_test(const struct kap_handler_env *env)
+{
+    return !env->attempt && env->links.handler.n;
+}
+
+static const char *make_test_path(const struct kap_handler_env *env, const struct kap_event *ev, const char *callback,
+                                  struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf contact = { 0 };
+    kap_url_escape(&contact, env->links.handler);
+    return kap_arena_printf(arena,
+                            KAP_TWILIO_PATH KAP_TWILIO_TEST "?on=%s&event=" KAP_TWILIO_TEST_ID_FORMAT "&contact=%s",
+                            callback, (long long)ev->time_ns, contact.p);
 }
 
 /* Returns the URL of a callback on each console. There are none if the notification cannot have action links. The URL
@@ -178,7 +239,9 @@ static struct kap_strings make_callback_urls(const struct kap_handler_env *env, 
 {
     char token[KAP_ACTION_LINK_TOKEN_MAX + 1];
     const struct kap_link_env *links = &env->links;
-    if (links->consoles.n == 0 || !links->token || !links->token(env->ctx, links, ev, token))
+    if (kap_twilio_has_callbacks(env) && is_contact_test(env))
+        return kap_console_make_urls(links, make_test_path(env, ev, callback, arena), arena);
+    if (!kap_twilio_has_callbacks(env) || !links->token(env->ctx, links, ev, token))
         return (struct kap_strings){ 0 };
     return kap_console_make_urls(
         links, kap_arena_printf(arena, KAP_TWILIO_PATH "%s?on=%s&level=%s", token, callback, kap_level_name(ev->level)),
@@ -198,127 +261,126 @@ static void add_status_callback(struct kap_buf *form, const struct kap_handler_e
 
 /* --- SMS --- */
 
-static void add_sms(struct kap_buf *form, const struct kap_handler_env *env, const struct kap_event *ev,
-                    struct kap_arena *arena)
+/* Appends a line for each rule and level of a combined SMS, unless its title describes all alerts alike. */
+static void add_written_list(struct kap_buf *text, const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    struct kap_event *named[NAMED_MAX];
+    const size_t n = select_named_alerts(&env->links, 0, named);
+    bool is_mixed = n > 1;
+    for (size_t i = 0; i < env->links.nevents; i++)
+        is_mixed |= env->links.events[i]->level == KAP_LEVEL_OK;
+    for (size_t i = 0; i < n && is_mixed && text->n < SMS_LIST_BYTES; i++) {
+        kap_buf_addc(text, '\n');
+        add_member_headline(text, env, named[i], arena);
+    }
+}
+
+/* This function and add_call() append their fields to `form`, and the same without callbacks to `plain_form`. */
+static void add_sms(struct kap_buf *form, struct kap_buf *plain_form, const struct kap_handler_env *env,
+                    const struct kap_event *ev, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const struct kap_links links = kap_alert_links(env, ev, arena);
     add_headline(&text, env, ev, arena);
+    if (!ev->group_data) /* The handler has no `title` or `text` of its own. */
+        add_written_list(&text, env, arena);
     if (links.n && ev->level != KAP_LEVEL_OK)
         kap_buf_addf(&text, "\n%.*s", KAP_STR_ARG(links.single_url));
     add_field(form, "Body", kap_buf_str(&text));
-    if (links.nactions)
+    add_field(plain_form, "Body", kap_buf_str(&text));
+    if (links.nactions || is_contact_test(env))
         add_status_callback(form, env, ev, arena);
 }
 
 /* --- Calls --- */
 
-/* Returns the environment with only those events that are still worth a call, the highest level first. */
-static struct kap_handler_env select_due_events(const struct kap_handler_env *env, struct kap_arena *arena)
-{
-    struct kap_handler_env ret = *env;
-    struct kap_event **due = KAP_ARENA_ARRAY(arena, struct kap_event *, env->links.nevents + 1);
-    ret.links.events = due;
-    ret.links.nevents = 0;
-    for (enum kap_level level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
-        for (size_t i = 0; i < env->links.nevents; i++) {
-            struct kap_event *ev = env->links.events[i];
-            if (ev->level == level && kap_topics_is_call_due(env->topics, ev, env->links.handler))
-                due[ret.links.nevents++] = ev;
-        }
-    return ret;
-}
-
-/* Appends the number of the alerts in a combined call, and the first of them. */
+/* Appends the number of the alerts in a combined call, and some of them. */
 static void add_spoken_list(struct kap_buf *speech, const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    const size_t n = env->links.nevents;
-    if (n > 1)
-        kap_buf_addf(speech, "%zu alerts. ", n);
-    for (size_t i = 0; i < KAP_MIN(n, (size_t)SPOKEN_ALERTS); i++) {
-        struct kap_handler_env single = *env;
-        single.links = (struct kap_link_env){ .title = KAP_STR(""), .events = &env->links.events[i], .nevents = 1 };
-        kap_buf_adds(speech, i ? ". " : "");
-        add_headline(speech, &single, env->links.events[i], arena);
+    struct kap_event *named[NAMED_MAX];
+    const size_t n = select_named_alerts(&env->links, SPOKEN_ALERTS, named);
+    kap_buf_addf(speech, "%zu alerts", env->links.nevents);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_adds(speech, ". ");
+        add_member_headline(speech, env, named[i], arena);
     }
-    if (n > SPOKEN_ALERTS)
-        kap_buf_addf(speech, ". And %zu more", n - SPOKEN_ALERTS);
+    if (env->links.nevents > n)
+        kap_buf_addf(speech, ". And %zu more", env->links.nevents - n);
 }
 
-/* Adds the fields of a call. Returns false if nobody has to be called. */
-static bool add_call(struct kap_buf *form, const struct kap_handler_env *env, const struct kap_event *ev,
-                     struct kap_arena *arena)
+static void add_speech(struct kap_buf *form, const struct kap_handler_env *env, struct kap_str speech,
+                       struct kap_str key_url)
 {
-    KAP_AUTO_BUF struct kap_buf speech = { 0 }, twiml = { 0 };
-    struct kap_handler_env due = select_due_events(env, arena);
-    if (ev->level == KAP_LEVEL_OK || (env->links.nevents && due.links.nevents == 0))
-        return false;
-    const bool is_combined = env->links.nevents > 1;
+    KAP_AUTO_BUF struct kap_buf twiml = { 0 };
+    if (key_url.n && is_contact_test(env))
+        kap_twiml_write_test(&twiml, speech, key_url);
+    else
+        kap_twiml_write(&twiml, speech, 2, key_url);
+    add_field(form, "Twiml", kap_buf_str(&twiml));
+    add_field(form, "Timeout", KAP_STR(RING_SECONDS));
+}
+
+static void add_call(struct kap_buf *form, struct kap_buf *plain_form, const struct kap_handler_env *env,
+                     const struct kap_event *ev, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf speech = { 0 };
     kap_buf_adds(&speech, "This is Kapacitor. ");
-    if (is_combined && !ev->group_data) /* The handler has no `title` or `text` of its own. */
-        add_spoken_list(&speech, &due, arena);
+    if (env->links.nevents > 1 && !ev->group_data) /* The handler has no `title` or `text` of its own. */
+        add_spoken_list(&speech, env, arena);
     else
         add_headline(&speech, env, ev, arena);
     kap_buf_addc(&speech, '.');
-    if (is_combined) {
-        ev = due.links.events[0];
-        due.links.is_summary = due.links.nevents > 1;
-    }
-    const struct kap_strings key_urls = make_callback_urls(&due, ev, "key", arena);
-    kap_twiml_write(&twiml, kap_buf_str(&speech), 2, key_urls.n ? key_urls.v[0] : KAP_STR(""));
-    add_field(form, "Twiml", kap_buf_str(&twiml));
-    add_field(form, "Timeout", KAP_STR(RING_SECONDS));
+    const struct kap_strings key_urls = make_callback_urls(env, ev, "key", arena);
+    add_speech(form, env, kap_buf_str(&speech), key_urls.n ? key_urls.v[0] : KAP_STR(""));
+    add_speech(plain_form, env, kap_buf_str(&speech), KAP_STR(""));
     if (key_urls.n) /* Behind a load balancer, a second request to the same URL may reach another member. */
         add_field(form, "FallbackUrl", key_urls.v[key_urls.n > 1]);
-    add_status_callback(form, &due, ev, arena);
-    return true;
+    add_status_callback(form, env, ev, arena);
 }
 
 static enum kap_status build_request(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
     static const char *headers[] = { "Content-Type: application/x-www-form-urlencoded", NULL };
-    static const char not_called[] =
-        "No call was needed: the alerts have ended, are acknowledged, or are in another call.";
     const struct options *o = options;
     const struct config *c = env->config;
     const struct kap_str from = kap_str_trim(kap_or(o->from, c->from)), account = kap_str_trim(c->account_sid);
-    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    KAP_AUTO_BUF struct kap_buf form = { 0 }, plain_form = { 0 };
     KAP_TRY(check_number(o, err));
+    if (o->call && ev->level == KAP_LEVEL_OK) /* This status is not a failed delivery. */
+        return kap_fail(err, KAP_ENOTFOUND, "nobody is called for a recovery");
     add_field(&form, "To", normalize_number(o->to, arena));
     add_field(&form, "From", kap_or(normalize_number(from, arena), from)); /* The sender of an SMS may be a name. */
-    if (!o->call) {
-        add_sms(&form, env, ev, arena);
-    } else if (!add_call(&form, env, ev, arena)) {
-        kap_record_content(env, kap_str(not_called));
-        return kap_fail(err, KAP_ENOTFOUND, "%s", not_called); /* This status is not a failed delivery. */
-    }
+    kap_buf_add(&plain_form, kap_buf_str(&form));
+    (o->call ? add_call : add_sms)(&form, &plain_form, env, ev, arena);
     const struct kap_str path[] = { KAP_STR("2010-04-01"), KAP_STR("Accounts"), account,
                                     kap_str(o->call ? "Calls.json" : "Messages.json") };
     ret->url = c->url;
     for (size_t i = 0; i < KAP_COUNT(path); i++)
         ret->url = kap_url_join(arena, ret->url, path[i]);
     ret->body = kap_arena_str(arena, kap_buf_str(&form));
+    if (plain_form.n != form.n)
+        ret->next_body = kap_arena_str(arena, kap_buf_str(&plain_form));
     ret->headers = headers;
-    ret->username = kap_cstr(arena, account);
-    ret->password = kap_cstr(arena, kap_str_trim(c->auth_token));
+    ret->username = kap_cstr(arena, c->api_key_sid.n ? kap_str_trim(c->api_key_sid) : account);
+    ret->password = kap_cstr(arena, kap_str_trim(c->api_key_sid.n ? c->api_key_secret : c->auth_token));
     ret->call_ns = o->call ? c->call_interval_ns : 0;
     return KAP_OK;
 }
 
 /* Twilio refuses all of a request whose callback has a URL that it does not accept, such as that of a host name without
- * a domain. The person must be notified anyway, so the request is repeated without these fields, which come last. */
+ * a domain. The person must be notified anyway, so the request is repeated without callbacks. */
 static bool drop_callbacks(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
 {
-    static const char *const fields[] = { "&FallbackUrl=", "&StatusCallback=" };
-    for (size_t i = 0; i < KAP_COUNT(fields) && status == 400; i++) {
-        const char *at = memmem(out->body.p, out->body.n, fields[i], strlen(fields[i]));
-        if (at) {
-            out->body = kap_arena_str(arena, kap_strn(out->body.p, (size_t)(at - out->body.p)));
-            return true;
-        }
-    }
-    return false;
+    if (status != 400 || out->next_body.n == 0)
+        return false;
+    if (strcasestr(kap_cstr(arena, answer), "url"))
+        kap_log_often(KAP_LOG_WARN, "alert",
+                      "Twilio refuses the URL of its callbacks, so nobody can press 1, and there are no receipts",
+                      kap_kv_s("check", "[http] console-url"));
+    out->body = out->next_body;
+    out->next_body = KAP_STR("");
+    return true;
 }
 
 /* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
@@ -335,7 +397,6 @@ static const struct kap_handler_test test_params[] = {
 /* The keys that an enabled section must set, each with the error message for its absence. */
 static const struct kap_handler_need required_keys[] = {
     { "account-sid", "must specify account-sid" },
-    { "auth-token", "must specify auth-token" },
     { "from", "must specify from" },
     { "url", "must specify url" },
     { 0 },
@@ -343,9 +404,14 @@ static const struct kap_handler_need required_keys[] = {
 
 static enum kap_status check_config(const void *config, struct kap_error *err)
 {
-    const int64_t interval_ns = ((const struct config *)config)->call_interval_ns;
-    return interval_ns < 0 || interval_ns > KAP_HOUR ? kap_fail(err, KAP_EINVAL, "call-interval must be from 0s to 1h")
-                                                     : KAP_OK;
+    const struct config *c = config;
+    if (c->enabled && (c->api_key_sid.n == 0) != (c->api_key_secret.n == 0))
+        return kap_fail(err, KAP_EINVAL, "must specify both api-key-sid and api-key-secret");
+    if (c->enabled && c->auth_token.n == 0 && c->api_key_sid.n == 0)
+        return kap_fail(err, KAP_EINVAL, "must specify auth-token");
+    if (c->call_interval_ns < 0 || c->call_interval_ns > KAP_HOUR)
+        return kap_fail(err, KAP_EINVAL, "call-interval must be from 0s to 1h");
+    return KAP_OK;
 }
 
 const struct kap_handler_type kap_handler_twilio = {

@@ -19,18 +19,31 @@ static void add_speech(struct kap_buf *out, struct kap_str text, size_t end)
     }
 }
 
+static void begin_gather(struct kap_buf *out, struct kap_str key_url)
+{
+    kap_buf_adds(out, "<Gather numDigits=\"1\" timeout=\"10\" action=\"");
+    kap_html_text(out, key_url);
+    kap_buf_adds(out, "\">");
+}
+
 void kap_twiml_write(struct kap_buf *out, struct kap_str text, unsigned times, struct kap_str key_url)
 {
     const size_t end = out->n + KAP_TWIML_BYTES - ENDING_BYTES;
     kap_buf_adds(out, "<Response>");
-    if (key_url.n) {
-        kap_buf_adds(out, "<Gather numDigits=\"1\" timeout=\"10\" action=\"");
-        kap_html_text(out, key_url);
-        kap_buf_adds(out, "\">");
-    }
+    if (key_url.n)
+        begin_gather(out, key_url);
     kap_buf_addf(out, "<Say loop=\"%u\">", times);
     add_speech(out, text, end);
     kap_buf_adds(out,
                  key_url.n ? " Press 1 to acknowledge.</Say></Gather><Say>Nothing was acknowledged.</Say>" : "</Say>");
     kap_buf_adds(out, "</Response>");
+}
+
+void kap_twiml_write_test(struct kap_buf *out, struct kap_str text, struct kap_str key_url)
+{
+    kap_buf_adds(out, "<Response><Say>");
+    add_speech(out, text, out->n + KAP_TWIML_BYTES / 2);
+    kap_buf_adds(out, "</Say>");
+    begin_gather(out, key_url);
+    kap_buf_adds(out, "<Say>Press 1 to complete the test.</Say></Gather></Response>");
 }

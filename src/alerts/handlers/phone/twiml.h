@@ -12,4 +12,7 @@ enum { KAP_TWIML_BYTES = 4000 }; /* Twilio refuses a call with a longer document
  * to fit. Unless `key_url` is empty, the person is asked to press 1, and Twilio posts the pressed key to that URL. */
 void kap_twiml_write(struct kap_buf *out, struct kap_str text, unsigned times, struct kap_str key_url);
 
+/* Appends the document of a test call, which reads the text, and then asks for the key 1. */
+void kap_twiml_write_test(struct kap_buf *out, struct kap_str text, struct kap_str key_url);
+
 #endif

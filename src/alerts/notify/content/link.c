@@ -128,7 +128,11 @@ static struct kap_str make_open_url(const struct kap_handler_env *env, struct ka
     if (rule.uses_classic_texts || rule.has_only_single_reports)
         return page;
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, url = { 0 };
-    add_term(&filter, KAP_STR("topic"), first->topic);
+    bool has_one_topic = true; /* A message to a contact may have the alerts of several. */
+    for (size_t i = 1; i < links->nevents; i++)
+        has_one_topic &= kap_str_eq(links->events[i]->topic, first->topic);
+    if (has_one_topic)
+        add_term(&filter, KAP_STR("topic"), first->topic);
     if (kap_event_is_group(first))
         add_rule_name(&filter, first);
     for (uint32_t i = 0; i < first->tags->n; i++)

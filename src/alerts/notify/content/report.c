@@ -7,6 +7,7 @@
 #include "alerts/notify/content/group_data.h"
 #include "alerts/notify/content/problem_report.h"
 #include "alerts/state/escalation/announcement_event.h"
+#include "alerts/state/escalation/pages.h"
 #include "alerts/state/grouping/notified_alerts.h"
 #include "base/encoding/percent.h"
 #include "base/memory/mem.h"
@@ -141,14 +142,62 @@ static bool contains_text(struct kap_str text, struct kap_str part)
     return part.n == 0 || (text.n && memmem(text.p, text.n, part.p, part.n));
 }
 
-/* Returns the headline of a labelled alert: its message, with the instance or host added, because the message is often
- * the same for all of them. */
-static struct kap_str make_labelled_headline(const struct kap_event *ev, struct kap_arena *arena)
+/* Returns the name of the Kubernetes object that the alert is about, or NULL. For such alerts `instance` is the address
+ * of an exporter, and `pod` is too if the metric has no pod of its own. */
+static const struct kap_str *find_kubernetes_object(const struct kap_event *ev)
 {
-    const struct kap_str *name = kap_event_get_alertname(ev), *where = kap_tags_get(ev->tags, kap_sym_c("instance"));
+    static const char *const labels[] = {
+        "persistentvolumeclaim", "persistentvolume", "job_name",   "cronjob",
+        "statefulset",           "daemonset",        "deployment", "horizontalpodautoscaler",
+        "resourcequota",         "exported_pod",     "pod",        "node"
+    };
+    for (size_t i = 0; i < KAP_COUNT(labels); i++) {
+        const struct kap_str *name = kap_tags_get(ev->tags, kap_sym_c(labels[i]));
+        const struct kap_str *job = kap_tags_get(ev->tags, kap_sym_c("job"));
+        const bool is_exporter = name && strcmp(labels[i], "pod") == 0 &&
+                                 (contains_text(*name, KAP_STR("kube-state-metrics")) ||
+                                  (job && contains_text(*job, KAP_STR("exporter")) && contains_text(*name, *job)));
+        if (name && name->n && !is_exporter)
+            return name;
+    }
+    return NULL;
+}
+
+/* Returns what a labelled alert says: its message, or else its name. */
+static struct kap_str get_labelled_text(const struct kap_event *ev)
+{
+    const struct kap_str *name = kap_event_get_alertname(ev);
     struct kap_str text = kap_str_eq(ev->message, ev->id) && name->n ? *name : kap_str_trim(ev->message);
     if (ev->level == KAP_LEVEL_OK) /* The server's own alerts begin with their state. */
         (void)skip_prefix(&text, KAP_STR("ended: "));
+    return text;
+}
+
+/* Returns the `short_title` of an alert about a Kubernetes object, or an empty string for any other. */
+static struct kap_str make_object_title(const struct kap_event *ev, const char *state, struct kap_arena *arena)
+{
+    enum { TEXT_BYTES = 100 }; /* An SMS then has space for the name. */
+    const struct kap_str *object = kap_event_has_labels(ev) ? find_kubernetes_object(ev) : NULL;
+    if (!object)
+        return KAP_STR("");
+    const struct kap_str *space = kap_tags_get(ev->tags, kap_sym_c("exported_namespace"));
+    const struct kap_str text = get_labelled_text(ev), kept = kap_utf8_cut(text, TEXT_BYTES);
+    KAP_AUTO_BUF struct kap_buf title = { 0 };
+    if (!space && object != kap_tags_get(ev->tags, kap_sym_c("node")))
+        space = kap_tags_get(ev->tags, kap_sym_c("namespace"));
+    if (contains_text(kept, *object))
+        kap_buf_addf(&title, "%s: %.*s", state, KAP_STR_ARG(text));
+    else
+        kap_buf_addf(&title, "%s: %.*s%s (%.*s%s%.*s)", state, KAP_STR_ARG(kept), kept.n < text.n ? "..." : "",
+                     KAP_STR_ARG(*object), space ? " in " : "", KAP_STR_ARG(space ? *space : KAP_STR("")));
+    return make_line(kap_buf_str(&title), arena);
+}
+
+/* Returns the headline of a labelled alert: its text, with the instance or host added, because the text is often the
+ * same for all of them. */
+static struct kap_str make_labelled_headline(const struct kap_event *ev, struct kap_arena *arena)
+{
+    const struct kap_str text = get_labelled_text(ev), *where = kap_tags_get(ev->tags, kap_sym_c("instance"));
     where = where ? where : kap_tags_get(ev->tags, kap_sym_c("host"));
     if (!where || contains_text(text, *where))
         return text;
@@ -210,6 +259,8 @@ static void set_title(struct kap_report *r, struct kap_arena *arena)
 {
     r->title = kap_str(kap_arena_printf(arena, "%s: %s%s%s", r->state, make_line(r->headline, arena).p,
                                         r->value.n ? ", " : "", r->value.p));
+    if (r->short_title.n == 0)
+        r->short_title = r->title;
 }
 
 static struct kap_rule_facts find_facts(const struct kap_handler_env *env, const struct kap_event *ev,
@@ -233,6 +284,7 @@ static struct kap_report describe_alert(const struct kap_event *ev, const struct
     for (uint32_t i = 0; i < ev->tags->n; i++)
         add_row_or_link(&m, &r->tags, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
     r->state = ev->level != KAP_LEVEL_OK ? kap_level_name(ev->level) : is_closed(ev) ? "Closed" : "Resolved";
+    r->short_title = make_object_title(ev, r->state, arena);
     return m.report;
 }
 
@@ -491,7 +543,10 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
     struct kap_report r = kap_event_is_announcement(ev) ? report_announcement(env, ev, parts, arena)
                           : has_several                 ? report_several(env, ev, parts, arena)
                                                         : report_one(env, ev, parts, arena);
-    if (r.replaces)
-        set_title(&r, arena);
+    if (!r.replaces)
+        return r;
+    set_title(&r, arena);
+    add_row(&(struct builder){ .arena = arena }, &r.facts, KAP_STR("Status"),
+            kap_page_get_reason(env->topics, ev, env->links.handler, arena));
     return r;
 }

@@ -49,6 +49,8 @@ struct kap_report {
     struct kap_str value;
     /* `state`, `headline` and `value` in one line. */
     struct kap_str title;
+    /* The title for an SMS or a call, which has no table of labels. It names the broken thing and not its exporter. */
+    struct kap_str short_title;
     /* The longer text of a Prometheus-style alert. May be empty. */
     struct kap_str description;
     /* Two tables: the value, rule, times and annotations, and the event's tags. */

@@ -6,7 +6,6 @@
 #include "base/text/html.h"
 #include "base/time/duration.h"
 
-#define GATHER_NS KAP_S         /* How long a new alert waits for further ones. */
 #define SINGLES_NS (10 * KAP_S) /* The period to which the limit of single messages applies. */
 #define PAUSE_NS (10 * KAP_S)   /* The first pause. Each further one is twice as long. */
 #define PAUSE_MAX_NS (5 * KAP_MINUTE)
@@ -35,22 +34,27 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
         return KAP_MAX(b->until_ns, now_ns);
     if (waiting + count_singles_since(b, now_ns - SINGLES_NS) <= limit)
         *ret = 1;
-    return KAP_MAX(oldest_ns + GATHER_NS, now_ns);
+    return KAP_MAX(oldest_ns + KAP_BURST_GATHER_NS, now_ns);
 }
 
-bool kap_burst_should_send_alone(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns)
+bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev, bool others_wait, int64_t now_ns)
 {
-    const uint64_t hash = kap_str_hash(task);
-    const bool is_in_pause = arrived_in_pause(b, now_ns);
-    if (!is_in_pause && !others_wait)
+    const uint64_t hash = kap_str_hash(ev->task);
+    if (!arrived_in_pause(b, now_ns) && !others_wait) {
         b->ntasks = 0;
+        b->level = KAP_LEVEL_OK;
+    }
+    if (ev->level > b->level) {
+        b->level = ev->level;
+        b->pause_ns = 0;
+    }
     for (unsigned i = 0; i < b->ntasks; i++)
         if (b->tasks[i] == hash)
             return false;
     if (b->ntasks == KAP_BURST_TASKS)
         return false;
     b->tasks[b->ntasks++] = hash;
-    return is_in_pause;
+    return arrived_in_pause(b, now_ns);
 }
 
 void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)

@@ -10,6 +10,9 @@
 #define KAP_ALERTS_NOTIFY_BURST_H
 
 #include "alerts/state/events/event.h"
+#include "base/time/duration.h"
+
+#define KAP_BURST_GATHER_NS KAP_S /* How long a new alert waits for further ones. */
 
 enum {
     /* The highest allowed limit of single messages. */
@@ -28,6 +31,8 @@ struct kap_burst {
     /* Hashes of the IDs of the first tasks that had alerts in this burst. */
     uint64_t tasks[KAP_BURST_TASKS];
     unsigned ntasks;
+    /* The highest level of the alerts in this burst. */
+    enum kap_level level;
 };
 
 /* Returns when the next message may be sent, and sets `ret` to how many of the `waiting` alerts it should contain.
@@ -37,8 +42,8 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
                        size_t *ret);
 /* Records an alert that has to be sent, and returns whether it should be sent at once in a message of its own. That is
  * so for the first alert of a task during a pause, because it probably has another cause than the burst. `others_wait`
- * says that other alerts are waiting. */
-bool kap_burst_should_send_alone(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns);
+ * says that other alerts are waiting. An alert that is worse than all others of the burst ends the pause instead. */
+bool kap_burst_should_send_alone(struct kap_burst *b, const struct kap_event *ev, bool others_wait, int64_t now_ns);
 /* Records that a message with that many `alerts` is being sent, which may begin a pause. `oldest_ns` is as in
  * kap_burst_next(). */
 void kap_burst_note_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns);

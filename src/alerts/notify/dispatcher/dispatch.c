@@ -1,11 +1,8 @@
-/* The dispatcher's queues and scheduling: decides when the next attempt to send an alert event to a handler may start,
- * and hands it as a job to the HTTP thread or the pool. dispatch.h explains the rules, and dispatch_impl.h the
- * structures.
+/* The dispatcher's queues and its public functions. dispatch.h explains the rules, and dispatch_impl.h the structures.
  *
  * Each handler has a handler queue, which has an ID queue for each event ID. ID queues that are ready wait in one of
- * two tracks, for first attempts or for retries. dispatch_start_jobs() takes them from there, as far as concurrency,
- * rate limit, backoff and the lease (the time until which this member may send) allow. Static functions that change
- * queues are called with the dispatcher's lock held. */
+ * the two tracks of a send queue, for first attempts or for retries. dispatch_start.c takes them from there. Static
+ * functions that change queues are called with the dispatcher's lock held. */
 #include "alerts/notify/dispatcher/dispatch_impl.h"
 
 #include "alerts/state/escalation/announcement_event.h"
@@ -14,20 +11,12 @@
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 
-/* After a successful delivery, the endpoint counts as reachable for this long. */
-#define RECENT_SUCCESS_NS (100 * KAP_MS)
-#define LEASE_POLL_NS (50 * KAP_MS) /* Interval of the checks for a new lease, once the lease has ended. */
-#define BACKLOG 16 /* With more waiting deliveries than this, a handler starts attempts in parallel at once. */
-/* With fewer waiting deliveries, a first attempt gets this head start before the next one begins. So a fast endpoint
- * receives events in order. */
-#define HEAD_START_NS (250 * KAP_MS)
-#define AWAIT_NS (250 * KAP_MS) /* How long a handler that gets events in order waits for an announced one. */
 /* An announced event that is not queued within this time is assumed to be delivered by another member. */
 #define ANNOUNCEMENT_TTL_NS (10 * KAP_S)
 #define KEPT_QUEUES 1024 /* Up to this number of ID queues, empty ones are kept for the next event of their ID. */
-#define BATCH_MAX 256    /* Most deliveries in one job, for handlers with `send_many`. */
 
 int64_t dispatch_now(const struct kap_dispatch *d)
 {
@@ -73,10 +62,18 @@ void dispatch_set_wakeup(struct kap_dispatch *d, struct wakeup *w, int64_t at_ns
 
 /* --- Handler queues and ID queues --- */
 
-/* Orders the ID queues of first attempts by their first deliveries. Alerts that are sent alone come first. */
+static int compare_by_urgency(const struct id_queue *a, const struct id_queue *b)
+{
+    return (int)b->urgency - (int)a->urgency;
+}
+
+/* Orders the ID queues of first attempts by their first deliveries. At equal urgency, alerts that are sent alone
+ * come first. */
 static int compare_by_order(const void *a, const void *b)
 {
     const struct delivery *x = ((const struct id_queue *)a)->first, *y = ((const struct id_queue *)b)->first;
+    if (compare_by_urgency(a, b))
+        return compare_by_urgency(a, b);
     if (x->is_sent_alone != y->is_sent_alone)
         return x->is_sent_alone ? -1 : 1;
     if (x->order != y->order)
@@ -84,16 +81,40 @@ static int compare_by_order(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-/* Orders the ID queues of retries by when they became ready, so that each of them gets its turn. */
+/* Orders the ID queues of retries by urgency, and then by when they became ready, so that each of them gets its turn.
+ */
 static int compare_by_readiness(const void *a, const void *b)
 {
     const uint64_t x = ((const struct id_queue *)a)->ready_seq, y = ((const struct id_queue *)b)->ready_seq;
+    if (compare_by_urgency(a, b))
+        return compare_by_urgency(a, b);
     return x < y ? -1 : x > y;
 }
 
 static void on_ready_queue_moved(void *item, size_t index)
 {
     ((struct id_queue *)item)->ready_pos = index + 1;
+}
+
+void dispatch_init_send_queue(struct send_queue *sq)
+{
+    kap_heap_init(&sq->first_attempts.ready, compare_by_order, on_ready_queue_moved);
+    kap_heap_init(&sq->retries.ready, compare_by_readiness, on_ready_queue_moved);
+    sq->wakeup.send_queue = sq;
+}
+
+static void release_send_queue(struct kap_dispatch *d, struct send_queue *sq)
+{
+    assert(sq->pending == 0);
+    dispatch_clear_wakeup(d, &sq->wakeup);
+    kap_heap_done(&sq->first_attempts.ready);
+    kap_heap_done(&sq->retries.ready);
+    kap_awaited_done(&sq->awaited);
+}
+
+struct kap_handler *dispatch_find_handler(const struct kap_dispatch *d, const struct handler_queue *hq)
+{
+    return kap_topics_find_handler(d->opts.topics, kap_str(hq->topic), kap_str(hq->handler));
 }
 
 static void add_handler_key(struct kap_buf *key, struct kap_str topic, struct kap_str handler)
@@ -125,9 +146,8 @@ static struct handler_queue *ensure_handler_queue(struct kap_dispatch *d, struct
     hq->topic = kap_strndup(topic.p, topic.n);
     hq->handler = kap_strndup(handler.p, handler.n);
     hq->queues = kap_map_new();
-    kap_heap_init(&hq->first_attempts.ready, compare_by_order, on_ready_queue_moved);
-    kap_heap_init(&hq->retries.ready, compare_by_readiness, on_ready_queue_moved);
-    hq->wakeup.handler_queue = hq;
+    hq->send_queue = &hq->own_send_queue;
+    dispatch_init_send_queue(hq->send_queue);
     kap_map_put(d->handler_queues, kap_buf_str(&key), hq);
     return hq;
 }
@@ -141,7 +161,6 @@ static struct id_queue *ensure_id_queue(struct kap_dispatch *d, struct handler_q
     q = KAP_NEW(struct id_queue);
     q->handler_queue = hq;
     q->last = &q->first;
-    q->wakeup.handler_queue = hq;
     q->wakeup.queue = q;
     kap_map_put(hq->queues, event_id, q);
     d->nqueues++;
@@ -161,8 +180,13 @@ static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const st
                               .arrived_ns = v->arrived_ns ? v->arrived_ns : now_ns };
     *q->last = del;
     q->last = &del->next;
-    if (q->handler_queue->pending++ == 0)
-        q->handler_queue->stuck_since_ns = dispatch_now(d);
+    struct handler_queue *hq = q->handler_queue;
+    if (hq->pending++ == 0) {
+        hq->pending_since_ns = now_ns;
+        hq->send_queue = dispatch_choose_send_queue(d, hq);
+    }
+    hq->send_queue->pending++;
+    q->wakeup.send_queue = hq->send_queue;
 }
 
 struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery **at)
@@ -177,6 +201,7 @@ struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery *
     else
         kap_free(del);
     q->handler_queue->pending--;
+    q->handler_queue->send_queue->pending--;
     return ev;
 }
 
@@ -184,14 +209,15 @@ void dispatch_make_ready(struct kap_dispatch *d, struct id_queue *q)
 {
     if (q->ready_pos || q->is_running || !q->first)
         return;
-    q->track = q->attempts || q->first->earlier_failures ? &q->handler_queue->retries
-                                                         : &q->handler_queue->first_attempts;
+    struct send_queue *sq = q->handler_queue->send_queue;
+    /* A call or SMS that is tried again takes the new alerts with it, so a phone uses only one track. */
+    q->track = (q->attempts || q->first->earlier_failures) && !sq->is_for_phone ? &sq->retries : &sq->first_attempts;
+    q->urgency = dispatch_get_urgency(d, q);
     if (kap_event_is_announcement(q->first->ev)) /* It goes first, so that it does not split a burst. */
         q->first->is_sent_alone = true;
-    else if (d->opts.single_messages && q->track == &q->handler_queue->first_attempts &&
-             q->first->ev->level != KAP_LEVEL_OK)
-        q->first->is_sent_alone |= kap_burst_should_send_alone(&q->handler_queue->burst, q->first->ev->task,
-                                                               q->track->ready.n > 0, dispatch_now(d));
+    else if (d->opts.single_messages && q->track == &sq->first_attempts && q->first->ev->level != KAP_LEVEL_OK)
+        q->first->is_sent_alone |= kap_burst_should_send_alone(&sq->burst, q->first->ev, q->track->ready.n > 0,
+                                                               dispatch_now(d));
     q->ready_seq = ++d->seq;
     kap_heap_push(&q->track->ready, q);
 }
@@ -201,13 +227,6 @@ static void remove_from_track(struct id_queue *q)
     if (q->ready_pos)
         kap_heap_remove(&q->track->ready, q->ready_pos - 1);
     q->ready_pos = 0;
-}
-
-static struct id_queue *take_ready_queue(struct track *t)
-{
-    struct id_queue *q = kap_heap_pop(&t->ready);
-    q->ready_pos = 0;
-    return q;
 }
 
 void dispatch_forget_failure(struct id_queue *q)
@@ -244,245 +263,16 @@ static void free_handler_queue(struct kap_dispatch *d, struct handler_queue *hq)
     struct kap_str event_id;
     while (kap_map_next(hq->queues, &i, &event_id, &value)) {
         struct id_queue *q = value;
+        remove_from_track(q);
         while (q->first)
             kap_event_unref(dispatch_remove_delivery(q, &q->first));
         free_id_queue(d, q, event_id);
     }
-    dispatch_clear_wakeup(d, &hq->wakeup);
-    kap_heap_done(&hq->first_attempts.ready);
-    kap_heap_done(&hq->retries.ready);
-    kap_awaited_done(&hq->awaited);
+    release_send_queue(d, &hq->own_send_queue);
     kap_map_free(hq->queues);
     kap_free(hq->topic);
     kap_free(hq->handler);
     kap_free(hq);
-}
-
-/* --- Starting jobs --- */
-
-void dispatch_add_job(struct job_list *js, struct job *j)
-{
-    j->next = NULL;
-    *js->last = j;
-    js->last = &j->next;
-}
-
-struct job *dispatch_take_job(struct job_list *js)
-{
-    struct job *j = js->first;
-    if (!j)
-        return NULL;
-    js->first = j->next;
-    if (!js->first)
-        js->last = &js->first;
-    return j;
-}
-
-/* Queues a job for the pool, unless its server's quota is used up. Starts another thread if more jobs wait than there
- * are threads about to take one. */
-static void submit_to_pool(struct kap_dispatch *d, struct job *j)
-{
-    if (!dispatch_acquire_quota(d, j))
-        return;
-    dispatch_add_job(&d->pool_jobs, j);
-    const size_t available_threads = d->idle_threads + d->finishing_threads;
-    size_t waiting = 0;
-    for (const struct job *w = d->pool_jobs.first; w && waiting <= available_threads; w = w->next)
-        waiting++;
-    if (waiting <= d->finishing_threads)
-        return; /* A thread that is finishing its job will take this one without a signal. */
-    pthread_t thread;
-    if (waiting > available_threads && d->threads < d->opts.threads &&
-        kap_thread_start(&thread, "handlers", dispatch_run_pool_thread, d) == 0) {
-        d->threads++;
-        pthread_detach(thread);
-    }
-    pthread_cond_signal(&d->job_queued);
-}
-
-/* Returns whether the next delivery of the track should wait for an earlier event that was announced and is not queued
- * yet. */
-static bool awaits_earlier_event(const struct handler_queue *hq, const struct track *t)
-{
-    const struct id_queue *q = kap_heap_peek(&t->ready);
-    return hq->sends_in_order && t == &hq->first_attempts && q && q->first->order > kap_awaited_first(&hq->awaited);
-}
-
-/* Starts up to `max` ready deliveries of a track as one job. Takes over the reference `h`, which is NULL if the handler
- * does not exist. */
-static void start_job(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, struct kap_handler *h,
-                      size_t max)
-{
-    size_t n = KAP_MIN(t->ready.n, max);
-    struct job *j = kap_alloc(sizeof *j + n * sizeof *j->attempts);
-    *j = (struct job){ .handler_queue = hq,
-                       .handler = h,
-                       .dispatch = d,
-                       .began_ns = dispatch_now(d),
-                       .needs_new_connection = d->reachability_rule.for_ns > 0 &&
-                                               dispatch_now(d) - hq->last_success_ns > RECENT_SUCCESS_NS };
-    if (awaits_earlier_event(hq, t)) { /* The wait for the announced events has timed out. */
-        const struct id_queue *q = kap_heap_peek(&t->ready);
-        kap_awaited_skip(&hq->awaited, q->first->order, dispatch_now(d));
-    }
-    for (size_t i = 0; i < n; i++) {
-        const struct id_queue *next = kap_heap_peek(&t->ready);
-        if (awaits_earlier_event(hq, t) || (i > 0 && kap_event_is_announcement(next->first->ev))) {
-            n = i;
-            break;
-        }
-        struct id_queue *q = take_ready_queue(t);
-        /* The failure is that of an earlier event. */
-        if (q->failure && !dispatch_is_failure_of(q->failure, q->first)) {
-            dispatch_forget_failure(q);
-            q->unsure_attempts = 0;
-        }
-        q->is_running = true;
-        q->is_committed = n > 1; /* A delivery that shares its job cannot be cancelled. */
-        q->attempts++;
-        j->attempts[i] = (struct attempt){ q, kap_event_ref(q->first->ev), q->attempts + q->first->earlier_failures,
-                                           q->first->arrived_ns };
-    }
-    j->n = n;
-    if (h && !atomic_load(&h->is_retired))
-        hq->missing_since_ns = 0;
-    else if (hq->missing_since_ns == 0)
-        hq->missing_since_ns = dispatch_now(d);
-    hq->running += n;
-    t->running += n;
-    hq->latest_track = t;
-    /* A job without a handler goes to the HTTP thread too, which reports that the handler does not exist. */
-    if (h && !h->type->build) {
-        submit_to_pool(d, j);
-    } else {
-        dispatch_add_job(&d->http_jobs, j);
-        curl_multi_wakeup(d->multi);
-    }
-}
-
-/* Returns the maximum number of deliveries in one job. */
-static size_t max_deliveries(const struct track *t, const struct kap_handler *h)
-{
-    return h && h->type->send_many && h->rate_limit <= 0 && t->failures < THROTTLE_AFTER_FAILURES ? BATCH_MAX : 1;
-}
-
-/* Returns the maximum number of deliveries that the handler may have in progress when it starts a job. */
-static size_t get_concurrency(const struct kap_dispatch *d, const struct kap_handler *h)
-{
-    if (h && h->concurrency)
-        return h->concurrency;
-    if (h && h->type->send_many)
-        return 1;
-    return h && !h->type->build ? d->opts.blocking_per_handler : d->opts.http_per_handler;
-}
-
-/* Refills the token bucket of the rate limit, and returns when it allows the next attempt. The bucket holds the tokens
- * of one second, and at least one. */
-static int64_t check_rate_limit(const struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h)
-{
-    const int64_t now = dispatch_now(d);
-    if (!h || h->rate_limit <= 0)
-        return now;
-    const double capacity = h->rate_limit > 1 ? h->rate_limit : 1;
-    const double gained = hq->refilled_ns ? (double)(now - hq->refilled_ns) / (double)KAP_S * h->rate_limit : capacity;
-    hq->tokens = KAP_MIN(hq->tokens + gained, capacity);
-    hq->refilled_ns = now;
-    if (hq->tokens >= 1)
-        return now;
-    return now + (int64_t)KAP_MIN((1 - hq->tokens) / h->rate_limit * (double)KAP_S + 1, (double)KAP_HOUR);
-}
-
-/* Returns the earliest time at which a track may start a job, or INT64_MAX if it has no ready queue or too many
- * attempts in progress. `limit` is the handler's concurrency, of which retries get half. */
-static int64_t get_earliest_start(const struct handler_queue *hq, const struct track *t, size_t limit, int64_t now_ns)
-{
-    const size_t track_limit = t == &hq->retries ? KAP_MAX(limit / 2, (size_t)1) : limit;
-    if (t->ready.n == 0 || t->running >= (t->failures >= THROTTLE_AFTER_FAILURES ? 1 : track_limit))
-        return INT64_MAX;
-    int64_t at = t->failures >= THROTTLE_AFTER_FAILURES ? t->retry_at_ns : 0;
-    const bool has_few_waiting = hq->pending - hq->running <= BACKLOG;
-    if (has_few_waiting && t == &hq->first_attempts && (t->running || hq->unconfirmed))
-        at = KAP_MAX(at, hq->first_attempt_ns + HEAD_START_NS);
-    if (awaits_earlier_event(hq, t))
-        at = KAP_MAX(at, hq->awaited.since_ns + AWAIT_NS);
-    return KAP_MAX(at, now_ns);
-}
-
-/* Returns whether alerts that arrive together are combined into one message for this handler. They are not if its
- * options are templates, because the recipients may then differ between alerts. */
-static bool combines_alerts(const struct kap_dispatch *d, const struct kap_handler *h)
-{
-    return d->opts.single_messages && h && h->rules.deliver == KAP_DELIVER_NEWEST && !h->type->send_many &&
-           !h->has_option_templates && !kap_handler_has_groups(h) && !kap_handler_makes_calls(h);
-}
-
-/* Returns the track that may start a job earlier, and sets `at_ns` to that time. If both times are equal, the tracks
- * alternate. */
-static struct track *choose_track(struct handler_queue *hq, size_t limit, int64_t now_ns, int64_t *at_ns)
-{
-    const int64_t first = get_earliest_start(hq, &hq->first_attempts, limit, now_ns),
-                  retry = get_earliest_start(hq, &hq->retries, limit, now_ns);
-    *at_ns = KAP_MIN(first, retry);
-    if (first == retry)
-        return hq->latest_track == &hq->first_attempts ? &hq->retries : &hq->first_attempts;
-    return first < retry ? &hq->first_attempts : &hq->retries;
-}
-
-/* Starts one job and returns true, if all limits allow that now. If the job only has to wait for a certain time, sets
- * the wakeup of the handler queue. */
-static bool try_start_job(struct kap_dispatch *d, struct handler_queue *hq, struct kap_handler *h)
-{
-    int64_t at;
-    const size_t limit = get_concurrency(d, h);
-    if (hq->running >= limit)
-        return false;
-    struct track *t = choose_track(hq, limit, dispatch_now(d), &at);
-    if (at == INT64_MAX)
-        return false;
-    at = KAP_MAX(at, hq->retry_after_ns);
-    if (d->reachability_rule.for_ns)
-        at = KAP_MAX(at, hq->next_probe_ns);
-    if (at > atomic_load(&d->lease_ns))
-        at = KAP_MAX(at, dispatch_now(d) + LEASE_POLL_NS);
-    const struct delivery *next = ((const struct id_queue *)kap_heap_peek(&t->ready))->first;
-    const int64_t oldest_ns = next->arrived_ns;
-    const bool combines = combines_alerts(d, h) && !kap_event_is_announcement(next->ev) &&
-                          !(next->is_sent_alone && t == &hq->first_attempts);
-    size_t max = max_deliveries(t, h);
-    int64_t burst_ns = 0;
-    if (combines) {
-        burst_ns = kap_burst_next(&hq->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &max);
-    } else if (h && kap_handler_makes_calls(h)) {
-        burst_ns = dispatch_plan_call(d, hq, h, oldest_ns);
-        max = kap_handler_has_groups(h) ? 1 : t->ready.n;
-    }
-    const int64_t rate_ns = check_rate_limit(d, hq, h), pause_end_ns = KAP_MAX(burst_ns, rate_ns);
-    /* A working handler is not stuck while the dispatcher itself holds its events back. */
-    if (pause_end_ns > dispatch_now(d) && !hq->running && !hq->failing_since_ns)
-        hq->stuck_since_ns = pause_end_ns;
-    at = KAP_MAX(at, pause_end_ns);
-    if (dispatch_now(d) < at) {
-        dispatch_set_wakeup(d, &hq->wakeup, at);
-        return false;
-    }
-    if (combines)
-        kap_burst_note_sent(&hq->burst, max, oldest_ns, dispatch_now(d));
-    hq->tokens -= h && h->rate_limit > 0;
-    if (t == &hq->first_attempts)
-        hq->first_attempt_ns = dispatch_now(d);
-    start_job(d, hq, t, h ? kap_handler_ref(h) : NULL, max);
-    return true;
-}
-
-void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq)
-{
-    if (d->is_stopping || hq->first_attempts.ready.n + hq->retries.ready.n == 0)
-        return;
-    struct kap_handler *h = kap_topics_find_handler(d->opts.topics, kap_str(hq->topic), kap_str(hq->handler));
-    hq->sends_in_order = h && h->type->send_many;
-    while (try_start_job(d, hq, h))
-        continue;
-    kap_handler_unref(h);
 }
 
 /* --- Jobs that must not be sent --- */
@@ -503,10 +293,10 @@ bool dispatch_may_send(void *job)
     const int64_t now = dispatch_now(d);
     const int64_t wait = j->cleared_ns
                              ? 0
-                             : kap_reachability_wait(&j->handler_queue->reachability, &d->reachability_rule, now);
+                             : kap_reachability_wait(&j->send_queue->reachability, &d->reachability_rule, now);
     j->is_send_denied = wait > 0 || dispatch_is_obsolete(d, j);
     if (wait > 0)
-        j->handler_queue->next_probe_ns = now + wait;
+        j->send_queue->next_probe_ns = now + wait;
     if (!j->is_send_denied && !j->cleared_ns) {
         j->cleared_ns = now;
         for (size_t i = 0; i < j->n; i++)
@@ -518,12 +308,10 @@ bool dispatch_may_send(void *job)
 
 void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
 {
-    struct handler_queue *hq = j->handler_queue;
+    struct send_queue *sq = j->send_queue;
     for (size_t i = 0; i < j->n; i++) {
         struct id_queue *q = j->attempts[i].queue;
-        q->is_running = false;
-        hq->running--;
-        q->track->running--;
+        dispatch_end_attempt(q);
         q->attempts--;
         if (q->is_cancelled) {
             q->attempts = q->unsure_attempts = 0;
@@ -536,7 +324,7 @@ void dispatch_abort_job(struct kap_dispatch *d, struct job *j)
             dispatch_release_queue(d, q, j->attempts[i].ev->id);
     }
     dispatch_free_job(j);
-    dispatch_start_jobs(d, hq);
+    dispatch_start_jobs(d, sq);
 }
 
 /* --- Wakeups on the HTTP thread --- */
@@ -554,7 +342,10 @@ int dispatch_run_wakeups(struct kap_dispatch *d)
         dispatch_clear_wakeup(d, w);
         if (w->queue)
             dispatch_make_ready(d, w->queue);
-        dispatch_start_jobs(d, w->handler_queue);
+        /* The alerts of a call that may have arrived are due at the same time, and are tried again in one call. */
+        const struct wakeup *next = kap_heap_peek(&d->wakeups);
+        if (!next || next->send_queue != w->send_queue || next->at_ns != w->at_ns)
+            dispatch_start_jobs(d, w->send_queue);
     }
     d->http_awake_ns = dispatch_now(d) + pause_ms * KAP_MS;
     return pause_ms;
@@ -591,6 +382,8 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     pthread_cond_init(&d->job_queued, NULL);
     pthread_cond_init(&d->thread_ended, NULL);
     d->handler_queues = kap_map_new();
+    d->shared_queues = kap_map_new();
+    d->limited_accounts = kap_map_new();
     d->quotas = kap_map_new();
     kap_heap_init(&d->wakeups, compare_wakeups, on_wakeup_moved);
     d->http_jobs.last = &d->http_jobs.first;
@@ -640,6 +433,14 @@ void kap_dispatch_free(struct kap_dispatch *d)
     while (kap_map_next(d->handler_queues, &i, NULL, &value))
         free_handler_queue(d, value);
     kap_map_free(d->handler_queues);
+    for (i = 0; kap_map_next(d->shared_queues, &i, NULL, &value);) {
+        release_send_queue(d, value);
+        kap_free(value);
+    }
+    kap_map_free(d->shared_queues);
+    for (i = 0; kap_map_next(d->limited_accounts, &i, NULL, &value);)
+        kap_free(value);
+    kap_map_free(d->limited_accounts);
     kap_heap_done(&d->wakeups);
     curl_multi_cleanup(d->multi);
     pthread_cond_destroy(&d->thread_ended);
@@ -705,7 +506,7 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
             q->is_cancelled = false;
         else
             append_delivery(d, q, &v[i], now_ns);
-        kap_awaited_remove(&hq->awaited, v[i].order, now_ns);
+        kap_awaited_remove(&hq->own_send_queue.awaited, v[i].order, now_ns);
         if (!q->wakeup.heap_pos) /* A queue with a wakeup waits for a retry. */
             dispatch_make_ready(d, q);
     }
@@ -716,7 +517,7 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
     }
     for (size_t i = 0; i < touched.n; i++) {
         touched.v[i]->is_touched = false;
-        dispatch_start_jobs(d, touched.v[i]);
+        dispatch_start_jobs(d, touched.v[i]->send_queue);
     }
     kap_unlock(&d->lock);
     kap_free((void *)touched.v);
@@ -728,9 +529,9 @@ void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_pos
     const int64_t now_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
         struct handler_queue *hq = ensure_handler_queue(d, v[i].topic, v[i].handler);
-        if (hq->pending == 0 && now_ns - hq->awaited.since_ns > ANNOUNCEMENT_TTL_NS)
-            kap_awaited_skip(&hq->awaited, v[i].order, now_ns);
-        kap_awaited_add(&hq->awaited, v[i].order, now_ns);
+        if (hq->pending == 0 && now_ns - hq->own_send_queue.awaited.since_ns > ANNOUNCEMENT_TTL_NS)
+            kap_awaited_skip(&hq->own_send_queue.awaited, v[i].order, now_ns);
+        kap_awaited_add(&hq->own_send_queue.awaited, v[i].order, now_ns);
     }
     kap_unlock(&d->lock);
 }
@@ -768,7 +569,7 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
         else if (!q->wakeup.heap_pos)
             dispatch_make_ready(d, q);
         kap_event_unref(taken);
-        dispatch_start_jobs(d, hq);
+        dispatch_start_jobs(d, hq->send_queue);
     }
     kap_unlock(&d->lock);
     return can_cancel;

@@ -20,6 +20,10 @@
  * a time, and the events of all IDs in order. For that, an event waits a short time for earlier ones that the caller
  * has announced.
  *
+ * Pages. A person's contact has one queue for all topics, and a phone number has one for all calls. These queues send
+ * the worst alert first. A call has all that waits, and neither a call nor an SMS has alerts that have ended or were
+ * silenced meanwhile. While a service limits the rate of an account, less urgent messages wait for its pages.
+ *
  * The dispatcher stores nothing on disk. The outbox, which keeps undelivered events over a restart, has all its
  * deliveries too.
  *
@@ -58,6 +62,8 @@ struct kap_dispatch_outcome {
     /* With KAP_RETRY: the endpoint or this member's configuration has refused the event. The delivery has ended here,
      * and the caller passes it to another member. */
     bool is_passed_on;
+    /* With KAP_SENT: nothing was sent, because the call or SMS was no longer due. */
+    bool is_dropped;
 };
 /* Receives the outcomes of one attempt. There are several if the attempt carried several deliveries. */
 typedef void (*kap_dispatch_done_fn)(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n);

@@ -6,7 +6,9 @@
  * - A handler queue has all deliveries of one handler of one topic. It consists of one ID queue for each event ID. Only
  *   the first delivery of an ID queue is attempted, which keeps the events of an ID in order.
  * - An ID queue is ready when its first delivery may be attempted as soon as the handler's limits allow. It then waits
- *   in one of the handler queue's two tracks: that for first attempts, or that for retries.
+ *   in one of the two tracks of a send queue: that for first attempts, or that for retries.
+ * - A send queue decides what is sent next, and when. Most handler queues have their own. Those of one contact in all
+ *   topics, or of all calls to one number, share a send queue (dispatch_pages.c).
  * - A job is one request or message to an endpoint. It carries one attempt, or several if events are batched or
  *   combined.
  * - The lease is the time until which this member of the cluster may send. After it, another member may deliver the
@@ -16,7 +18,7 @@
  *
  * The path of a delivery:
  * 1. kap_dispatch_send_all() appends it to its ID queue, which becomes ready (dispatch.c).
- * 2. dispatch_start_jobs() takes ready ID queues from a track and creates a job (dispatch.c).
+ * 2. dispatch_start_jobs() takes ready ID queues from a track and creates a job (dispatch_start.c).
  * 3. The HTTP thread runs the job, or a thread of the pool does if the handler blocks (dispatch_run.c). Each
  *    destination server has a quota of the pool's threads (dispatch_quotas.c).
  * 4. dispatch_finish_job() removes the delivery, or sets a wakeup that makes its ID queue ready again for a retry
@@ -31,6 +33,7 @@
 #include "alerts/notify/dispatcher/burst.h"
 #include "alerts/notify/dispatcher/dispatch.h"
 #include "alerts/notify/dispatcher/http_send.h"
+#include "alerts/state/escalation/pages.h"
 #include "base/containers/heap.h"
 #include "base/containers/map.h"
 #include "base/numbers/random.h"
@@ -41,9 +44,10 @@
 
 struct handler_queue;
 struct id_queue;
+struct send_queue;
 struct track;
 
-/* A timer in the heap kap_dispatch.wakeups. When it is due, the HTTP thread starts the jobs that its handler queue may
+/* A timer in the heap kap_dispatch.wakeups. When it is due, the HTTP thread starts the jobs that its send queue may
  * start. */
 struct wakeup {
     int64_t at_ns;
@@ -51,8 +55,8 @@ struct wakeup {
     uint64_t seq;
     /* Index in the heap plus 1, or 0 while the wakeup is not set. */
     size_t heap_pos;
-    struct handler_queue *handler_queue;
-    /* The ID queue that becomes ready for its retry. NULL in the wakeup of the handler queue itself. */
+    struct send_queue *send_queue;
+    /* The ID queue that becomes ready for its retry. NULL in the wakeup of the send queue itself. */
     struct id_queue *queue;
 };
 
@@ -107,6 +111,8 @@ struct id_queue {
     /* The first delivery was cancelled during its attempt. It is removed when the job ends, and its event is not
      * sent. */
     bool is_cancelled;
+    /* In a shared send queue, the highest level that waits for the first delivery. Otherwise it is OK. */
+    enum kap_level urgency;
     /* The track in which the queue is ready, or from which its latest attempt started. */
     struct track *track;
     /* Owned. NULL if no attempt has failed since the last delivery ended. */
@@ -132,13 +138,8 @@ struct track {
     int64_t retry_at_ns;
 };
 
-/* All deliveries of one handler of one topic, with the state that decides when the next attempt may start. */
-struct handler_queue {
-    /* The names of the topic and the handler. The handler itself is looked up for each job, because it may be
-     * redefined. */
-    char *topic, *handler;
-    /* Maps an event ID to its struct id_queue. */
-    struct kap_map *queues;
+/* The ready ID queues of one destination, with the state that decides when the next attempt may start. */
+struct send_queue {
     struct track first_attempts, retries;
     /* The track that started the latest job. If both tracks can start one, the other track goes next. */
     const struct track *latest_track;
@@ -146,13 +147,8 @@ struct handler_queue {
     int64_t first_attempt_ns;
     /* Number of all queued deliveries, and of those among them with an attempt in progress. */
     size_t pending, running;
-    /* The times of the earliest failure since the last success (0 if there was none), and of the latest failure. */
-    int64_t failing_since_ns, last_failure_ns;
-    /* Since when deliveries have been pending without a success. During a pause between messages, this is its end. */
-    int64_t stuck_since_ns;
-    /* If the handler makes phone calls, the address of its destination, and when its latest call counts as over. */
-    uint64_t called_number;
-    int64_t call_ends_ns;
+    /* When the latest delivery succeeded or, during a pause between messages, when that ends. */
+    int64_t progress_ns;
     /* For how long connections to the endpoint have succeeded. Used while other members are unreachable. */
     struct kap_reachability reachability;
     /* When the latest delivery succeeded. */
@@ -165,12 +161,9 @@ struct handler_queue {
     /* The handler gets the events of all IDs in order (it has `send_many`), so first attempts wait briefly for earlier
      * events in `awaited`. */
     bool sends_in_order;
-    /* Number of outcomes that the caller has not yet confirmed with kap_dispatch_send_all(). Until it does, it may
-     * queue events that have to go first. */
-    size_t unconfirmed;
     /* So many attempts have failed in a row that the handler is presumed down. The next success clears the flag. */
     bool is_down;
-    /* The endpoint has asked for no attempt before this time, as with Retry-After. */
+    /* No attempt starts before this time, for example because the endpoint has asked for that with Retry-After. */
     int64_t retry_after_ns;
     /* Decides when alerts are combined into one message, if the handler notifies people. */
     struct kap_burst burst;
@@ -178,14 +171,45 @@ struct handler_queue {
     double tokens;
     /* When `tokens` was last refilled, or 0 if it never was. */
     int64_t refilled_ns;
+    /* Set while a ready ID queue has to wait, for example for the rate limit. */
+    struct wakeup wakeup;
+
+    /* --- Used only by shared send queues --- */
+    /* Whether the queue is shared, and whether it has calls or SMS. */
+    bool is_shared, is_for_phone;
+    /* How often the next message has waited for the notifications that replace dropped ones. */
+    unsigned nreplacement_waits;
+    /* When the latest call counts as over, and when the latest critical alert was sent. */
+    int64_t call_ends_ns, last_critical_ns;
+    /* When the urgency of the ready ID queues was last updated. */
+    int64_t sorted_ns;
+};
+
+/* All deliveries of one handler of one topic, with their statistics. */
+struct handler_queue {
+    /* The names of the topic and the handler. The handler itself is looked up for each job, because it may be
+     * redefined. */
+    char *topic, *handler;
+    /* Maps an event ID to its struct id_queue. */
+    struct kap_map *queues;
+    /* Points to `own_send_queue` or to a shared one. It changes only while no delivery is pending. */
+    struct send_queue *send_queue;
+    struct send_queue own_send_queue;
+    /* Number of all queued deliveries, and of those among them with an attempt in progress. */
+    size_t pending, running;
+    /* Time of the earliest failure since the last success, or 0 if there was none. */
+    int64_t failing_since_ns;
+    /* Since when deliveries have been pending. */
+    int64_t pending_since_ns;
+    /* Number of outcomes that the caller has not yet confirmed with kap_dispatch_send_all(). Until it does, it may
+     * queue events that have to go first. */
+    size_t unconfirmed;
     /* Since when attempts have found the handler undefined, or 0 if it is defined. */
     int64_t missing_since_ns;
     /* Totals of successful deliveries, failed attempts and deliveries that were given up. */
     uint64_t sent, failed, given_up;
     /* Error of the latest failed attempt. */
     char error[256];
-    /* Set while a ready ID queue has to wait, for example for the rate limit. */
-    struct wakeup wakeup;
     /* The running call of kap_dispatch_send_all() has listed this handler queue as changed. */
     bool is_touched;
     /* The dispatcher has had very many ID queues since this handler queue was last empty. Its ID queues are then freed
@@ -195,17 +219,18 @@ struct handler_queue {
 
 /* One delivery's part in a job. */
 struct attempt {
-    struct id_queue *queue; /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
-    struct kap_event *ev;   /* The attempt holds its own reference to the event. */
-    unsigned number;        /* 1 for the first attempt at this event. */
-    int64_t arrived_ns;     /* When the event arrived. */
+    struct id_queue *queue;    /* The attempt is at this queue's first delivery, which stays queued meanwhile. */
+    struct kap_event *ev;      /* The attempt holds its own reference to the event. */
+    unsigned number;           /* 1 for the first attempt at this event. */
+    int64_t arrived_ns;        /* When the event arrived. */
+    enum kap_page_state state; /* Either all attempts of a job are due, or none is and the job sends nothing. */
 };
 
 /* One request or message to an endpoint, which carries the attempts at one or more deliveries of a handler. */
 struct job {
     /* Link in the job_list in which the job waits for a thread. */
     struct job *next;
-    struct handler_queue *handler_queue;
+    struct send_queue *send_queue;
     /* A reference to the handler. If that does not exist or is disabled, the field is NULL and the job fails. */
     struct kap_handler *handler;
     /* The quota of the destination server, if the job runs in the pool. */
@@ -264,6 +289,9 @@ struct kap_dispatch {
     struct kap_random random;
     /* Maps the topic, a NUL byte and the handler ID to the struct handler_queue. */
     struct kap_map *handler_queues;
+    /* The shared send queues (dispatch_pages.c), and the accounts whose rate limit a page has met
+     * (dispatch_accounts.c). The keys of both are hashes. */
+    struct kap_map *shared_queues, *limited_accounts;
     /* Result of the latest lookup in `handler_queues`, because the next one is often for the same handler. May be
      * NULL. */
     struct handler_queue *last_found;
@@ -300,7 +328,13 @@ static inline bool dispatch_is_failure_of(const struct failure *f, const struct 
     return f && f->arrived_ns == del->arrived_ns && f->time_ns == del->ev->time_ns && f->level == del->ev->level;
 }
 
-/* --- Scheduling (dispatch.c) --- */
+/* Returns false if the job sends nothing, and only drops pages that are no longer due. */
+static inline bool dispatch_is_due(const struct job *j)
+{
+    return j->attempts[0].state == KAP_PAGE_DUE;
+}
+
+/* --- Queues and scheduling (dispatch.c, dispatch_start.c) --- */
 /* Returns the monotonic time. Needs no lock. */
 int64_t dispatch_now(const struct kap_dispatch *d);
 /* Converts a monotonic time to the wall clock as it is set now. Needs no lock. */
@@ -337,9 +371,15 @@ struct kap_event *dispatch_remove_delivery(struct id_queue *q, struct delivery *
 /* Frees an ID queue that has become empty, or keeps it for the next event of its ID. The caller must not use `q`
  * afterwards. */
 void dispatch_release_queue(struct kap_dispatch *d, struct id_queue *q, struct kap_str event_id);
-/* Starts all jobs that the handler queue may start now, and sets its wakeup if the next one has to wait for a certain
+/* Starts all jobs that the send queue may start now, and sets its wakeup if the next one has to wait for a certain
  * time. Call it after each change that may allow an attempt. */
-void dispatch_start_jobs(struct kap_dispatch *d, struct handler_queue *hq);
+void dispatch_start_jobs(struct kap_dispatch *d, struct send_queue *sq);
+/* Initializes a send queue that is zero. */
+void dispatch_init_send_queue(struct send_queue *sq);
+/* Returns a new reference to the handler of the queue, or NULL if it does not exist. */
+struct kap_handler *dispatch_find_handler(const struct kap_dispatch *d, const struct handler_queue *hq);
+/* Stops counting the attempt at the first delivery of an ID queue as running. */
+void dispatch_end_attempt(struct id_queue *q);
 /* Frees the `failure` of an ID queue, if it has one. */
 void dispatch_forget_failure(struct id_queue *q);
 
@@ -351,10 +391,30 @@ void dispatch_forget_failure(struct id_queue *q);
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response);
 
-/* --- Phone calls (dispatch_calls.c) --- */
-/* Returns the earliest time for the next call of the handler `h`, whose first waiting alert arrived at `oldest_ns`. */
-int64_t dispatch_plan_call(struct kap_dispatch *d, struct handler_queue *hq, const struct kap_handler *h,
-                           int64_t oldest_ns);
+/* --- Shared send queues (dispatch_pages.c) --- */
+/* Returns the send queue for the present definition of the handler, and creates it if necessary. */
+struct send_queue *dispatch_choose_send_queue(struct kap_dispatch *d, struct handler_queue *hq);
+/* Returns the urgency of an ID queue that is not empty. */
+enum kap_level dispatch_get_urgency(const struct kap_dispatch *d, const struct id_queue *q);
+/* Moves the ready ID queues forward whose alerts have got worse. Returns when that has to be done again. */
+int64_t dispatch_sort_pages(const struct kap_dispatch *d, struct send_queue *sq);
+/* Returns the earliest time for a call that begins with this ID queue. */
+int64_t dispatch_plan_call(const struct id_queue *q);
+/* Returns the time beyond which the pause of a burst must not delay the ID queue, or INT64_MAX. */
+int64_t dispatch_get_page_deadline(const struct id_queue *q);
+/* Returns whether a delivery of `other` can be part of a message of `hq`, whose handler is `h`. */
+bool dispatch_can_share_job(const struct kap_dispatch *d, const struct handler_queue *hq, const struct kap_handler *h,
+                            const struct handler_queue *other);
+/* Sets the `state` of the job's attempts. If some are no longer due, only these stay in the job, and the others become
+ * ready again. */
+void dispatch_check_pages(struct kap_dispatch *d, struct job *j);
+
+/* --- Accounts with a rate limit (dispatch_accounts.c) --- */
+/* Records that the service has refused the first delivery of `q` because of its rate limit. The retry must be
+ * scheduled already. */
+void dispatch_note_rate_limit(struct kap_dispatch *d, const struct id_queue *q, const struct kap_handler *h);
+/* Returns until when `q` has to leave the account of its handler to a page, or 0. `h` may be NULL. */
+int64_t dispatch_get_account_wait(struct kap_dispatch *d, const struct id_queue *q, const struct kap_handler *h);
 
 /* --- Quotas of the pool (dispatch_quotas.c) --- */
 /* Counts a job against the quota of its destination server. Returns false if that is used up. The job then waits in the
@@ -370,6 +430,9 @@ void dispatch_free_quotas(struct kap_dispatch *d);
 /* Main function of a thread of the pool, which runs the handlers that block. Takes the lock itself. */
 void *dispatch_run_pool_thread(void *d);
 void *dispatch_run_http_thread(void *d); /* Main function of the HTTP thread. Takes the lock itself. */
+/* Builds the request of a job of the HTTP thread. Returns false if nothing can or needs to be sent, in which case the
+ * job is finished and freed. Call it without the lock. */
+bool dispatch_build_request(struct kap_dispatch *d, struct job *j);
 /* Aborts and frees the HTTP requests in progress. Call it after the HTTP thread has ended, without the lock. */
 void dispatch_free_transfers(struct kap_dispatch *d);
 

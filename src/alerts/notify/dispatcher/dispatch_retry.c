@@ -13,6 +13,9 @@
 
 /* The longest pause of a throttled track if the endpoint does respond, since it may accept the next event. */
 #define RESPONDING_PAUSE_NS KAP_S
+/* The longest pause between two attempts at a call or an SMS. With a longer one, the person on call would be the last
+ * to be called when the provider works again, because their call has failed most often. */
+#define PHONE_PAUSE_NS (2 * KAP_S)
 #define UNSURE_ATTEMPTS 5 /* An event is given up after this many attempts that may have arrived (KAP_UNSURE). */
 /* Pause after the first such attempt. Each further pause is four times as long. */
 #define UNSURE_PAUSE_NS (4 * KAP_S)
@@ -58,32 +61,35 @@ static void log_failure(const struct handler_queue *hq, const struct kap_event *
 }
 
 /* Makes all deliveries that wait for a retry ready at once, except those whose event may have arrived already. */
-static void end_backoffs(struct kap_dispatch *d, struct handler_queue *hq)
+static void end_backoffs(struct kap_dispatch *d, const struct send_queue *sq)
 {
-    size_t i = 0;
-    void *value;
-    while (kap_map_next(hq->queues, &i, NULL, &value)) {
-        struct id_queue *q = value;
-        if (!q->wakeup.heap_pos || q->unsure_attempts)
-            continue;
-        dispatch_clear_wakeup(d, &q->wakeup);
-        dispatch_make_ready(d, q);
+    KAP_AUTO_FREE struct id_queue **waiting = KAP_ARRAY(struct id_queue *, sq->pending + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < d->wakeups.n && n < sq->pending; i++) {
+        const struct wakeup *w = d->wakeups.items[i];
+        if (w->send_queue == sq && w->queue && !w->queue->unsure_attempts)
+            waiting[n++] = w->queue;
+    }
+    for (size_t i = 0; i < n; i++) {
+        dispatch_clear_wakeup(d, &waiting[i]->wakeup);
+        dispatch_make_ready(d, waiting[i]);
     }
 }
 
 /* Counts a successful delivery, and ends the throttling of the handler. */
 static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
 {
+    struct send_queue *sq = hq->send_queue;
     hq->sent++;
-    hq->stuck_since_ns = hq->last_success_ns = dispatch_now(d);
+    sq->progress_ns = sq->last_success_ns = dispatch_now(d);
     hq->failing_since_ns = 0;
-    if (hq->is_down)
+    if (sq->is_down)
         kap_log(KAP_LOG_INFO, "alert", "handler works again", kap_kv_s("topic", hq->topic),
                 kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending));
-    if (hq->first_attempts.failures >= THROTTLE_AFTER_FAILURES || hq->retries.failures >= THROTTLE_AFTER_FAILURES)
-        end_backoffs(d, hq);
-    hq->is_down = false;
-    hq->first_attempts.failures = hq->retries.failures = 0;
+    if (sq->first_attempts.failures >= THROTTLE_AFTER_FAILURES || sq->retries.failures >= THROTTLE_AFTER_FAILURES)
+        end_backoffs(d, sq);
+    sq->is_down = false;
+    sq->first_attempts.failures = sq->retries.failures = 0;
 }
 
 /* Counts a failed attempt, throttles the track after many of them, and decides whether the handler is presumed down.
@@ -92,37 +98,41 @@ static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
 static void note_track_failure(struct kap_dispatch *d, struct handler_queue *hq, struct track *t, const char *error,
                                bool has_response)
 {
+    struct send_queue *sq = hq->send_queue;
     t->failures++;
-    hq->last_failure_ns = dispatch_now(d);
     if (hq->failing_since_ns == 0)
-        hq->failing_since_ns = hq->last_failure_ns;
+        hq->failing_since_ns = dispatch_now(d);
     if (t->failures >= THROTTLE_AFTER_FAILURES) {
         const int64_t pause = compute_backoff(d, t->failures - THROTTLE_AFTER_FAILURES + 1);
         t->retry_at_ns = dispatch_now(d) + (has_response ? KAP_MIN(pause, RESPONDING_PAUSE_NS) : pause);
     }
-    if (hq->is_down || t->failures < THROTTLE_AFTER_FAILURES || (has_response && t == &hq->retries))
+    if (sq->is_down || t->failures < THROTTLE_AFTER_FAILURES || (has_response && t == &sq->retries))
         return;
-    hq->is_down = true;
+    sq->is_down = true;
     kap_log(KAP_LOG_WARN, "alert", "handler is presumed down", kap_kv_s("topic", hq->topic),
             kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending), kap_kv_s("err", error));
 }
 
 /* Ends one attempt of a job: schedules the retry, or removes the delivery. `retry_after_ns` is the pause that the
  * endpoint has asked for, or 0. `is_passed_on` means that the retry is left to another member. */
-static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, const struct attempt *a,
-                           enum kap_verdict verdict, bool is_passed_on, int64_t retry_after_ns, const char *error,
-                           bool has_response)
+static void finish_attempt(struct kap_dispatch *d, const struct attempt *a, enum kap_verdict verdict, bool is_passed_on,
+                           int64_t retry_after_ns, const char *error, bool has_response)
 {
     struct id_queue *q = a->queue;
+    struct handler_queue *hq = q->handler_queue;
+    struct send_queue *sq = hq->send_queue;
     const int64_t pause_ns = q->unsure_attempts ? UNSURE_PAUSE_NS << 2 * (q->unsure_attempts - 1) : retry_after_ns;
     if (retry_after_ns > 0)
-        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns, dispatch_now(d) + retry_after_ns);
-    q->is_running = false;
-    hq->running--;
-    q->track->running--;
+        sq->retry_after_ns = KAP_MAX(sq->retry_after_ns, dispatch_now(d) + retry_after_ns);
+    dispatch_end_attempt(q);
     hq->unconfirmed += d->opts.confirms_outcomes;
-    if (verdict == KAP_SENT) {
+    if (a->state != KAP_PAGE_DUE) {
+        /* Nothing was sent. Earlier failures no longer matter if nothing else waits. */
+        hq->failing_since_ns = hq->pending > 1 ? hq->failing_since_ns : 0;
+    } else if (verdict == KAP_SENT) {
         note_success(d, hq);
+        if (a->ev->level == KAP_LEVEL_CRITICAL)
+            sq->last_critical_ns = dispatch_now(d);
     } else {
         hq->failed++;
         snprintf(hq->error, sizeof hq->error, "%s", error);
@@ -130,11 +140,12 @@ static void finish_attempt(struct kap_dispatch *d, struct handler_queue *hq, con
         if (verdict == KAP_RETRY && !is_passed_on) /* A refusal says nothing about the endpoint's health. */
             note_track_failure(d, hq, q->track, error, has_response);
     }
-    if (verdict == KAP_RETRY && !is_passed_on && hq->called_number) {
-        /* The alerts of a phone call wait together, since a backoff for each would split them into several calls. */
+    if (verdict == KAP_RETRY && !is_passed_on && sq->is_for_phone && !q->unsure_attempts) {
+        /* The alerts for a phone wait together, since a backoff for each would split them into several messages. */
         note_failure(d, q, error);
-        hq->retry_after_ns = KAP_MAX(hq->retry_after_ns,
-                                     dispatch_now(d) + KAP_MAX(pause_ns, compute_backoff(d, q->attempts)));
+        const int64_t backoff_ns = compute_backoff(d, q->attempts);
+        sq->retry_after_ns = KAP_MAX(sq->retry_after_ns,
+                                     dispatch_now(d) + KAP_MAX(pause_ns, KAP_MIN(backoff_ns, PHONE_PAUSE_NS)));
         dispatch_make_ready(d, q);
         return;
     }
@@ -235,24 +246,26 @@ static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
 void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_verdict *verdicts, const char *error,
                          bool has_response)
 {
-    struct handler_queue *hq = j->handler_queue;
+    struct send_queue *sq = j->send_queue;
     if (j->attempts[0].queue->is_cancelled) {
         dispatch_abort_job(d, j);
         return;
     }
     struct kap_dispatch_outcome *outcomes = kap_alloc(j->n * sizeof *outcomes);
     const uint64_t thread = read_thread(j, verdicts[0]);
-    const bool is_gone = is_handler_gone(d, hq);
     kap_clock_freeze();
     for (size_t i = 0; i < j->n; i++) {
         if (i + 1 < j->n)
             kap_prefetch_for_write(j->attempts[i + 1].queue);
+        const struct handler_queue *hq = j->attempts[i].queue->handler_queue;
         const enum kap_verdict resolved = resolve_unsure(j->attempts[i].queue, verdicts[i]);
-        const bool gives_up = resolved == KAP_RETRY && (is_gone || is_too_old(d, j->attempts[i].queue->first));
+        const bool gives_up = resolved == KAP_RETRY &&
+                              (is_handler_gone(d, hq) || is_too_old(d, j->attempts[i].queue->first));
         const bool is_passed_on = verdicts[i] == KAP_GIVE_UP && may_pass_on(j, j->attempts[i].queue->first);
         const enum kap_verdict verdict = gives_up ? KAP_GIVE_UP : is_passed_on ? KAP_RETRY : resolved;
-        finish_attempt(d, hq, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error,
-                       has_response);
+        finish_attempt(d, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error, has_response);
+        if (verdict == KAP_RETRY && !is_passed_on && j->http && j->http->status == 429)
+            dispatch_note_rate_limit(d, j->attempts[i].queue, j->handler);
         outcomes[i] = (struct kap_dispatch_outcome){ .ev = j->attempts[i].ev,
                                                      .handler = kap_str(hq->handler),
                                                      .verdict = verdict,
@@ -262,15 +275,16 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
                                                      .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
                                                      .is_late = may_be_late(d, j),
                                                      .is_passed_on = is_passed_on };
+        outcomes[i].is_dropped = !dispatch_is_due(j) && j->attempts[i].state != KAP_PAGE_NEEDLESS;
         outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
                                    dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;
     }
     if (j->http && j->http->out.call_ns && verdicts[0] == KAP_SENT)
-        hq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
+        sq->call_ends_ns = dispatch_now(d) + j->http->out.call_ns;
     kap_clock_unfreeze();
-    dispatch_start_jobs(d, hq);
+    dispatch_start_jobs(d, sq);
     kap_unlock(&d->lock);
-    if (d->opts.on_attempt)
+    if (d->opts.on_attempt && dispatch_is_due(j))
         report_attempt(d, j, outcomes);
     d->opts.done(d->opts.ctx, outcomes, j->n);
     kap_free(outcomes);

@@ -1,7 +1,7 @@
 /* The dispatcher's threads, which send alert events. A job is one request or message to an endpoint. One thread runs
  * the jobs of all HTTP handlers with libcurl's multi interface, and never blocks on an endpoint. A pool of threads runs
- * the jobs of handlers that block, such as smtp and exec. dispatch.c creates the jobs, dispatch_retry.c processes their
- * results, and dispatch_impl.h explains the structures. Static functions are called without the dispatcher's lock
+ * the jobs of handlers that block, such as smtp and exec. dispatch_start.c creates the jobs, dispatch_retry.c processes
+ * their results, and dispatch_impl.h explains the structures. Static functions are called without the dispatcher's lock
  * unless their comment says otherwise. */
 #include "alerts/notify/dispatcher/dispatch_impl.h"
 
@@ -68,7 +68,7 @@ static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict v
 static void fail_missing_handler(struct kap_dispatch *d, struct job *j)
 {
     kap_lock(&d->lock);
-    const struct handler_queue *hq = j->handler_queue;
+    const struct handler_queue *hq = j->attempts[0].queue->handler_queue;
     KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", hq->handler, hq->topic);
     kap_unlock(&d->lock);
     finish_all(d, j, KAP_RETRY, text, false);
@@ -80,6 +80,26 @@ static struct kap_event *prepare_event(const struct job *j, size_t i, struct kap
     return kap_handler_apply_texts(j->handler, kap_event_ref(j->attempts[i].ev), &j->attempts[i].ev, 1, env);
 }
 
+/* Stores the job's events in `ret`, and returns their number. An alert that waited for several repetitions of a contact
+ * is listed once. */
+static size_t list_events(const struct job *j, struct kap_event **ret)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_map *seen = kap_map_new();
+    size_t n = 0;
+    for (size_t i = 0; i < j->n; i++) {
+        struct kap_event *ev = j->attempts[i].ev;
+        kap_buf_reset(&key);
+        kap_buf_add(&key, ev->topic);
+        kap_buf_addc(&key, (char)ev->level);
+        kap_buf_add(&key, ev->id);
+        if (!kap_map_put(seen, kap_buf_str(&key), ev))
+            ret[n++] = ev;
+    }
+    kap_map_free(seen);
+    return n;
+}
+
 /* Returns the one event that the job sends: that of its only attempt, or a summary of all its events. For a summary it
  * also updates `env->links`, with memory from `arena`. The caller owns the reference. */
 static struct kap_event *make_event_to_send(const struct job *j, struct kap_handler_env *env, struct kap_arena *arena)
@@ -88,18 +108,20 @@ static struct kap_event *make_event_to_send(const struct job *j, struct kap_hand
     if (j->n == 1)
         return prepare_event(j, 0, env);
     struct kap_event **events = KAP_ARENA_ARRAY(arena, struct kap_event *, j->n);
-    for (size_t i = 0; i < j->n; i++)
-        events[i] = j->attempts[i].ev;
+    const size_t n = list_events(j, events);
+    links->is_summary = n > 1;
+    if (n == 1)
+        return prepare_event(j, 0, env);
     KAP_AUTO_BUF struct kap_buf title = { 0 };
     const struct kap_dispatch_options *opts = &j->dispatch->opts;
-    links->is_incident = opts->describe && opts->describe(opts->ctx, events, j->n, &title);
+    links->is_incident = opts->describe && opts->describe(opts->ctx, events, n, &title);
     struct kap_rule_facts rule = { 0 };
     if (env->find_rule_facts)
         env->find_rule_facts(env->ctx, events[0], arena, &rule);
-    struct kap_event *summary = kap_burst_summary(events, j->n, kap_buf_str(&title), rule.uses_classic_texts);
+    struct kap_event *summary = kap_burst_summary(events, n, kap_buf_str(&title), rule.uses_classic_texts);
     links->title = title.n ? kap_arena_str(summary->arena, kap_buf_str(&title))
-                           : kap_str(kap_arena_printf(summary->arena, "%zu alerts", j->n));
-    return kap_handler_apply_texts(j->handler, summary, events, j->n, env);
+                           : kap_str(kap_arena_printf(summary->arena, "%zu alerts", n));
+    return kap_handler_apply_texts(j->handler, summary, events, n, env);
 }
 
 /* --- Attribution of crashes --- */
@@ -226,12 +248,15 @@ static void keep_handle(struct kap_dispatch *d, struct job *j)
         d->idle_easy = KAP_STEAL(j->http->easy);
 }
 
-/* Builds the job's request and starts its transfer. Finishes the job at once if nothing can or needs to be sent. */
-static void start_http_job(struct kap_dispatch *d, struct job *j)
+bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
 {
     if (!j->handler) {
         fail_missing_handler(d, j);
-        return;
+        return false;
+    }
+    if (!dispatch_is_due(j)) {
+        finish_all(d, j, KAP_SENT, "", false);
+        return false;
     }
     struct kap_handler_env env;
     struct kap_error err = { 0 };
@@ -242,7 +267,7 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
     if (is_quarantined(&context, &verdict, &err)) {
         end_crash_context(&context);
         finish_all(d, j, verdict, err.msg, false);
-        return;
+        return false;
     }
     KAP_AUTO_ARENA struct kap_arena *arena = j->n > 1 ? kap_arena_new_small() : NULL;
     struct kap_event *ev = make_event_to_send(j, &env, arena);
@@ -250,10 +275,16 @@ static void start_http_job(struct kap_dispatch *d, struct job *j)
                                                      &j->http, &err);
     kap_event_unref(ev);
     end_crash_context(&context);
-    if (status != KAP_OK) {
+    if (status != KAP_OK)
         finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
+    return status == KAP_OK;
+}
+
+/* Builds the job's request and starts its transfer. */
+static void start_http_job(struct kap_dispatch *d, struct job *j)
+{
+    if (!dispatch_build_request(d, j))
         return;
-    }
     if (kap_is_shadow()) {
         keep_handle(d, j);
         finish_all(d, j, KAP_SENT, "", true);

@@ -73,7 +73,7 @@ size_t kap_dispatch_each(struct kap_dispatch *d, size_t max, void (*fn)(void *ct
         const struct handler_queue *hq = value;
         if (kap_map_len(hq->queues) == 0)
             continue;
-        struct kap_handler *h = kap_topics_find_handler(d->opts.topics, kap_str(hq->topic), kap_str(hq->handler));
+        struct kap_handler *h = dispatch_find_handler(d, hq);
         ls.kind = kap_str(h ? h->type->kind : "");
         kap_handler_unref(h);
         for (size_t k = 0; kap_map_next(hq->queues, &k, &event, &queue);)
@@ -103,6 +103,7 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
     qsort((void *)sorted, n, sizeof *sorted, compare_handler_queues);
     for (i = 0; i < n; i++) {
         const struct handler_queue *hq = sorted[i];
+        const int64_t stuck_since_ns = KAP_MAX(hq->pending_since_ns, hq->send_queue->progress_ns);
         const struct kap_dispatch_stats s = {
             .topic = kap_str(hq->topic),
             .handler = kap_str(hq->handler),
@@ -111,8 +112,8 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
             .sent = hq->sent,
             .failed = hq->failed,
             .given_up = hq->given_up,
-            .is_down = hq->is_down,
-            .stuck_ns = hq->pending && now_ns > hq->stuck_since_ns ? now_ns - hq->stuck_since_ns : 0,
+            .is_down = hq->send_queue->is_down,
+            .stuck_ns = hq->pending && now_ns > stuck_since_ns ? now_ns - stuck_since_ns : 0,
             .failing_ns = hq->failing_since_ns ? now_ns - hq->failing_since_ns : 0,
             .error = hq->error,
         };

@@ -5,26 +5,23 @@
  * handlers such as a phone number. An open row has an *escalation* for each schedule that a handler of its topic sends
  * it to. A *round* is one pass through the steps. It begins when such a handler first matches, when the level exceeds
  * that of the round, when the row is no longer muted, and when `repeat` has passed. The next step follows after the
- * delay between the two steps, or at once if the present step has reached nobody.
+ * delay between the two steps, or at once if the present step has reached nobody. It waits for pages of the
+ * present step that are still queued.
  *
- * A contact is due if it was not sent the present level since its turn came. Recoveries are sent by
- * due_notifications.c. */
+ * contacts.c notifies each person, and due_notifications.c sends the recoveries. active_alert.c keeps a round going
+ * over brief recoveries. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/contacts.h"
 #include "alerts/state/events/labels.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
-#define FAILING_NS (20 * KAP_S)        /* A contact counts as failed when all attempts have failed for this long. */
-#define FAILURE_EXPIRY_NS (60 * KAP_S) /* A failure is forgotten if no further attempt has failed for this long. */
-#define INCIDENT_WAIT_NS KAP_S         /* Time after which the incident of a new alert is known. */
-/* How often a row checks the page of its storm (storms.c) while that is not delivered yet. */
-#define STORM_POLL_NS (5 * KAP_S)
 /* How long an escalation waits for the acknowledgement of its incident to be copied to it. */
 #define ACK_COPY_WAIT_NS (5 * KAP_S)
 
-/* --- Cached steps and failing contacts, which are not replicated --- */
+/* --- Cached steps, which are not replicated --- */
 
 void kap_escalation_forget_steps(struct kap_topics *ts)
 {
@@ -52,152 +49,6 @@ const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct k
     return steps;
 }
 
-/* A series of failed attempts to notify one contact, with the wall-clock times of the first and the latest. */
-struct failure {
-    int64_t first_ns, latest_ns;
-};
-
-/* Failures are recorded for the whole topic, because a service that is down is tried with only one alert at a time. */
-void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r)
-{
-    struct failure *f = t->failures ? kap_map_get(t->failures, r->handler) : NULL;
-    if (r->result != KAP_RESULT_RETRYING) {
-        if (f && r->result != KAP_RESULT_NONE)
-            kap_free(kap_map_del(t->failures, r->handler));
-        return;
-    }
-    if (!t->failures)
-        t->failures = kap_map_new();
-    if (!f)
-        (void)kap_map_put(t->failures, r->handler, f = KAP_NEW(struct failure));
-    if (r->wall_ns - f->latest_ns > FAILURE_EXPIRY_NS) {
-        f->first_ns = r->wall_ns;
-        kap_topic_mark_changed(ts, t);
-    }
-    f->latest_ns = r->wall_ns;
-}
-
-/* Returns whether the entry's contact has refused the notification, or has been failing for FAILING_NS. If that time
- * has not passed yet, it sets the row's timer for it. */
-static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
-{
-    const struct kap_map *failures = v->alert->topic->failures;
-    const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
-    if (!f || !kap_nflog_is_pending(r))
-        return r->result == KAP_RESULT_REFUSED;
-    if (v->now_ns - f->first_ns < FAILING_NS)
-        kap_reconcile_again(v, f->first_ns + FAILING_NS);
-    return v->now_ns - f->first_ns >= FAILING_NS &&
-           (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILURE_EXPIRY_NS);
-}
-
-/* --- Contacts --- */
-
-/* Returns whether the contact is enabled, is within its hours, and matches the alert. */
-static bool is_contact_eligible(struct kap_reconcile *v, struct kap_handler *h)
-{
-    return !h->disabled && kap_due_check_hours(v, h) && kap_due_matches(v, h, v->alert->previous);
-}
-
-/* Returns whether the contact has to be told the alert's level. Nobody is called because a level has fallen. */
-static bool lacks_level(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
-{
-    return r->is_uncertain || (kap_handler_makes_calls(h) ? r->level < v->alert->level : r->level != v->alert->level);
-}
-
-/* Returns whether the contact has to be notified. `since_ns` is when its turn came, so earlier notifications do not
- * count. */
-static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h,
-                   int64_t since_ns)
-{
-    if (r->queued_ns < since_ns)
-        return true;
-    if (r->result == KAP_RESULT_REFUSED)
-        return !kap_due_is_refused(r, h);
-    return !r->is_open || lacks_level(v, r, h) ||
-           (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
-}
-
-/* Notifies the contact if that is due. Returns false if the contact has failed or is not eligible. */
-static bool notify_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
-{
-    if (!is_contact_eligible(v, h))
-        return false;
-    struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
-    if (is_due(v, r, h, since_ns))
-        kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
-    if (h->rules.repeat_ns && r->is_open)
-        kap_reconcile_again(v, r->queued_ns + h->rules.repeat_ns);
-    return !has_failed(v, r);
-}
-
-/* Does the same as notify_contact(), unless another row has already paged this contact for the alert's storm. That page
- * then stands for this alert's own. */
-static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, int64_t since_ns)
-{
-    const struct kap_nflog_entry *page = kap_storm_find_page(v, h);
-    if (!page || !is_contact_eligible(v, h))
-        return notify_contact(v, h, since_ns);
-    if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
-        kap_reconcile_again(v, v->now_ns + STORM_POLL_NS);
-    return !has_failed(v, page);
-}
-
-/* How well a person or the people of a step can be reached. A higher value is better. */
-enum reach {
-    /* All contacts have failed. */
-    REACH_NONE,
-    /* A message was sent, but the call after it has failed, so no response is expected. */
-    REACH_UNANSWERED,
-    /* A response may still come. */
-    REACH_AWAITED,
-};
-
-/* Notifies the person's contacts in order. Each one follows its `after` delay from `start_ns`, or at once if the one
- * before has failed. */
-static enum reach notify_person(struct kap_reconcile *v, const struct kap_step_person *p, int64_t start_ns,
-                                int64_t since_ns)
-{
-    enum reach reach = REACH_NONE;
-    bool has_previous_failed = false, has_working_call = false;
-    for (size_t i = 0; i < p->n; i++) {
-        int64_t at_ns = start_ns + (has_previous_failed ? 0 : p->contacts[i].after_ns);
-        if (kap_storm_applies(v->ts, p->contacts[i].handler))
-            at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_WAIT_NS);
-        if (at_ns > v->now_ns) {
-            kap_reconcile_again(v, at_ns);
-            return REACH_AWAITED;
-        }
-        struct kap_handler *h = p->contacts[i].handler;
-        has_previous_failed = !notify_step_contact(v, h, since_ns);
-        const bool is_call = kap_handler_makes_calls(h);
-        has_working_call |= is_call && !has_previous_failed;
-        if (!has_previous_failed)
-            reach = REACH_AWAITED;
-        else if (is_call && !has_working_call && is_contact_eligible(v, h))
-            reach = KAP_MIN(reach, REACH_UNANSWERED);
-    }
-    return reach;
-}
-
-/* Sends changes of the level to the contacts that were notified, even if it is no longer their turn. A contact that may
- * only have missed the recovery of the previous episode is not disturbed for that, as it will get the recovery of this
- * one. */
-static void update_contacts(struct kap_reconcile *v)
-{
-    for (size_t i = 0; i < v->alert->nflog_count; i++) {
-        struct kap_nflog_entry *r = &v->alert->nflog[i];
-        const bool differs = r->is_open && (r->level != v->alert->level || r->is_uncertain);
-        struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
-                                    ? kap_topics_find_contact(v->ts, kap_sym_str(r->handler))
-                                    : NULL;
-        if (h && lacks_level(v, r, h) && h->destination.address == r->destination.address &&
-            !kap_due_is_refused(r, h) && is_contact_eligible(v, h))
-            kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
-        kap_handler_unref(h);
-    }
-}
-
 /* --- Steps --- */
 
 /* Returns the wall-clock time at which a step starts in the present round. */
@@ -213,67 +64,91 @@ static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_st
     return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
 }
 
-/* Notifies the people of step `i`, and returns the best result among them. A person whom several steps name
- * is notified once in a round, unless a step exists to repeat that. A person who begins a shift gets the alert anew,
- * but the next person after that one does not. */
-static enum reach notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
-                              size_t i)
+/* Returns the turn of the people of step `i`. A person whom several steps name is notified once in a round, unless a
+ * step exists to repeat that. A person who begins a shift gets the alert anew. */
+static struct kap_turn get_turn(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
 {
-    const struct kap_step_people *step = &steps->v[i];
-    int64_t start_ns = get_step_start(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
-    if (is_step_obsolete(e, steps, i))
-        return REACH_AWAITED;
-    if (e->shifted_steps >> i & 1) {
-        start_ns = KAP_MAX(start_ns, e->shift_ns);
-        since_ns = KAP_MAX(since_ns, e->shift_ns);
-    }
-    enum reach best = REACH_NONE;
-    for (size_t k = 0; k < step->n; k++) {
-        const enum reach reach = notify_person(v, &step->v[k], start_ns, since_ns);
-        best = KAP_MAX(best, reach);
-    }
-    return best;
+    const int64_t start_ns = get_step_start(e, steps, i), since_ns = steps->v[i].repeats ? start_ns : e->round_ns;
+    const int64_t shift_ns = e->shifted_steps >> i & 1 ? e->shift_ns : 0;
+    return (struct kap_turn){ KAP_MAX(start_ns, shift_ns), KAP_MAX(since_ns, shift_ns) };
 }
 
-/* Advances to the next step, and records when it started. */
+/* Notifies the people of step `i`, and returns whether one of them may still respond. */
+static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
+                        size_t i)
+{
+    const struct kap_turn turn = get_turn(e, steps, i);
+    if (is_step_obsolete(e, steps, i))
+        return true;
+    if (steps->v[i].repeats && turn.start_ns > v->now_ns) { /* take_steps() has passed over this step. */
+        kap_reconcile_again(v, turn.start_ns);
+        return false;
+    }
+    bool may_respond = false;
+    for (size_t k = 0; k < steps->v[i].n; k++)
+        may_respond |= kap_contacts_notify_person(v, &steps->v[i].v[k], turn);
+    return may_respond;
+}
+
+/* Advances to the next step, and records when it starts. */
 static void take_step(struct kap_escalation *e, int64_t wall_ns)
 {
     e->step++;
     e->steps_ms[e->step] = (uint32_t)KAP_MIN(KAP_MAX(wall_ns - e->round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
 }
 
-/* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. */
-static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+/* Returns when the present step ends, which is later than `planned_ns` if its pages had to wait. */
+static int64_t get_step_end(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
+                            int64_t planned_ns)
 {
-    enum reach reach = REACH_NONE;
-    bool is_any_reachable = false;
-    for (size_t i = 0; i <= e->step; i++) {
-        reach = notify_step(v, e, steps, i);
-        is_any_reachable |= reach != REACH_NONE && !is_step_obsolete(e, steps, i);
+    const struct kap_step_people *step = &steps->v[e->step];
+    const int64_t length_ns = step[1].after_ns - step->after_ns;
+    /* An alert that follows the steps of its incident may have begun after the planned time. */
+    const int64_t until_ns = e->has_returned ? planned_ns
+                                             : KAP_MAX(planned_ns, v->alert->timestamps.began_ns + length_ns);
+    int64_t end_ns = planned_ns;
+    for (size_t k = 0; k < step->n && planned_ns <= v->now_ns; k++) {
+        const int64_t deadline_ns = kap_contacts_get_answer_deadline(v, &step->v[k], length_ns, until_ns);
+        end_ns = KAP_MAX(end_ns, deadline_ns);
     }
-    while ((size_t)e->step + 1 < steps->n) {
-        const int64_t due_ns = get_step_start(e, steps, e->step) + steps->v[e->step + 1].after_ns -
-                               steps->v[e->step].after_ns;
-        if (reach == REACH_AWAITED && due_ns > v->now_ns) {
-            kap_reconcile_again(v, due_ns);
-            break;
-        }
-        take_step(e, v->now_ns);
-        reach = notify_step(v, e, steps, e->step);
-        is_any_reachable |= reach != REACH_NONE;
-    }
-    e->reached_nobody = !is_any_reachable;
+    return end_ns;
 }
 
-bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
-                            int64_t wall_ns)
+/* Returns when the last contact of the steps so far has its turn. */
+static int64_t get_last_turn(const struct kap_escalation *e, const struct kap_steps *steps)
 {
-    const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
-    if (!steps || e->is_paused || (size_t)e->step + 1 >= steps->n)
-        return false;
-    take_step(e, wall_ns);
-    kap_row_set_timer(ts, o, 0);
-    return true;
+    int64_t last_ns = 0;
+    for (size_t i = 0; i <= e->step; i++)
+        for (size_t k = 0; k < steps->v[i].n; k++)
+            for (size_t c = 0; c < steps->v[i].v[k].n; c++)
+                last_ns = KAP_MAX(last_ns, get_turn(e, steps, i).start_ns + steps->v[i].v[k].contacts[c].after_ns);
+    return last_ns;
+}
+
+/* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. A failure
+ * brings only other people forward. A step that repeats an earlier one keeps its time, or a few seconds without
+ * reception would use up all calls. */
+static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    bool may_respond = false, may_any_respond = false;
+    for (size_t i = 0; i <= e->step; i++) {
+        may_respond = notify_step(v, e, steps, i);
+        may_any_respond |= may_respond && !is_step_obsolete(e, steps, i);
+    }
+    while ((size_t)e->step + 1 < steps->n) {
+        const struct kap_step_people *step = &steps->v[e->step], *next = step + 1;
+        const int64_t planned_ns = get_step_start(e, steps, e->step) + next->after_ns - step->after_ns;
+        const int64_t end_ns = may_respond ? get_step_end(v, e, steps, planned_ns) : 0;
+        if (end_ns > v->now_ns) {
+            kap_reconcile_again(v, end_ns);
+            break;
+        }
+        take_step(e, next->repeats ? KAP_MAX(planned_ns, v->now_ns) : v->now_ns);
+        may_respond = notify_step(v, e, steps, e->step);
+        may_any_respond |= may_respond;
+    }
+    e->reached_nobody = !may_any_respond;
+    e->is_complete = (size_t)e->step + 1 == steps->n && get_last_turn(e, steps) <= v->now_ns;
 }
 
 /* --- Acknowledgements and incidents --- */
@@ -299,37 +174,97 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
     ret->entry.sent_to = kap_arena_str(ret->arena, a->sent_to);
 }
 
-/* Notifies the only people who get an acknowledged alert: those who have begun a shift since, and the person to whom it
- * was handed over. Each gets it at the first contact that works. No further steps are taken. */
+/* Records the row's present acknowledgement. One that replaces another answers the handover or the request for help
+ * that came before it. */
+static void note_acknowledgement(struct kap_escalation *e, const struct acknowledgement *a, int64_t wall_ns)
+{
+    if (e->acknowledged_ns && e->ack_created_ns == a->created_ns)
+        return;
+    e->acknowledged_ns = wall_ns;
+    e->ack_created_ns = a->created_ns;
+    e->help_step = 0;
+}
+
+bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
+                            int64_t wall_ns)
+{
+    const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    if (!steps || (e->is_paused && !e->is_only_acknowledged) || (size_t)e->step + 1 >= steps->n)
+        return false;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    if (e->round == 0 && e->step == 0) /* The alert was acknowledged before its first round. */
+        e->round_ns = wall_ns;
+    take_step(e, wall_ns);
+    if (kap_due_find_acknowledgement(ts, o, wall_ns, copy_acknowledgement, &a)) {
+        note_acknowledgement(e, &a, wall_ns);
+        e->help_step = e->help_step ? e->help_step : e->step;
+    }
+    kap_row_set_timer(ts, o, 0);
+    return true;
+}
+
+/* Notifies those who have begun a shift since the acknowledgement, each at the first contact that works. */
+static void notify_new_shift(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps)
+{
+    const struct kap_turn turn = { e->shift_ns, e->shift_ns, .is_acknowledged = true };
+    for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
+        for (size_t k = 0; k < steps->v[i].n && e->shifted_steps >> i & 1; k++)
+            for (size_t c = 0; c < steps->v[i].v[k].n; c++)
+                if (kap_contacts_notify_one(v, steps->v[i].v[k].contacts[c].handler, turn))
+                    break;
+}
+
+/* Notifies the person to whom the alert was handed over, and returns whether a response may still come. */
+static bool notify_assignee(struct kap_reconcile *v, const struct kap_escalation *e, struct kap_str id)
+{
+    const struct kap_turn turn = { e->acknowledged_ns, e->acknowledged_ns, .is_acknowledged = true };
+    struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, id);
+    const bool may_respond = person->v[0].n && kap_contacts_notify_person(v, &person->v[0].v[0], turn);
+    kap_steps_free(person);
+    return may_respond;
+}
+
+/* Notifies the people of the steps that a user has asked for, except the `owner` of the acknowledgement. It takes
+ * further steps only while the last one reaches nobody. Returns whether a response may still come. */
+static bool notify_helpers(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps,
+                           struct kap_str owner)
+{
+    bool may_any_respond = false;
+    for (size_t i = e->help_step; i <= e->step; i++) {
+        const struct kap_turn turn = { get_step_start(e, steps, i), e->acknowledged_ns, .is_acknowledged = true };
+        bool may_respond = is_step_obsolete(e, steps, i);
+        for (size_t k = 0; k < steps->v[i].n && !is_step_obsolete(e, steps, i); k++)
+            may_respond |= !kap_str_eq(steps->v[i].v[k].id, owner) &&
+                           kap_contacts_notify_person(v, &steps->v[i].v[k], turn);
+        if (!may_respond && i == e->step && i + 1 < steps->n)
+            take_step(e, v->now_ns);
+        may_any_respond |= may_respond;
+    }
+    return may_any_respond;
+}
+
+/* Notifies the only people who get an acknowledged alert: a new shift, the person to whom it was handed over, and those
+ * who were asked for help. */
 static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
-    for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
-        for (size_t k = 0; k < steps->v[i].n && e->shifted_steps >> i & 1; k++)
-            for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
-                struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
-                const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
-                if (r && r->queued_ns >= e->shift_ns ? r->result != KAP_RESULT_REFUSED
-                                                     : notify_contact(v, h, e->shift_ns))
-                    break;
-            }
-    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &a) || !a.entry.notifies ||
-        a.created_ns == e->handover_ns)
+    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &a))
         return;
-    e->handover_ns = a.created_ns;
-    struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, a.by);
-    for (size_t c = 0; person->v[0].n && c < person->v[0].v[0].n; c++)
-        if (notify_contact(v, person->v[0].v[0].contacts[c].handler, v->now_ns))
-            break;
-    kap_steps_free(person);
+    note_acknowledgement(e, &a, v->now_ns);
+    if (!e->is_only_acknowledged)
+        return;
+    notify_new_shift(v, e, steps);
+    e->reached_nobody = a.entry.notifies && !notify_assignee(v, e, a.by);
+    e->reached_nobody |= e->help_step && !notify_helpers(v, e, steps, a.by);
 }
 
 bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
-        if (e->round == 1 && !e->is_paused && !e->ack_copied_ns && wall_ns - e->round_ns >= INCIDENT_WAIT_NS)
+        if (e->round == 1 && !e->is_paused && !e->ack_copied_ns && wall_ns - e->round_ns >= KAP_INCIDENT_WAIT_NS)
             return true;
     }
     return false;
@@ -379,12 +314,12 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
 }
 
 /* Gives the escalation the progress of the earlier alert's escalation in the same schedule, if that is ahead and its
- * level is not lower. */
+ * level is not lower. An alert that keeps coming back counts its own time. */
 static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *earlier)
 {
     const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
-    if (!theirs || theirs->is_paused || earlier->level < v->alert->level || theirs->round_ns >= e->round_ns ||
-        theirs->step < e->step)
+    if (!theirs || e->has_returned || theirs->is_paused || earlier->level < v->alert->level ||
+        theirs->round_ns >= e->round_ns || theirs->step < e->step)
         return;
     e->round_ns = theirs->round_ns;
     e->step = theirs->step;
@@ -397,8 +332,8 @@ static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
 {
     if (e->round != 1 || e->ack_copied_ns)
         return;
-    if (v->now_ns - e->round_ns < INCIDENT_WAIT_NS && v->ts->opts.driver.find_earlier_alerts)
-        kap_reconcile_again(v, e->round_ns + INCIDENT_WAIT_NS);
+    if (v->now_ns - e->round_ns < KAP_INCIDENT_WAIT_NS && v->ts->opts.driver.find_earlier_alerts)
+        kap_reconcile_again(v, e->round_ns + KAP_INCIDENT_WAIT_NS);
     for (size_t i = 0; i < v->nearlier_alerts; i++) {
         const struct kap_active_alert *other,
             *earlier = kap_row_find(v->ts, v->earlier_alerts[i].topic, v->earlier_alerts[i].id);
@@ -476,11 +411,13 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->alert->rule);
     if (steps)
         detect_shift_change(v, e, steps);
-    e->acknowledged_ns = !(mutes & KAP_MUTED_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
     e->is_paused |= mutes || !s->is_on;
     e->reached_nobody = !steps && is_wanted && !mutes && s->is_on;
-    if (steps && is_wanted && s->is_on && mutes == KAP_MUTED_ACKNOWLEDGED)
+    e->is_only_acknowledged = steps && is_wanted && s->is_on && mutes == KAP_MUTED_ACKNOWLEDGED;
+    if (mutes & KAP_MUTED_ACKNOWLEDGED)
         reconcile_acknowledged(v, e, steps);
+    else
+        e->acknowledged_ns = 0;
     if (!steps || !is_wanted || mutes || !s->is_on)
         return false;
     if (e->is_paused || v->alert->level > e->level || get_next_round_time(e, steps, s) <= v->now_ns)
@@ -553,7 +490,7 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
         notifies |= e && escalate(v, e, &s);
     }
     if (notifies)
-        update_contacts(v);
+        kap_contacts_send_updates(v);
 }
 
 /* --- Rows of release 0.2.0 --- */

@@ -157,12 +157,14 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
                                                                 r->is_unanswered &&
                                                                     r->listed_result == KAP_RESULT_REFUSED };
     }
-    for (size_t i = 0; i < o->nescalations; i++) {
+    for (size_t i = 0; i < o->nescalations && o->level != KAP_LEVEL_OK; i++) {
         const struct kap_escalation *e = &o->escalations[i];
         a->escalations = KAP_ARENA_GROW(arena, a->escalations, a->nescalations);
         a->escalations[a->nescalations++] = (struct kap_listed_escalation){
-            o->topic->name, e->schedule, e->round, e->step, e->round_ns, e->round_ns + e->steps_ms[e->step] * KAP_MS,
-            e->is_paused
+            o->topic->name, e->schedule,
+            e->round,       e->step,
+            e->round_ns,    e->round_ns + e->steps_ms[e->step] * KAP_MS,
+            e->is_paused,   e->is_only_acknowledged
         };
     }
 }

@@ -43,6 +43,8 @@ struct kap_listed_escalation {
     int64_t step_ns;
     /* The escalation has not begun or is interrupted, for example by a silence. */
     bool is_paused;
+    /* Nothing but an acknowledgement pauses it. */
+    bool is_only_acknowledged;
 };
 
 struct kap_listed_alert {

@@ -6,6 +6,10 @@
 #include "alerts/notify/destination.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
+#include "base/time/duration.h"
+
+#define BRIEF_RECOVERY_NS (2 * KAP_MINUTE) /* After a longer recovery, an alert always begins a new escalation. */
+#define RESULT_DELAY_UNIT_NS (100 * KAP_MS)
 
 struct kap_active_alert *kap_active_alert_new(void)
 {
@@ -38,9 +42,54 @@ bool kap_active_alert_has_due(const struct kap_active_alert *alert)
     return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
 }
 
-/* Resets the active alert when its row leaves OK. Nothing of the previous episode is kept, except the entries of
- * destinations that still have to be sent something. If a pinned handler's recovery is still pending, its entry keeps
- * only the levels that may be open there. */
+static void free_escalations(struct kap_active_alert *alert)
+{
+    kap_small_free(KAP_STEAL(alert->escalations));
+    alert->nescalations = 0;
+}
+
+/* Pauses the running escalations of an alert that has ended, in case it comes back soon. The others are removed. */
+static void interrupt_escalations(struct kap_active_alert *alert)
+{
+    bool has_waiting_page = false;
+    uint8_t n = 0;
+    for (const struct kap_nflog_entry *r = alert->nflog;
+         alert->nescalations && r && r < alert->nflog + alert->nflog_count; r++)
+        has_waiting_page |= kap_nflog_is_pending(r) && kap_is_contact(kap_sym_str(r->handler));
+    for (size_t i = 0; i < alert->nescalations; i++) {
+        struct kap_escalation e = alert->escalations[i];
+        if (e.is_paused || (e.is_complete && !has_waiting_page))
+            continue;
+        e.is_paused = true;
+        e.reached_nobody = false;
+        e.ack_copied_ns = 0;
+        alert->escalations[n++] = e;
+    }
+    alert->nescalations = n;
+    if (n == 0)
+        free_escalations(alert);
+}
+
+/* Prepares the escalations of an alert that was OK for `recovery_ns`. Its first return begins a new round. Further
+ * returns continue that round, or an alert that recovers before each delay has passed would never make a phone ring. */
+static void resume_escalations(struct kap_active_alert *alert, int64_t recovery_ns)
+{
+    if (recovery_ns > BRIEF_RECOVERY_NS)
+        free_escalations(alert);
+    for (size_t i = 0; i < alert->nescalations; i++) {
+        struct kap_escalation *e = &alert->escalations[i];
+        if (e->has_returned) {
+            e->is_paused = false;
+            e->round_ns += recovery_ns;
+        } else {
+            *e = (struct kap_escalation){ .schedule = e->schedule, .is_paused = true, .has_returned = true };
+        }
+    }
+}
+
+/* Resets the active alert when its row leaves OK. Nothing of the previous episode is kept, except interrupted
+ * escalations and the entries of destinations that still have to be sent something. If a pinned handler's recovery is
+ * still pending, its entry keeps only the levels that may be open there. */
 static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
 {
     for (size_t i = alert->nflog_count; i-- > 0;) {
@@ -61,6 +110,7 @@ static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
             kap_nflog_remove(alert, entry);
     }
     kap_free(KAP_STEAL(alert->past_ack));
+    resume_escalations(alert, began_ns - alert->timestamps.reached_ns[KAP_LEVEL_OK]);
     alert->timestamps = (struct kap_alert_timestamps){ .began_ns = began_ns };
     alert->former_topic = NULL;
     alert->worst = KAP_LEVEL_OK;
@@ -82,8 +132,7 @@ void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level l
     if (level != KAP_LEVEL_OK)
         return;
     alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);
-    kap_small_free(KAP_STEAL(alert->escalations));
-    alert->nescalations = 0;
+    interrupt_escalations(alert);
     if (alert->nsources == 0) /* Frees the empty array, as the ended alert stays listed for an hour. */
         kap_small_free(KAP_STEAL(alert->sources));
 }
@@ -150,6 +199,23 @@ struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *alert, con
         if (alert->nflog[i].handler == handler && alert->nflog[i].destination.address == address)
             return &alert->nflog[i];
     return NULL;
+}
+
+void kap_nflog_set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns)
+{
+    const int64_t delay = wall_ns > entry->queued_ns ? (wall_ns - entry->queued_ns) / RESULT_DELAY_UNIT_NS : 0;
+    entry->result_delay = (uint16_t)KAP_MIN(delay, (int64_t)INT16_MAX); /* The encoding has 15 bits. */
+}
+
+int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
+{
+    return entry->queued_ns + entry->result_delay * RESULT_DELAY_UNIT_NS;
+}
+
+bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key)
+{
+    const struct kap_str id = kap_sym_str(entry->handler);
+    return kap_is_contact(id) && kap_contact_make_key(id, entry->destination) == key;
 }
 
 struct kap_escalation *kap_escalation_add(struct kap_active_alert *alert, const struct kap_sym *schedule)

@@ -118,8 +118,14 @@ struct kap_nflog_entry {
     bool is_acknowledged : 1;
     /* Bits (1 << level) of further levels that may have reached the destination since its last successful delivery. */
     unsigned possible_levels : 4;
+    /* Number of calls or SMS that have not reached the person since the contact's turn came. It stops at 7. */
+    unsigned nunanswered : 3;
+    /* The latest of them failed in the phone network, and not because the person was away or busy. */
+    bool is_undeliverable : 1;
     /* A hash of the person whose acknowledgement was announced to the destination, or 0 (announcements.h). */
     uint16_t announced_by;
+    /* For a contact, the time from `queued_ns` to the final result. kap_nflog_get_result_time() reads it. */
+    uint16_t result_delay;
 };
 
 /* The progress of an open row through the steps of one on-call schedule (escalation.c). Each step notifies some people,
@@ -134,10 +140,10 @@ struct kap_escalation {
     uint32_t steps_ms[KAP_SCHEDULE_STEPS];
     /* Time of the latest change of the people on call, or 0 if there was none. */
     int64_t shift_ns;
-    /* Time since which the row is acknowledged, or 0 if it is not. */
+    /* Time at which the leader first saw the present acknowledgement, or 0 if there is none. */
     int64_t acknowledged_ns;
-    /* Creation time of the latest handover of the alert whose recipient was notified. */
-    int64_t handover_ns;
+    /* Creation time of the latest acknowledgement, by which one that replaces it is recognized. */
+    int64_t ack_created_ns;
     /* Time at which the acknowledgement of the alert's incident was copied to it, or 0. */
     int64_t ack_copied_ns;
     /* For each step, a hash of the people on call, which detects a change of shift. It is 0 for a step that does not
@@ -149,13 +155,21 @@ struct kap_escalation {
     uint32_t round;
     /* Index of the present step, from 0. */
     uint8_t step;
+    /* The first step that a user has asked for since the present acknowledgement, or 0 if there is none. */
+    uint8_t help_step;
     /* Highest level of the row in this round. */
     enum kap_level level : 2;
     /* The escalation has not begun, or was interrupted because the row was muted or the handler was outside its hours.
      * It resumes with a new round. */
     bool is_paused : 1;
-    /* The steps so far have reached no contact, or the schedule does not exist. */
+    /* No response can be expected to the steps so far or to a handover, or the schedule does not exist. */
     bool reached_nobody : 1;
+    /* Nothing but an acknowledgement pauses the escalation, so a user may still ask for the next step. */
+    bool is_only_acknowledged : 1;
+    /* Every contact of every step has had its turn in this round. */
+    bool is_complete : 1;
+    /* The alert has come back after a brief recovery. If it does so again, the round continues. */
+    bool has_returned : 1;
 };
 
 /* The acknowledgement that an alert had when it ended, for the list of recent alerts and the history. */
@@ -239,8 +253,8 @@ void kap_active_alert_free(struct kap_active_alert *alert);
  * OK, which must keep its active alert as long as this is true. */
 bool kap_active_alert_has_due(const struct kap_active_alert *alert);
 /* Records a change of the row's level, after the caller has updated the sources. `time_ns` is the data time of the
- * change, and `wall_ns` the leader's clock. Leaving OK begins a new episode, and returning to OK removes the
- * escalations. The caller sets `open_ns`. */
+ * change, and `wall_ns` the leader's clock. Leaving OK begins a new episode, and returning to OK ends or
+ * interrupts the escalations. The caller sets `open_ns`. */
 void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level level, int64_t time_ns, int64_t wall_ns);
 /* Stores a copy of the acknowledgement that the alert has at its end in `past_ack`. */
 void kap_active_alert_set_past_ack(struct kap_active_alert *alert, struct kap_str by, struct kap_str note,
@@ -270,6 +284,13 @@ static inline bool kap_nflog_is_pending(const struct kap_nflog_entry *entry)
 {
     return entry->result == KAP_RESULT_QUEUED || entry->result == KAP_RESULT_RETRYING;
 }
+
+/* These two record and return when a contact's latest notification got its final result. The time is rounded down to a
+ * tenth of a second, and is at most 54 minutes after `queued_ns`. */
+void kap_nflog_set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns);
+int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
+/* Returns whether the entry is that of a contact with this key (kap_contact_make_key()). */
+bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key);
 
 /* Returns the bits (1 << level) of the levels above OK at which the alert may be open at the destination. Pending
  * notifications do not count. */

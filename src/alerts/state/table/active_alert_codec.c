@@ -49,7 +49,7 @@ static const struct kap_sym *get_name(struct kap_reader *r)
 /* --- The fields that the leader decides --- */
 
 /* Positions in the upper half of the flags of an entry. Release 0.4.0 ignores them, but cannot read the thread. */
-enum { ANNOUNCED_SHIFT = 32, HAS_THREAD_SHIFT = 48 };
+enum { ANNOUNCED_SHIFT = 32, HAS_THREAD_SHIFT = 48, RESULT_DELAY_SHIFT = 49 };
 
 static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_buf *out)
 {
@@ -66,11 +66,14 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
     add_bits(&b, entry->is_acknowledged, 1);
     add_bits(&b, entry->was_acknowledged, 1);
     add_bits(&b, entry->is_unanswered, 1);
+    add_bits(&b, entry->nunanswered, 3);
+    add_bits(&b, entry->is_undeliverable, 1);
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
     add_sym(out, entry->destination.options);
     kap_add_u64(out, b.v | (uint64_t)entry->announced_by << ANNOUNCED_SHIFT |
-                         (uint64_t)(entry->thread != 0) << HAS_THREAD_SHIFT);
+                         (uint64_t)(entry->thread != 0) << HAS_THREAD_SHIFT |
+                         (uint64_t)entry->result_delay << RESULT_DELAY_SHIFT);
     if (entry->thread)
         kap_add_u64(out, entry->thread);
     add_time(out, entry->queued_ns);
@@ -86,6 +89,7 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     struct kap_nflog_entry *entry = kap_nflog_add(alert, handler, (struct kap_destination){ address, get_sym(r) });
     uint64_t v = kap_get_u64(r, "receipt");
     entry->announced_by = (uint16_t)(v >> ANNOUNCED_SHIFT);
+    entry->result_delay = (uint16_t)(v >> RESULT_DELAY_SHIFT);
     entry->thread = v >> HAS_THREAD_SHIFT & 1 ? kap_get_u64(r, "thread") : 0;
     entry->level = take_level(&v);
     entry->confirmed_level = take_level(&v);
@@ -100,6 +104,8 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     entry->is_acknowledged = take_bits(&v, 1);
     entry->was_acknowledged = take_bits(&v, 1) || entry->is_acknowledged; /* Release 0.4.0 has only the first bit. */
     entry->is_unanswered = take_bits(&v, 1);
+    entry->nunanswered = take_bits(&v, 3) & 7;
+    entry->is_undeliverable = take_bits(&v, 1);
     entry->queued_ns = get_wall_time(r);
     v = kap_get_le64(r, "number");
     entry->tag = (uint32_t)(v >> 32);
@@ -114,6 +120,10 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     add_bits(&b, e->level, 2);
     add_bits(&b, e->is_paused, 1);
     add_bits(&b, e->reached_nobody, 1);
+    add_bits(&b, e->help_step, 4); /* Release 0.5.0 writes 0 from here on, and ignores these bits. */
+    add_bits(&b, e->is_only_acknowledged, 1);
+    add_bits(&b, e->is_complete, 1);
+    add_bits(&b, e->has_returned, 1);
     add_sym(out, e->schedule);
     kap_add_u64(out, b.v);
     kap_add_u64(out, e->round);
@@ -125,7 +135,7 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
         if (e->people_hashes[i])
             kap_add_u64(out, e->people_hashes[i]);
-    const int64_t times[] = { e->round_ns, e->shift_ns, e->acknowledged_ns, e->handover_ns, e->ack_copied_ns };
+    const int64_t times[] = { e->round_ns, e->shift_ns, e->acknowledged_ns, e->ack_created_ns, e->ack_copied_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         add_time(out, times[i]);
     for (size_t i = 1; i <= e->step; i++)
@@ -145,12 +155,16 @@ static void decode_escalation(struct kap_active_alert *alert, struct kap_reader 
     e->level = take_level(&v);
     e->is_paused = take_bits(&v, 1);
     e->reached_nobody = take_bits(&v, 1);
+    e->help_step = (uint8_t)take_bits(&v, 4);
+    e->is_only_acknowledged = take_bits(&v, 1);
+    e->is_complete = take_bits(&v, 1);
+    e->has_returned = take_bits(&v, 1);
     e->round = (uint32_t)kap_get_u64(r, "round");
     e->shifted_steps = (uint16_t)kap_get_u64(r, "shifts");
     const uint64_t on_call_steps = kap_get_u64(r, "shifts");
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
         e->people_hashes[i] = on_call_steps >> i & 1 ? (uint16_t)kap_get_u64(r, "people") : 0;
-    int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->handover_ns, &e->ack_copied_ns };
+    int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->ack_created_ns, &e->ack_copied_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         *times[i] = get_wall_time(r);
     for (size_t i = 1; i <= e->step; i++)

@@ -8,6 +8,7 @@
  * notification log. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/evaluations.h"
 #include "alerts/state/lifecycle/evaluators.h"
@@ -452,29 +453,26 @@ static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct
 
 /* --- Calls that nobody has answered --- */
 
-void kap_command_unanswered(struct kap_row_name row, struct kap_str contact, int64_t sent_ns, struct kap_buf *out)
+void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, bool is_undeliverable,
+                            struct kap_buf *out)
 {
     kap_add_u64(out, UNANSWERED);
     kap_add_str(out, row.topic);
     kap_add_str(out, row.id);
-    kap_add_str(out, contact);
+    kap_add_str(out, handler);
     add_time(out, sent_ns);
+    kap_add_u64(out, is_undeliverable); /* Release 0.5.0 neither writes nor reads this. */
 }
 
-/* Records the contact's notification as refused, so that the escalation turns to the next contact or step at once. */
 static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
-    const struct kap_str contact = kap_get_bytes(r, "handler");
+    const struct kap_str handler = kap_get_bytes(r, "handler");
     const int64_t sent_ns = get_wall_time(r);
-    struct kap_nflog_entry *entry = o && !r->bad && o->level != KAP_LEVEL_OK ? kap_nflog_find_latest(o, contact) : NULL;
-    if (!entry || !entry->is_open || entry->queued_ns > sent_ns)
+    const bool is_undeliverable = r->in.n && kap_get_u64(r, "flags");
+    if (!o || r->bad || o->level == KAP_LEVEL_OK ||
+        !kap_contacts_note_unanswered(ts, o, handler, sent_ns, is_undeliverable))
         return;
-    entry->result = entry->listed_result = KAP_RESULT_REFUSED;
-    entry->is_unanswered = true;
-    entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
-    entry->level = entry->confirmed_level = KAP_LEVEL_OK;
-    entry->is_open = false;
     kap_effects_add_change(ts, effects, o);
     kap_row_set_timer(ts, o, 0);
 }

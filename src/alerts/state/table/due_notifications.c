@@ -318,12 +318,30 @@ static bool has_incidents(const struct kap_topics *ts, const struct kap_nflog_en
     return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
 }
 
+static bool is_phone_contact(const struct kap_handler *h)
+{
+    return h && kap_is_contact(h->id) && kap_handler_uses_phone(h);
+}
+
+/* Returns whether the recovery of this episode was queued for a repetition of the contact (destination.h). */
+static bool is_recovery_queued_for(const struct kap_active_alert *o, const struct kap_handler *contact)
+{
+    const uint64_t key = kap_contact_make_key(contact->id, contact->destination);
+    for (const struct kap_nflog_entry *r = o->nflog; r < o->nflog + o->nflog_count; r++)
+        if (r->handler != contact->name && !r->is_open && r->queued_ns >= o->timestamps.reached_ns[KAP_LEVEL_OK] &&
+            kap_nflog_is_of_contact(r, key))
+            return true;
+    return false;
+}
+
 /* Returns whether a pinned destination has to be sent the recovery `ev`. `h` is NULL if the handler no longer
  * exists. */
 static bool needs_recovery(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
                            struct kap_handler *h, const struct kap_event *ev)
 {
     if ((!r->is_open && !r->is_uncertain) || (h && kap_handler_makes_calls(h)))
+        return false;
+    if (is_phone_contact(h) && (r->confirmed_level == KAP_LEVEL_OK || is_recovery_queued_for(o, h)))
         return false;
     if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
         return false;
@@ -570,7 +588,11 @@ static void reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *
     if (h && r->destination.address == 0)
         r->destination = get_present_destination(v, h);
     const bool is_present = h && kap_due_has_destination(v, h, r);
-    if (!kap_due_is_refused(r, is_present ? h : NULL) && !(is_present && kap_storm_keeps_page(v, r, h))) {
+    /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is due.
+     */
+    const bool waits = is_present &&
+                       ((is_phone_contact(h) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h));
+    if (!kap_due_is_refused(r, is_present ? h : NULL) && !waits) {
         struct kap_event ev = kap_event_borrow(kap_reconcile_get_representative(v));
         ev.previous = ev.level_before = r->level;
         if ((h && h->disabled) || !needs_recovery(v->ts, v->alert, r, is_present ? h : NULL, &ev) ||
@@ -668,6 +690,9 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
         r->result = KAP_RESULT_NONE;
         r->is_out_of_date = true;
     }
+    /* The call was dropped because the row was muted meanwhile (pages.h), so it is due when that ends. */
+    r->is_uncertain |= kap_handler_makes_calls(h) && r->is_open && r->tag && r->result == KAP_RESULT_NONE &&
+                       r->listed_result != KAP_RESULT_SENT;
     const bool is_due = r->is_out_of_date || r->is_uncertain;
     if ((!is_due && !repeats) || !is_candidate(v->ts, h, kap_reconcile_get_latest(v)) ||
         kap_due_is_muted(h, kap_reconcile_get_mutes(v)) || !kap_due_check_hours(v, h) ||

@@ -252,6 +252,16 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
     kap_unlock(&ts->lock);
 }
 
+bool kap_topics_can_escalate(struct kap_topics *ts, const struct kap_listed_escalation *e)
+{
+    kap_lock(&ts->lock);
+    const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule),
+                                                             kap_clock_wall(ts->opts.clock));
+    const bool ret = steps && e->step + 1 < steps->n && (!e->is_paused || e->is_only_acknowledged);
+    kap_unlock(&ts->lock);
+    return ret;
+}
+
 /* Collects struct kap_unreached_alerts by topic, name and reason. */
 struct unreached {
     struct kap_arena *arena;
@@ -288,6 +298,23 @@ static bool reaches_any_destination(const struct kap_topics *ts, const struct ka
     return false;
 }
 
+/* Returns whether a handler or contact still has the entry's destination, which has refused the row's level. A call
+ * that was merely not answered is no refusal. */
+static bool has_refused(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    const struct kap_str id = kap_sym_str(r->handler);
+    const bool is_refused = r->is_unanswered ? r->is_undeliverable
+                                             : r->result == KAP_RESULT_REFUSED && r->confirmed_level != o->level;
+    if (!is_refused)
+        return false;
+    struct kap_handler *contact = kap_is_contact(id) ? kap_topics_find_contact(ts, id) : NULL;
+    const struct kap_handler *h = contact ? contact : kap_topic_find_handler(o->topic, r->handler);
+    const bool ret = h && (h->has_option_templates || kap_handler_has_groups(h) ||
+                           h->destination.address == r->destination.address);
+    kap_handler_unref(contact);
+    return ret;
+}
+
 /* Counts an open row for each reason why it has not reached somebody. */
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_active_alert *o, int64_t wall_ns)
 {
@@ -296,16 +323,15 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
                         kap_sym_c(""));
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
-        const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_find_handler(o->topic, r->handler)
-                                                                      : NULL;
-        if (h && r->confirmed_level != o->level &&
-            (h->has_option_templates || kap_handler_has_groups(h) || h->destination.address == r->destination.address))
+        if (has_refused(ts, o, r))
             count_unreached(u, o, KAP_UNREACHED_REFUSED, r->handler)->has_reached_nobody |= !reaches_any_destination(ts,
                                                                                                                      o);
     }
     for (size_t i = 0; i < o->nescalations; i++) {
         const struct kap_escalation *e = &o->escalations[i];
-        if (e->reached_nobody)
+        if (e->reached_nobody && e->is_only_acknowledged)
+            count_unreached(u, o, KAP_UNREACHED_HANDOVER, e->schedule);
+        else if (e->reached_nobody)
             count_unreached(u, o,
                             kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns) ? KAP_UNREACHED_PEOPLE
                                                                                             : KAP_UNREACHED_NO_SCHEDULE,
@@ -339,6 +365,8 @@ void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_b
         kap_buf_adds(out, "no handler has matched the latest event of ");
     else if (u->why == KAP_UNREACHED_FILTERED)
         kap_buf_adds(out, "the match of every handler is false for ");
+    else if (u->why == KAP_UNREACHED_HANDOVER)
+        kap_buf_adds(out, "nobody was reached to take over or help with ");
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
     else

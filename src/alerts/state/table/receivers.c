@@ -8,6 +8,11 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
+/* By how much the clock of the member that makes a call may be ahead of that of the leader. */
+#define CLOCK_SLACK_NS (2 * KAP_S)
+/* This long after a link was made, the result of its message is recorded for all its alerts or for none. */
+#define RECORDING_NS (4 * KAP_S)
+
 /* Returns whether the entry's destination was sent the present episode. A refused notification counts, because a call
  * that was not answered may be repeated after a failover. */
 static bool was_sent(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
@@ -34,14 +39,26 @@ struct kap_str kap_receiver_make_name(struct kap_str topic, struct kap_str handl
     return kap_str(kap_arena_printf(arena, "%.*s:%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler)));
 }
 
+/* Returns the key of a contact (kap_contact_make_key()), or 0 if `id` names none. */
+static uint64_t find_contact_key(const struct kap_topics *ts, struct kap_str id)
+{
+    const struct kap_schedules *all = &ts->schedules;
+    struct kap_handler *h = all->contact && kap_is_contact(id) ? all->contact(all->ctx, id) : NULL;
+    const uint64_t key = h ? kap_contact_make_key(id, h->destination) : 0;
+    kap_handler_unref(h);
+    return key;
+}
+
 bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str receiver)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const uint64_t key = find_contact_key(ts, receiver);
     const struct kap_active_alert *row;
     for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));)
         for (size_t i = 0; i < row->nflog_count; i++) {
             const struct kap_str topic = kap_sym_str(row->topic->name), handler = kap_sym_str(row->nflog[i].handler);
-            if (was_sent(row, &row->nflog[i]) && kap_str_eq(kap_receiver_make_name(topic, handler, arena), receiver))
+            if (was_sent(row, &row->nflog[i]) && (kap_str_eq(kap_receiver_make_name(topic, handler, arena), receiver) ||
+                                                  kap_nflog_is_of_contact(&row->nflog[i], key)))
                 return true;
         }
     return false;
@@ -95,6 +112,8 @@ bool kap_topics_get_message_scope(struct kap_topics *ts, struct kap_str handler,
                                                        kap_event_is_group(events[0]) ? events[0]->id : handler),
                                        .first_ms = INT64_MAX };
     kap_lock(&ts->lock);
+    if (kap_is_contact(handler))
+        ret->key = find_contact_key(ts, handler);
     for (size_t i = 0; i < n; i++)
         kap_event_spread_result(events[i], handler, KAP_RESULT_QUEUED, 0, widen_scope,
                                 &(struct scope_builder){ ts, ret });
@@ -113,7 +132,8 @@ static const struct kap_nflog_entry *find_entry_in_scope(const struct kap_active
         char group[KAP_GROUP_ID_BYTES];
         const struct kap_str place = kap_nflog_is_grouped(o, r) ? kap_group_write_id(r->destination.address, group)
                                                                 : kap_sym_str(r->handler);
-        if (was_sent(o, r) && make_key(kap_sym_str(o->topic->name), place) == scope->key)
+        if (was_sent(o, r) &&
+            (make_key(kap_sym_str(o->topic->name), place) == scope->key || kap_nflog_is_of_contact(r, scope->key)))
             return r;
     }
     return NULL;
@@ -138,41 +158,58 @@ struct kap_message_rows kap_topics_find_message_rows(struct kap_topics *ts, cons
     return ret;
 }
 
-/* --- Phone calls --- */
+/* --- What a contact has really been sent --- */
 
-/* What the alerts of one event need. A group event has several. */
-struct call_check {
-    struct kap_topics *ts;
-    /* Whether an alert is open and unacknowledged, whether such an alert has a higher level than its previous call, and
-     * whether the event reports a recovery. */
-    bool has_open, has_news, has_recovery;
-};
-
-static void check_called_alert(void *ctx, const struct kap_notification_result *alert)
+bool kap_nflog_was_in_message(const struct kap_nflog_entry *r, int64_t made_ns)
 {
-    struct call_check *c = ctx;
-    const struct kap_active_alert *o = kap_row_find(c->ts, alert->row.topic, alert->row.id);
-    const struct kap_nflog_entry *r = o ? kap_nflog_find_latest(o, alert->handler) : NULL;
-    c->has_recovery |= alert->level == KAP_LEVEL_OK;
-    if (alert->level == KAP_LEVEL_OK || (o && o->level == KAP_LEVEL_OK))
-        return;
-    const bool is_replaced = r && r->level > alert->level && kap_nflog_is_pending(r);
-    if (is_replaced || (r && kap_nflog_is_acknowledged(c->ts, o, r, kap_clock_wall(c->ts->opts.clock))))
-        return;
-    c->has_open = true;
-    c->has_news |= !r || r->confirmed_level < alert->level;
+    if (kap_nflog_is_pending(r))
+        return r->queued_ns < made_ns;
+    return r->result == KAP_RESULT_SENT && r->queued_ns < made_ns + KAP_S &&
+           kap_nflog_get_result_time(r) >= made_ns - CLOCK_SLACK_NS;
 }
 
-bool kap_topics_is_call_due(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+/* Flags for the facts that the notification logs have about an alert and one message to a contact. */
+enum evidence { WAS_QUEUED_BEFORE = 1, WAS_IN_MESSAGE = 2, WAS_IN_ANY_MESSAGE = 4, HAS_ENDED = 8 };
+
+static unsigned find_evidence(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact, int64_t made_ns)
 {
-    struct call_check c = { .ts = ts };
-    if (!ts || handler.n == 0)
-        return true;
+    const uint64_t key = find_contact_key(ts, contact);
+    const struct kap_active_alert *other, *o = kap_row_find(ts, row.topic, row.id);
+    unsigned ret = o && o->level == KAP_LEVEL_OK ? HAS_ENDED : 0;
+    for (size_t at = 0; o && (other = kap_row_next_of_alert(ts, o, &at));)
+        for (size_t i = 0; i < other->nflog_count; i++) {
+            const struct kap_nflog_entry *r = &other->nflog[i];
+            if (!kap_str_eq(kap_sym_str(r->handler), contact) && !kap_nflog_is_of_contact(r, key))
+                continue;
+            if (kap_nflog_was_in_message(r, made_ns) && r->level >= other->level)
+                ret |= kap_nflog_is_pending(r) ? WAS_QUEUED_BEFORE : WAS_IN_MESSAGE;
+            if (r->confirmed_level != KAP_LEVEL_OK || r->is_unanswered)
+                ret |= WAS_IN_ANY_MESSAGE;
+        }
+    return ret;
+}
+
+/* While the result of the message is missing, as after a failure of the leader, the message is assumed to have carried
+ * all that was queued before it. */
+void kap_topics_remove_unsent_rows(struct kap_topics *ts, struct kap_message_rows *rows, int64_t made_ns,
+                                   bool in_that_message)
+{
+    if (!kap_is_contact(rows->handler))
+        return;
+    KAP_AUTO_FREE unsigned *evidence = KAP_ARRAY(unsigned, rows->n + 1);
+    bool has_result = false;
     kap_lock(&ts->lock);
-    kap_event_spread_result(ev, handler, KAP_RESULT_QUEUED, 0, check_called_alert, &c);
+    for (size_t i = 0; i < rows->n; i++) {
+        evidence[i] = find_evidence(ts, rows->v[i], rows->handler, made_ns);
+        has_result |= (evidence[i] & WAS_IN_MESSAGE) != 0;
+    }
     kap_unlock(&ts->lock);
-    /* Escalations and `repeat` call again on purpose. A rule that raises an event for each point does not. */
-    const bool may_repeat = kap_event_is_group(ev) ? !c.has_recovery && ev->level >= ev->previous
-                                                   : kap_is_contact(handler) || ev->level > ev->previous;
-    return c.has_news || (c.has_open && may_repeat);
+    has_result &= kap_clock_wall(ts->opts.clock) - made_ns > RECORDING_NS;
+    const unsigned enough = HAS_ENDED | WAS_IN_MESSAGE | (has_result ? 0 : WAS_QUEUED_BEFORE) |
+                            (in_that_message ? 0 : WAS_IN_ANY_MESSAGE);
+    size_t n = 0;
+    for (size_t i = 0; i < rows->n; i++)
+        if (evidence[i] & enough)
+            rows->v[n++] = rows->v[i];
+    rows->n = n;
 }

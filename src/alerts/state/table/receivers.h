@@ -15,7 +15,8 @@ bool kap_topics_was_sent_to(struct kap_topics *ts, struct kap_row_name row, stru
 /* Identifies the alerts of one message in a fixed size, so that nothing has to be stored for its link. They are the
  * alerts that were sent to the same place, and changed within the same period. */
 struct kap_message_scope {
-    /* A hash of the topic and the handler or, for a handler with `group`, of the group's ID. */
+    /* A hash of the topic and the handler or, for a handler with `group`, of the group's ID. For a contact it is
+     * the result of kap_contact_make_key(), because its messages have the alerts of all topics. */
     uint64_t key;
     /* The earliest and the latest time at which one of the alerts reached its level, in milliseconds since 1970. */
     int64_t first_ms, last_ms;
@@ -37,9 +38,11 @@ struct kap_message_rows {
 struct kap_message_rows kap_topics_find_message_rows(struct kap_topics *ts, const struct kap_message_scope *scope,
                                                      struct kap_arena *arena);
 
-/* Returns whether the event, which has waited for the handler's next phone call, still needs one. It does not if its
- * alert has ended or was acknowledged meanwhile, or if another call has the same news. Returns true if `ts` is NULL or
- * does not have the alert, as for a test message. */
-bool kap_topics_is_call_due(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
+/* Removes the open alerts that have not left the queue of the contact `rows->handler`, so that its link does not
+ * acknowledge them. Does nothing for other handlers. The link was made in the second after `made_ns`. With
+ * `in_that_message`, the contact's other messages do not count: a person on the phone knows nothing of a call that went
+ * to the voicemail. */
+void kap_topics_remove_unsent_rows(struct kap_topics *ts, struct kap_message_rows *rows, int64_t made_ns,
+                                   bool in_that_message);
 
 #endif

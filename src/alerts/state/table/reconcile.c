@@ -238,6 +238,11 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_reconcile_done(v);
 }
 
+static bool is_escalating(const struct kap_active_alert *o)
+{
+    return o->nescalations && o->level != KAP_LEVEL_OK;
+}
+
 /* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, and its
  * storm. The lock is released for that, so `v->alert` is looked up again, and is NULL if the row was deleted
  * meanwhile. */
@@ -249,7 +254,7 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     const bool needs_inlines = d->load_inlines &&
                                kap_topic_lacks_inlines(v->alert->topic, kap_rule_read(v->alert->rule).run);
     const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
-    const bool needs_storm = d->find_storm && (v->alert->nescalations || v->alert->storm_key);
+    const bool needs_storm = d->find_storm && (is_escalating(v->alert) || v->alert->storm_key);
     if (!needs_inlines && !needs_incident && !needs_storm)
         return;
     struct kap_listed_alert alert;
@@ -323,7 +328,7 @@ static bool depends_on_muting(const struct kap_active_alert *o)
         if ((h->rules.repeat_ns && !kap_handler_has_groups(h)) || kap_handler_takes_acknowledgements(h) ||
             h->rules.announces_acknowledgements)
             return true;
-    return o->nescalations || o->state->sent_level != o->state->level;
+    return is_escalating(o) || o->state->sent_level != o->state->level;
 }
 
 /* Scans all rows, and sets the timers of those that the causes or a changed topic affect. After a change of the

@@ -10,6 +10,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/contacts.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "base/memory/prefetch.h"
@@ -448,6 +449,10 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
     if (!is_latest)
         return false;
     r->result = n->result;
+    if (kap_is_contact(n->handler) && n->result != KAP_RESULT_RETRYING)
+        kap_nflog_set_result_time(r, n->wall_ns);
+    if (n->result == KAP_RESULT_REFUSED)
+        r->is_unanswered = false;
     r->is_uncertain |= n->result == KAP_RESULT_NONE && r->is_from_reconcile;
     if (n->result == KAP_RESULT_REFUSED) {
         r->level = r->confirmed_level;
@@ -455,7 +460,7 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
         /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
         r->is_uncertain |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
     }
-    return r->is_uncertain || n->result == KAP_RESULT_REFUSED;
+    return r->is_uncertain || n->result == KAP_RESULT_REFUSED || n->result == KAP_RESULT_NONE;
 }
 
 /* Updates the result that the list of alerts shows, and returns whether it changed. The first success at a level is
@@ -463,6 +468,9 @@ static bool apply_result(struct kap_nflog_entry *r, const struct kap_notificatio
 static bool update_listed_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
                                  const struct kap_notification_result *n)
 {
+    /* The receipt of a failed call may overtake the result that the service has accepted the call. */
+    if (r->is_unanswered && r->result == KAP_RESULT_REFUSED)
+        return false;
     if (n->level != o->level || n->result == KAP_RESULT_NONE || r->listed_result == KAP_RESULT_SENT ||
         r->listed_result == n->result)
         return false;
@@ -481,12 +489,14 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     struct kap_nflog_entry *r = o ? find_entry_for_result(o, n) : NULL;
     const bool is_list_changed = r && update_listed_result(o, r, n);
     if (t && kap_is_contact(n->handler))
-        kap_escalation_note_attempt(ts, t, n);
+        kap_contacts_note_attempt(ts, t, n);
     /* Followers learn of a failed attempt only if the listed result changes and the row is logged. Otherwise the
      * attempt must not change the row. */
     if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
         const bool needs_reconcile = apply_result(r, n);
-        if (needs_reconcile || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
+        /* A recovery, or the next step of an escalation, may have waited for this result. */
+        if (needs_reconcile ||
+            (r->is_open && r->destination.options && (o->level == KAP_LEVEL_OK || kap_is_contact(n->handler))))
             kap_row_set_timer(ts, o, 0);
         kap_row_note_change(ts, o);
     }

@@ -181,9 +181,11 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 /* Reports that an endpoint accepted a notification that this member began to send while it was still the leader. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
-/* Reports that a notification has not reached its person although the contact's service accepted it, as when nobody
- * answers a call. It does nothing if the contact was notified again after `sent_ns`. */
-void kap_command_unanswered(struct kap_row_name row, struct kap_str contact, int64_t sent_ns, struct kap_buf *out);
+/* Reports that a notification has not reached its person although the handler's service accepted it, as when nobody
+ * answers a call. `is_undeliverable` means that the phone network has failed or blocked it. The command does nothing if
+ * the handler was notified again after `sent_ns`. */
+void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, bool is_undeliverable,
+                            struct kap_buf *out);
 /* Deletes a topic with all its rows. */
 void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out);
 /* Deletes the anonymous topics of a deleted task, which are those of the handlers in its script, unless a recovery is
@@ -276,11 +278,14 @@ struct kap_next_step {
  * registry. */
 void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_escalation *e,
                                void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx);
+/* Returns whether the escalation has a further step that a user can ask for. */
+bool kap_topics_can_escalate(struct kap_topics *ts, const struct kap_listed_escalation *e);
 
 /* The reasons why an open alert has reached nobody. */
 enum kap_unreached_reason {
     KAP_UNREACHED_REFUSED,     /* The endpoint has refused it. */
     KAP_UNREACHED_PEOPLE,      /* No person of the schedule was reached. */
+    KAP_UNREACHED_HANDOVER,    /* The handover of the alert or a request for help has reached nobody. */
     KAP_UNREACHED_NO_SCHEDULE, /* The schedule does not exist. */
     KAP_UNREACHED_UNMATCHED,   /* A `match` cannot be evaluated for it, or a handler that matches has missed it. */
     KAP_UNREACHED_FILTERED,    /* Every `match` is false for it, which is the user's choice. */

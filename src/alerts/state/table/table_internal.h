@@ -241,18 +241,23 @@ bool kap_nflog_is_acknowledged(struct kap_topics *ts, const struct kap_active_al
 /* --- receivers.c: who was sent an alert --- */
 /* Returns the entry with the handler's latest notification, whatever its destination, or NULL. */
 struct kap_nflog_entry *kap_nflog_find_latest(const struct kap_active_alert *o, struct kap_str handler);
-/* Returns whether the receiver (receivers.h) was sent the row's alert, in any of the alert's topics. */
+/* Returns whether a contact's latest notification was part of a call or SMS that was made in the second after
+ * `made_ns`. One that is pending counts if it was queued before. */
+bool kap_nflog_was_in_message(const struct kap_nflog_entry *r, int64_t made_ns);
+/* Returns whether the receiver (receivers.h) was sent the row's alert or has it queued, in any of the alert's topics.
+ */
 bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str receiver);
 
 /* --- escalation.c: what is due to people on call --- */
+#define KAP_INCIDENT_WAIT_NS KAP_S /* Time after which the incident of a new alert is known. */
 /* Advances the row's escalations, and notifies the contacts whose turn has come. */
 void kap_escalation_reconcile(struct kap_reconcile *v);
 /* Creates the escalations of a row from the contacts that release 0.2.0 had notified. */
 void kap_escalation_convert(struct kap_reconcile *v);
 /* Returns whether reconciling the row needs the earlier alerts of its incident from the driver. */
 bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns);
-/* Takes the next step at once, at a user's request. Returns false if the escalation is paused or has no further
- * step. */
+/* Takes the next step at once, at a user's request. Returns false if there is none, or if anything but an
+ * acknowledgement pauses the escalation. */
 bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
                             int64_t wall_ns);
 /* Returns the steps of the schedule with the people on call at `wall_ns`, or NULL if there is no such schedule. The
@@ -260,9 +265,6 @@ bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, s
 const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns);
 /* Empties the cache of steps. */
 void kap_escalation_forget_steps(struct kap_topics *ts);
-/* Records the result of an attempt to notify a contact, so that escalations can pass over a contact that keeps
- * failing. */
-void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r);
 
 /* --- storms.c: one page for all alerts of a task at one location --- */
 /* Returns whether the handler is a contact that gets only one page for a storm. */

@@ -80,7 +80,7 @@ struct kap_topic {
     /* Inline handlers, in the order of the script. */
     struct kap_handler **inlines;
     size_t ninlines;
-    /* The contacts whose deliveries are failing, by contact ID (escalation.c). It is NULL until the first failure. */
+    /* The contacts whose deliveries are failing, by contact ID (contacts.c). It is NULL until the first failure. */
     struct kap_map *failures;
     /* Value of kap_alert_table.scan_count for the scan that has to reconcile this topic's rows, because the topic
      * changed. */

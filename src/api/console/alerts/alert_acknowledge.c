@@ -151,24 +151,17 @@ static bool send_end_command(const struct targets *t, const struct kap_listed_al
     return true;
 }
 
-/* Counts an upcoming escalation step, unless it is the first step of the round. */
-static void count_step(void *ctx, const struct kap_next_step *s)
-{
-    *(size_t *)ctx += s->step > 0;
-}
-
 /* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
 static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
     bool has_steps = false;
     for (size_t i = 0; i < a->nescalations; i++) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        size_t n = 0;
-        kap_topics_each_next_step(t->api->topics, &a->escalations[i], count_step, &n);
+        if (!kap_topics_can_escalate(t->api->topics, &a->escalations[i]))
+            continue;
         kap_command_escalate(a->id, &a->escalations[i], &command);
-        if (n)
-            kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
-        has_steps |= n > 0;
+        kap_alerts_send_command(t->api->alerts, kap_buf_str(&command));
+        has_steps = true;
     }
     return has_steps;
 }

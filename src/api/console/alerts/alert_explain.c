@@ -7,6 +7,7 @@
 #include "api/v1/forwarding/proxy.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
+#include "base/containers/map.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -28,10 +29,19 @@ struct response {
     struct kap_json j;
 };
 
+struct silence_list {
+    struct kap_buf *text;
+    /* The IDs of the silences in the text. One silence may match several topics of an alert. */
+    struct kap_map *seen;
+};
+
 /* Appends the kind, ID, author and comment of a silence to a comma-separated text. */
 static void add_silence(void *ctx, const struct kap_silence *s)
 {
-    struct kap_buf *text = ctx;
+    const struct silence_list *list = ctx;
+    struct kap_buf *text = list->text;
+    if (kap_map_put(list->seen, s->id, text))
+        return;
     kap_buf_addf(text, "%s%s %.*s", text->n ? ", " : "", s->is_acknowledgement ? "acknowledgement" : "silence",
                  KAP_STR_ARG(s->id));
     if (s->author.n)
@@ -43,11 +53,13 @@ static void add_silence(void *ctx, const struct kap_silence *s)
 void kap_alert_explain_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
                                 struct kap_buf *ret)
 {
+    struct silence_list list = { ret, kap_map_new() };
     for (size_t i = 0; api->silences && i < a->ntopics; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
         kap_silences_each_matching(kap_stored_silences_registry(api->silences), &ev,
-                                   a->timestamps.began_ns ? &a->timestamps : NULL, wall_ns, add_silence, ret);
+                                   a->timestamps.began_ns ? &a->timestamps : NULL, wall_ns, add_silence, &list);
     }
+    kap_map_free(list.seen);
 }
 
 /* Returns the result of the notification to this handler of the current topic, or NULL if there was none. */

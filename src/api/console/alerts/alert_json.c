@@ -180,6 +180,7 @@ static void write_escalations(const struct alert_selection *s, const struct kap_
         kap_json_member_u64(j, "round", e->round);
         kap_json_member_u64(j, "step", e->step + 1);
         kap_json_member_bool(j, "paused", e->is_paused);
+        kap_json_member_bool(j, "can-escalate", kap_topics_can_escalate(s->api->topics, e));
         kap_json_member_array(j, "next");
         kap_topics_each_next_step(s->api->topics, e, write_next_step, j);
         kap_json_array_end(j);

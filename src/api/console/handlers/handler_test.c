@@ -4,6 +4,7 @@
 #include "api/console/handlers/handler_test.h"
 
 #include "alerts/notify/content/group_texts.h"
+#include "alerts/notify/destination.h"
 #include "alerts/notify/dispatcher/http_send.h"
 #include "alerts/state/topics/topics.h"
 #include "api/v1/resource.h"
@@ -13,7 +14,7 @@
 #include "api/console/routes.h"
 
 /* Returns a new critical event with the topic and ID "test", which belong to no alert. */
-static struct kap_event *make_test_event(const struct kap_api *api, const struct kap_handler *h)
+static struct kap_event *make_test_event(const struct kap_handler *h, int64_t time_ns)
 {
     struct kap_event *ev = kap_event_new();
     ev->topic = KAP_STR("test");
@@ -23,7 +24,7 @@ static struct kap_event *make_test_event(const struct kap_api *api, const struct
         kap_arena_printf(ev->arena, "Test message of Kapacitor to the handler %.*s", KAP_STR_ARG(h->id)));
     ev->details = ev->message;
     ev->level = KAP_LEVEL_CRITICAL;
-    ev->time_ns = kap_clock_wall(api->clock);
+    ev->time_ns = time_ns;
     return ev;
 }
 
@@ -46,6 +47,8 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
     struct kap_handler_env env;
     kap_topics_get_env(api->topics, h->type, &env);
     env.links.is_summary = true; /* Leaves out the links to the alert, since there is none. */
+    if (kap_is_contact(h->id) && kap_handler_uses_phone(h)) /* This asks for the receipt and the key. */
+        env.links.handler = h->id;
     struct kap_event *sent = kap_handler_apply_texts(h, kap_event_ref(ev), &ev, 1, &env);
     const enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, sent, err);
     kap_event_unref(sent);
@@ -54,7 +57,13 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
 
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
 {
-    struct kap_event *ev = make_test_event(api, h);
+    return kap_handler_send_test_at(api, h, kap_clock_wall(api->clock), err);
+}
+
+enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
+                                          struct kap_error *err)
+{
+    struct kap_event *ev = make_test_event(h, time_ns);
     enum kap_verdict verdict = send_event(api, h, ev, err);
     if (verdict == KAP_SENT && h->type->deliver == KAP_DELIVER_INCIDENT) {
         ev->previous = ev->level;

@@ -11,5 +11,8 @@
 /* Makes one attempt to send a critical test event. If the handler's service opens an incident for it, also sends the
  * recovery that closes the incident. Returns KAP_SENT on success; otherwise `err` has the reason. */
 enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err);
+/* Does the same with this time in the event, by which the receipts of a call or an SMS can be found. */
+enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
+                                          struct kap_error *err);
 
 #endif

@@ -36,6 +36,8 @@ struct notification_list {
 static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct notification_list *r = ctx;
+    if (d->attempts == 0 && d->sent) /* A receipt counts only if it reports a failure. */
+        return true;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
                                           .topic = kap_sym(d->topic),
@@ -138,6 +140,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     struct kap_json_tree tree;
     struct kap_json j;
     void *e;
+    q.with_receipts = true;
     kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, &r, NULL, copy_delivery);
     kap_incidents_lock(api->incidents); /* Lock only after the history has been read, which may take long. */

@@ -56,7 +56,7 @@ static void check_link_silence(void *ctx, const struct kap_silence *s)
 /* Loads the current state of the link's alerts. Returns false if the link is not valid. */
 static bool load_alerts(struct link_request *v)
 {
-    if (!linked_alerts_load(v->api, kap_request_tail(v->rq), kap_request_arena(v->rq), &v->page.alerts))
+    if (!linked_alerts_load(v->api, kap_request_tail(v->rq), false, kap_request_arena(v->rq), &v->page.alerts))
         return false;
     v->page.is_silenced_by_link = false;
     kap_silences_each(kap_stored_silences_registry(v->api->silences), check_link_silence, v);

@@ -29,6 +29,18 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
                                               .ack_by = kap_arena_str(s->arena, it.ack_by) };
 }
 
+/* Adds the alerts of the rows, except `known` and those that still wait in the queue of the receiver. */
+static void add_sent_rows(struct linked_alerts *all, const struct alert_selection *s, struct kap_message_rows rows,
+                          struct kap_row_name known)
+{
+    kap_topics_remove_unsent_rows(s->api->topics, &rows, all->made_ns, all->is_callback);
+    for (size_t i = 0; i < rows.n; i++) {
+        const struct kap_listed_alert *a = kap_listing_find(s->listing, rows.v[i].topic, rows.v[i].id);
+        if (a && !(kap_str_eq(rows.v[i].topic, known.topic) && kap_str_eq(rows.v[i].id, known.id)))
+            add_alert(all, s, a, rows.v[i].topic);
+    }
+}
+
 /* --- Links that name an alert --- */
 
 /* A search for the alert that a token names. */
@@ -105,12 +117,15 @@ static void add_incident(struct linked_alerts *all, struct alert_selection *s, c
     all->incident_receiver = kap_receiver_make_name(kap_sym_str(named->topic), all->receiver, s->arena);
     alert_each_of_incident(s, named->alert, collect_alert, &open);
     alert_unlock_incidents(s); /* The lock of the topics comes first in the lock order. */
+    struct kap_message_rows rows = { KAP_ARENA_ARRAY(s->arena, struct kap_row_name, open.n + 1), 0, all->receiver };
+    rows.v[rows.n++] = all->v[0].row;
     for (size_t i = 0; i < open.n; i++) {
         const struct kap_row_name row = { kap_sym_str(open.v[i]->topics[0]), open.v[i]->id };
         if (open.v[i] != named->alert && kap_topics_was_sent_to(s->api->topics, row, all->incident_receiver))
-            add_alert(all, s, open.v[i], row.topic);
+            rows.v[rows.n++] = row;
     }
     kap_free((void *)open.v);
+    add_sent_rows(all, s, rows, all->v[0].row);
 }
 
 static void load_named_alert(struct linked_alerts *all, struct alert_selection *s)
@@ -141,11 +156,7 @@ static void load_message(struct linked_alerts *all, const struct alert_selection
     const struct kap_message_rows rows = kap_topics_find_message_rows(s->api->topics, &scope, s->arena);
     all->receiver = rows.handler;
     all->state = kap_action_link_get_uses(s->api->users, &all->link);
-    for (size_t i = 0; i < rows.n; i++) {
-        const struct kap_listed_alert *a = kap_listing_find(s->listing, rows.v[i].topic, rows.v[i].id);
-        if (a)
-            add_alert(all, s, a, rows.v[i].topic);
-    }
+    add_sent_rows(all, s, rows, (struct kap_row_name){ KAP_STR(""), KAP_STR("") });
 }
 
 /* --- All links --- */
@@ -176,17 +187,18 @@ static void summarize(struct linked_alerts *all)
     all->person = kap_strn(all->receiver.p, slash ? (size_t)(slash - all->receiver.p) : 0);
 }
 
-bool linked_alerts_load(const struct kap_api *api, struct kap_str token, struct kap_arena *arena,
+bool linked_alerts_load(const struct kap_api *api, struct kap_str token, bool is_callback, struct kap_arena *arena,
                         struct linked_alerts *ret)
 {
     const struct kap_config_alert *alert = kap_config_section(api->config, "alert");
     const struct kap_config_http *http = kap_config_section(api->config, "http");
-    struct linked_alerts all = { .now_ns = kap_clock_wall(api->clock) };
+    struct linked_alerts all = { .now_ns = kap_clock_wall(api->clock), .is_callback = is_callback };
     struct alert_selection s;
     if (!alert->answer_links || http->console_url.n == 0 ||
         !kap_action_link_check(api->users, token, all.now_ns / KAP_S, &all.link) ||
         alert_select(api, NULL, arena, &s, NULL) != KAP_OK)
         return false;
+    all.made_ns = (all.link.expires_s - KAP_ACTION_LINK_VALID_S) * KAP_S;
     if (all.link.scope == KAP_LINK_MESSAGE)
         load_message(&all, &s);
     else

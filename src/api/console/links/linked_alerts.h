@@ -38,12 +38,16 @@ struct linked_alerts {
     /* Changes when the alerts are acknowledged, or silenced by a link, so that an outdated request can be
      * recognized. */
     struct kap_action_link_state state;
-    int64_t now_ns;
+    /* The present time, and the time at which the link was made, rounded down to a second. */
+    int64_t now_ns, made_ns;
+    /* See linked_alerts_load(). */
+    bool is_callback;
 };
 
 /* Verifies the token and loads its alerts. Returns false, and leaves `ret` unchanged, if action links are turned off,
- * the token is invalid or has expired, or its alerts ended more than an hour ago. */
-bool linked_alerts_load(const struct kap_api *api, struct kap_str token, struct kap_arena *arena,
+ * the token is invalid or has expired, or its alerts ended more than an hour ago. `is_callback` limits a
+ * contact's token to the alerts of its own call or SMS, since no page shows the person any others. */
+bool linked_alerts_load(const struct kap_api *api, struct kap_str token, bool is_callback, struct kap_arena *arena,
                         struct linked_alerts *ret);
 /* Returns the open alerts up to `max_level`. Acknowledged ones are included only `with_acknowledged`. */
 struct kap_alert_choice linked_alerts_choose(const struct linked_alerts *all, enum kap_level max_level,

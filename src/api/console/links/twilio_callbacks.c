@@ -3,7 +3,8 @@
  * "on=status", it reports what became of a call or an SMS.
  *
  * The token is that of an action link, so any member can find the alerts and the person (linked_alerts.h). A request
- * also needs Twilio's signature. The route runs in the `http call` pool. */
+ * also needs Twilio's signature. The test of a contact has no token, and its callbacks are only recorded in the
+ * history, where the client looks for them. The route runs in the `http call` pool. */
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/phone/twilio.h"
 #include "alerts/handlers/phone/twilio_signature.h"
@@ -98,15 +99,17 @@ static void handle_key(const struct callback *c)
 static const struct outcome {
     const char *field, *status, *text;
     bool has_reached;
+    /* The phone network has failed, which an operator has to know. */
+    bool is_undeliverable;
 } outcomes[] = {
     { "CallStatus", "completed", "the call was answered", true },
     { "CallStatus", "no-answer", "nobody answered the call", false },
     { "CallStatus", "busy", "the line was busy", false },
-    { "CallStatus", "failed", "the call could not be connected", false },
+    { "CallStatus", "failed", "the call could not be connected", false, true },
     { "CallStatus", "canceled", "the call was cancelled", false },
     { "MessageStatus", "delivered", "the SMS was delivered", true },
-    { "MessageStatus", "undelivered", "the SMS was not delivered", false },
-    { "MessageStatus", "failed", "the SMS could not be sent", false },
+    { "MessageStatus", "undelivered", "the SMS was not delivered", false, true },
+    { "MessageStatus", "failed", "the SMS could not be sent", false, true },
 };
 
 static struct kap_str describe_outcome(const struct outcome *o, struct kap_request *rq)
@@ -119,13 +122,11 @@ static struct kap_str describe_outcome(const struct outcome *o, struct kap_reque
     return kap_str(o->text);
 }
 
-/* Records the outcome for each alert in the history, and tells the leader if a contact has not reached its person. */
+/* Records the outcome for each alert in the history, and reports to the leader if the person was not reached. */
 static void record_outcome(const struct callback *c, const struct outcome *o)
 {
     const struct linked_alerts *all = &c->alerts;
     const struct kap_str text = describe_outcome(o, c->rq);
-    /* The token has the time of the request to Twilio, rounded down to a second. */
-    const int64_t sent_ns = (all->link.expires_s - KAP_ACTION_LINK_VALID_S + 1) * KAP_S;
     for (size_t i = 0; i < all->n; i++) {
         const struct linked_alert *a = &all->v[i];
         const struct kap_recorded_delivery receipt = {
@@ -143,27 +144,80 @@ static void record_outcome(const struct callback *c, const struct outcome *o)
                       .error = o->has_reached ? KAP_STR("") : text },
         };
         kap_history_add_receipt(c->api->history, &receipt);
-        if (o->has_reached || all->person.n == 0)
+        if (o->has_reached || all->receiver.n == 0)
             continue;
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        kap_command_unanswered(a->row, all->receiver, sent_ns, &command);
+        kap_command_unanswered(a->row, all->receiver, all->made_ns + KAP_S, o->is_undeliverable, &command);
         kap_alerts_send_command(c->api->alerts, kap_buf_str(&command));
     }
     kap_alerts_wake_history(c->api->alerts);
 }
 
-static void handle_status(const struct callback *c)
+/* Returns the final state that the request reports, or NULL. */
+static const struct outcome *find_outcome(struct kap_request *rq)
 {
     for (size_t i = 0; i < KAP_COUNT(outcomes); i++)
-        if (kap_str_is(kap_request_form(c->rq, outcomes[i].field), outcomes[i].status))
-            record_outcome(c, &outcomes[i]);
+        if (kap_str_is(kap_request_form(rq, outcomes[i].field), outcomes[i].status))
+            return &outcomes[i];
+    return NULL;
+}
+
+static void handle_status(const struct callback *c)
+{
+    const struct outcome *o = find_outcome(c->rq);
+    if (o)
+        record_outcome(c, o);
+    kap_reply(c->rq, 204);
+}
+
+/* --- The test of a contact --- */
+
+static void record_test_receipt(const struct callback *c, bool has_reached, struct kap_str text)
+{
+    const int64_t now_ns = kap_clock_wall(c->api->clock);
+    const struct kap_recorded_delivery receipt = {
+        .topic = KAP_STR("test"),
+        .event = kap_request_query(c->rq, "event"),
+        .handler = kap_request_query(c->rq, "contact"),
+        .kind = kap_str(kap_handler_twilio.kind),
+        .message = KAP_STR("Test message"),
+        .level = KAP_LEVEL_CRITICAL,
+        .time_ns = now_ns,
+        .since_ns = now_ns,
+        .sent = has_reached,
+        .last = { .at_ns = now_ns,
+                  .answer = has_reached ? text : KAP_STR(""),
+                  .error = has_reached ? KAP_STR("") : text },
+    };
+    kap_history_add_receipt(c->api->history, &receipt);
+    kap_alerts_wake_history(c->api->alerts);
+}
+
+static void handle_test_key(const struct callback *c)
+{
+    if (kap_str_is(kap_request_form(c->rq, "Digits"), "1")) {
+        record_test_receipt(c, true, KAP_STR("1 was pressed"));
+        kap_twiml_write(kap_request_out(c->rq), KAP_STR("The test has succeeded."), 1, KAP_STR(""));
+    } else {
+        kap_twiml_write_test(kap_request_out(c->rq), KAP_STR("Please try again."), c->url);
+    }
+    kap_reply_body(c->rq, 200, "text/xml; charset=utf-8");
+}
+
+static void handle_test_status(const struct callback *c)
+{
+    const struct outcome *o = find_outcome(c->rq);
+    if (o)
+        record_test_receipt(c, o->has_reached, describe_outcome(o, c->rq));
     kap_reply(c->rq, 204);
 }
 
 static void handle_callback(void *ctx, struct kap_request *rq)
 {
     struct callback c = { .api = ctx, .rq = rq };
-    if (!kap_action_link_read(kap_request_tail(rq), &c.alerts.link)) {
+    const bool is_test = kap_str_is(kap_request_tail(rq), KAP_TWILIO_TEST);
+    const bool is_key = kap_str_is(kap_request_query(rq, "on"), "key");
+    if (!is_test && !kap_action_link_read(kap_request_tail(rq), &c.alerts.link)) {
         kap_reply_error(rq, 404, "the path does not end with a token");
         return;
     }
@@ -173,9 +227,13 @@ static void handle_callback(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 403, "X-Twilio-Signature is missing or wrong");
         return;
     }
+    if (is_test) {
+        (is_key ? handle_test_key : handle_test_status)(&c);
+        return;
+    }
     (void)kap_level_parse(kap_request_query(rq, "level"), &c.level);
-    (void)linked_alerts_load(c.api, kap_request_tail(rq), kap_request_arena(rq), &c.alerts);
-    if (kap_str_is(kap_request_query(rq, "on"), "key"))
+    (void)linked_alerts_load(c.api, kap_request_tail(rq), true, kap_request_arena(rq), &c.alerts);
+    if (is_key)
         handle_key(&c);
     else
         handle_status(&c);

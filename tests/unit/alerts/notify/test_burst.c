@@ -85,6 +85,20 @@ TEST(summary_lists_the_alerts)
         kap_event_unref(events[i]);
 }
 
+TEST(only_a_worse_alert_ends_the_pause)
+{
+    struct kap_burst burst = { 0 };
+    struct kap_event ev = { .task = KAP_STR("disk"), .level = KAP_LEVEL_WARNING };
+    size_t n;
+    (void)kap_burst_should_send_alone(&burst, &ev, false, KAP_S);
+    kap_burst_note_sent(&burst, 5, KAP_S, 2 * KAP_S);
+    assert_false(kap_burst_should_send_alone(&burst, &ev, false, 3 * KAP_S));
+    assert_int_equal(kap_burst_next(&burst, LIMIT, 1, 3 * KAP_S, 3 * KAP_S, &n), 12 * KAP_S);
+    ev.level = KAP_LEVEL_CRITICAL;
+    assert_false(kap_burst_should_send_alone(&burst, &ev, true, 5 * KAP_S));
+    assert_int_equal(kap_burst_next(&burst, LIMIT, 2, 3 * KAP_S, 5 * KAP_S, &n), 5 * KAP_S);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);

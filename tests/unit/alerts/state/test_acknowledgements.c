@@ -79,7 +79,7 @@ WORLD_TEST(the_page_of_a_hand_over_rings_until_it_is_answered)
     advance(w, KAP_MINUTE);
     change_leader(w);
     advance(w, KAP_MINUTE);
-    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL ann/chat:acknowledged");
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL ann/chat:acknowledged cyd/pager:CRITICAL");
     acknowledge_in(w, "t");
     SENT(w, "cyd/chat:acknowledged");
 }

@@ -1,12 +1,49 @@
 /* What people are owed: examples for each rule of alerts/state/escalation/escalation.c. The schedule is that of driver.h. */
 #include "driver.h"
 
+#include "alerts/state/table/receivers.h"
+
 #define ROUND \
     "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL dan/chat:CRITICAL dan/pager:CRITICAL"
 
 static struct kap_listed_escalation escalation(const struct world *w, const char *id)
 {
     return listed(leader(w), row_of("t", id)).escalation;
+}
+
+static void add_refusal(void *ctx, const struct kap_unreached_alerts *u)
+{
+    *(size_t *)ctx += u->why == KAP_UNREACHED_REFUSED;
+}
+
+static size_t count_refusals(const struct world *w)
+{
+    size_t n = 0;
+    kap_topics_each_unreached(leader(w), add_refusal, &n);
+    return n;
+}
+
+static void add_unless_refusal(void *ctx, const struct kap_unreached_alerts *u)
+{
+    if (u->why != KAP_UNREACHED_REFUSED)
+        kap_unreached_write_text(u, ctx);
+}
+
+/* Checks the problems other than refused contacts. */
+static void expect_problem(const struct world *w, const char *text)
+{
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    kap_topics_each_unreached(leader(w), add_unless_refusal, &all);
+    STR_EQ(kap_buf_str(&all), text);
+}
+
+static void ask_for_next_step(struct world *w)
+{
+    const struct kap_listed_escalation from = escalation(w, "x");
+    struct kap_buf command = { 0 };
+    assert_true(kap_topics_can_escalate(follower(w), &from));
+    kap_command_escalate(KAP_STR("x"), &from, &command);
+    execute(w, &command);
 }
 
 static void page(struct world *w, enum kap_level level)
@@ -88,7 +125,8 @@ WORLD_TEST(a_step_that_refuses_is_followed_at_once)
     w->refusing = "ann/";
     page(w, KAP_LEVEL_CRITICAL);
     SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL");
-    UNREACHED(w, "");
+    expect_problem(w, "");
+    assert_int_equal(count_refusals(w), 2);
 }
 
 WORLD_TEST(a_contact_has_failed_after_twenty_seconds)
@@ -107,9 +145,9 @@ WORLD_TEST(it_is_reported_if_nobody_was_reached)
     w->refusing = "";
     page(w, KAP_LEVEL_CRITICAL);
     SENT(w, ROUND);
-    UNREACHED(w, "nobody in the schedule ops was reached for the open alert x in topic t");
+    expect_problem(w, "nobody in the schedule ops was reached for the open alert x in topic t");
     define(w, "t", "oncall", "oncall", "nosuch", "");
-    UNREACHED(w, "the schedule nosuch does not exist, so nobody was notified of the open alert x in topic t");
+    expect_problem(w, "the schedule nosuch does not exist, so nobody was notified of the open alert x in topic t");
     raise_level(w, KAP_LEVEL_OK);
     UNREACHED(w, "");
 }
@@ -124,6 +162,110 @@ WORLD_TEST(a_command_takes_one_step)
         execute(w, &command);
     }
     SENT(w, "ann/chat:CRITICAL bob/chat:CRITICAL");
+}
+
+/* --- calls --- */
+
+static bool makes_calls(const void *options)
+{
+    return true;
+}
+
+/* Makes both contacts of Ann call her phone, which has the URL "phone". */
+static void give_ann_a_phone(struct world *w)
+{
+    static struct kap_handler_type phone;
+    phone = *endpoint_types[0];
+    phone.makes_calls = makes_calls;
+    for (size_t i = 0; i < CONTACTS; i++) {
+        set_contact(w, 0, i, "phone");
+        w->contacts[0][i]->type = &phone;
+        w->contacts[0][i]->destination = w->contacts[0][0]->destination;
+    }
+}
+
+static void miss_call(struct world *w, bool is_undeliverable)
+{
+    struct kap_buf command = { 0 };
+    kap_command_unanswered(row_of("t", "x"), KAP_STR("ann/chat"), w->now_ns, is_undeliverable, &command);
+    execute(w, &command);
+}
+
+WORLD_TEST(an_unanswered_call_is_made_three_more_times)
+{
+    give_ann_a_phone(w);
+    w->contacts[0][1]->disabled = true;
+    for (size_t person = 1; person < PEOPLE; person++)
+        w->contacts[person][0]->disabled = w->contacts[person][1]->disabled = true;
+    page(w, KAP_LEVEL_CRITICAL);
+    for (int minutes = 1; minutes <= 8; minutes *= 2) {
+        SENT(w, "phone:CRITICAL");
+        miss_call(w, false);
+        change_leader(w);
+        restart(w, w->leader);
+        advance(w, minutes * KAP_MINUTE - KAP_S);
+        SENT(w, "");
+        advance(w, 2 * KAP_S);
+        UNREACHED(w, "nobody in the schedule ops was reached for the open alert x in topic t");
+    }
+    jump(w, KAP_HOUR);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_failed_call_brings_the_next_person_forward_but_not_its_repetition)
+{
+    give_ann_a_phone(w);
+    w->contacts[1][1]->disabled = true;
+    page(w, KAP_LEVEL_CRITICAL);
+    miss_call(w, true);
+    SENT(w, "phone:CRITICAL bob/chat:CRITICAL");
+    assert_int_equal(count_refusals(w), 1);
+    advance(w, 2 * KAP_MINUTE - KAP_S);
+    SENT(w, "phone:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "phone:CRITICAL");
+}
+
+WORLD_TEST(the_next_step_waits_until_a_queued_call_can_have_been_answered)
+{
+    give_ann_a_phone(w);
+    page(w, KAP_LEVEL_CRITICAL);
+    w->is_stalled = true;
+    jump(w, STEP_NS - KAP_S);
+    advance(w, KAP_MINUTE);
+    w->is_stalled = false;
+    advance(w, KAP_MINUTE - KAP_S);
+    SENT(w, "phone:CRITICAL phone:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "bob/chat:CRITICAL");
+}
+
+WORLD_TEST(a_key_acknowledges_neither_an_earlier_call_nor_an_alert_that_has_missed_this_one)
+{
+    give_ann_a_phone(w);
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, KAP_MINUTE);
+    submit(w, event_now(w, "t", "heard", KAP_LEVEL_CRITICAL));
+    w->is_stalled = true;
+    submit(w, event_now(w, "t", "missed", KAP_LEVEL_CRITICAL));
+    const int64_t made_ns = w->now_ns;
+    advance(w, 10 * KAP_S);
+    struct kap_row_name names[] = { row_of("t", "x"), row_of("t", "missed"), row_of("t", "heard") };
+    struct kap_message_rows rows = { names, KAP_COUNT(names), KAP_STR("ann/chat") };
+    kap_topics_remove_unsent_rows(follower(w), &rows, made_ns, false);
+    assert_int_equal(rows.n, 2);
+    kap_topics_remove_unsent_rows(follower(w), &rows, made_ns, true);
+    assert_int_equal(rows.n, 1);
+    STR_EQ(rows.v[0].id, "heard");
+}
+
+WORLD_TEST(a_queue_that_never_moves_does_not_stop_the_steps)
+{
+    w->is_stalled = true;
+    page(w, KAP_LEVEL_CRITICAL);
+    jump(w, STEP_NS - KAP_S);
+    advance(w, 5 * KAP_MINUTE + 2 * KAP_S);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL");
 }
 
 /* --- rounds --- */
@@ -188,6 +330,26 @@ WORLD_TEST(each_occurrence_begins_with_the_first_step)
     SENT(w, "ann/chat:CRITICAL ann/chat:OK ann/chat:CRITICAL");
 }
 
+WORLD_TEST(an_alert_that_keeps_recovering_briefly_still_escalates)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    for (int minute = 1; minute <= 11; minute++) {
+        advance(w, KAP_MINUTE + KAP_S);
+        assert_int_equal(strstr(w->sent.p, "ann/pager:CRITICAL") != NULL, minute >= 3);
+        assert_int_equal(strstr(w->sent.p, "bob/chat:CRITICAL") != NULL, minute == 11);
+        raise_level(w, KAP_LEVEL_OK);
+        change_leader(w);
+        restart(w, w->leader);
+        advance(w, 30 * KAP_S);
+        raise_level(w, KAP_LEVEL_CRITICAL);
+    }
+    raise_level(w, KAP_LEVEL_OK);
+    advance(w, 3 * KAP_MINUTE);
+    kap_buf_reset(&w->sent);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "ann/chat:CRITICAL");
+}
+
 WORLD_TEST(the_steps_belong_to_the_schedule_and_not_to_the_handler)
 {
     page(w, KAP_LEVEL_CRITICAL);
@@ -229,13 +391,54 @@ WORLD_TEST(a_new_shift_gets_an_open_alert_and_the_next_person_does_not)
     SENT(w, "bob/chat:CRITICAL bob/pager:CRITICAL");
 }
 
-WORLD_TEST(a_person_is_notified_of_a_hand_over_once)
+WORLD_TEST(each_contact_is_notified_of_a_hand_over_once)
 {
     page(w, KAP_LEVEL_CRITICAL);
     acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ .notifies = true });
     change_leader(w);
     jump(w, KAP_HOUR);
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL cyd/pager:CRITICAL");
+}
+
+WORLD_TEST(accepting_a_hand_over_stops_the_further_contacts)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ .notifies = true });
+    acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ 0 });
+    jump(w, KAP_HOUR);
     SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL");
+}
+
+WORLD_TEST(a_hand_over_that_reaches_nobody_is_reported)
+{
+    w->refusing = "cyd/";
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ .notifies = true });
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL cyd/pager:CRITICAL");
+    expect_problem(w, "nobody was reached to take over or help with the open alert x in topic t");
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    expect_problem(w, "");
+}
+
+WORLD_TEST(an_acknowledged_alert_takes_the_steps_that_are_asked_for)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    ask_for_next_step(w);
+    change_leader(w);
+    restart(w, w->leader);
+    jump(w, KAP_HOUR);
+    SENT(w, "ann/chat:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL");
+    ask_for_next_step(w);
+    SENT(w, "dan/chat:CRITICAL");
+}
+
+WORLD_TEST(a_request_for_help_passes_over_the_person_who_asks)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "bob", (struct kap_silence_alert){ 0 });
+    ask_for_next_step(w);
+    SENT(w, "ann/chat:CRITICAL dan/chat:CRITICAL");
 }
 
 WORLD_TEST(an_alert_follows_the_steps_of_its_incident)

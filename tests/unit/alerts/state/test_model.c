@@ -35,6 +35,9 @@ struct row {
     int64_t began_ns;
     bool people_refused; /* in this occurrence */
     struct kap_listed_escalation escalation;
+    /* The escalation at the latest recovery that ended one, and the time of that recovery. */
+    struct kap_listed_escalation interrupted;
+    int64_t ended_ns;
     struct at_endpoint at[URLS];
 };
 
@@ -209,7 +212,10 @@ static void on_ended(struct world *w, const struct notification *n, enum kap_sen
 
 static void check_steps(struct row *r, struct kap_listed_escalation now)
 {
-    const struct kap_listed_escalation was = r->escalation;
+    /* An alert that keeps recovering briefly continues its round. */
+    const bool continues = r->escalation.round == 0 && now.step > 0 && !r->people_refused &&
+                           r->began_ns - r->ended_ns <= 2 * KAP_MINUTE;
+    const struct kap_listed_escalation was = continues ? r->interrupted : r->escalation;
     r->escalation = now;
     if (now.round != was.round) {
         assert_true(now.round > was.round && (now.step == 0 || r->people_refused));
@@ -265,7 +271,7 @@ static void check_rows(struct world *w)
 
 /* --- inputs --- */
 
-static void note_level(struct row *r, size_t group, enum kap_level level)
+static void note_level(struct row *r, size_t group, enum kap_level level, int64_t now_ns)
 {
     r->latest = r->groups[group] = level;
     r->level = KAP_MAX(r->groups[0], r->groups[1]);
@@ -273,6 +279,10 @@ static void note_level(struct row *r, size_t group, enum kap_level level)
         r->acknowledged = KAP_LEVEL_OK;
     if (r->level != KAP_LEVEL_OK)
         return;
+    if (r->escalation.round) {
+        r->interrupted = r->escalation;
+        r->ended_ns = now_ns;
+    }
     r->people_refused = false;
     r->escalation = (struct kap_listed_escalation){ 0 };
     for (size_t i = 0; i < URLS; i++)
@@ -289,7 +299,7 @@ static void raise_event(struct world *w, size_t topic, size_t id, size_t group, 
     ev->group = group ? KAP_STR("host=b") : KAP_STR("host=a");
     if (r->level == KAP_LEVEL_OK)
         r->began_ns = w->now_ns;
-    note_level(r, group, level);
+    note_level(r, group, level, w->now_ns);
     submit(w, ev);
     assert_int_equal(m.audited - audited, level != KAP_LEVEL_INFO);
     assert_true(level == KAP_LEVEL_INFO || m.audited_level == level);
