@@ -3,8 +3,8 @@
 cmocka_here = dependency('cmocka', required: get_option('tests'))
 if cmocka_here.found()
     sim_net = static_library('sim_net', 'net.c', 'cluster.c', 'members.c', 'members_input.c', 'members_tasks.c',
-                             'members_writers.c', dependencies: kap_for_tests)
-    foreach file : ['membership.c', 'catalog.c', 'delivery.c', 'input.c', 'calls.c', 'tasks.c', 'health.c']
+                             'members_writers.c', 'pager_server.c', dependencies: kap_for_tests)
+    foreach file : ['membership.c', 'catalog.c', 'delivery.c', 'input.c', 'calls.c', 'tasks.c', 'health.c', 'pager.c']
         name = file.split('.')[0]
         sim = executable('sim_' + name, file, dependencies: [kap_for_tests, cmocka_here], link_with: sim_net)
         check_programs += sim

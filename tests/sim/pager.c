@@ -1,0 +1,332 @@
+/* Checks the guarantees of docs/guides/oncall.md in random nights. Alerts of eight rules begin, change, flap and end,
+ * singly and in storms. Rules are silenced, the shift changes, people acknowledge or sleep, and Twilio fails.
+ *
+ * The oracle knows these inputs, what each phone has received, what each person has pressed, and whether the server
+ * lists a problem. pager_server.h has the server. With KAP_SEEDS=1 the night is printed. */
+#include "../unit/seeded.h"
+#include "pager_server.h"
+
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+#define START_NS (20000 * (24 * KAP_HOUR))
+#define NIGHT_NS (15 * KAP_MINUTE)
+#define TICK_NS (250 * KAP_MS)
+
+enum fault { NO_FAULT, UNAVAILABLE, RATE_LIMITED, UNAUTHORIZED, NO_RECEPTION, FAULTS };
+
+/* What an alert does, or a person or Twilio does about a message, at a later time. */
+struct action {
+    int64_t at_ns;
+    enum { RAISE, SILENCE, PRESS, NO_ANSWER, UNDELIVERED } kind;
+    int alert;
+    enum kap_level level;
+    struct message *message; /* It is owned. */
+};
+
+struct alert {
+    enum kap_level level;
+    /* Since when the person on call has been owed this critical alert, or 0. */
+    int64_t owed_ns;
+    /* The highest level that each phone has received since the alert began. */
+    enum kap_level received[PEOPLE];
+    /* Somebody has acknowledged the critical alert, and a problem has said why it is late. */
+    bool is_acknowledged, is_explained;
+};
+
+struct night {
+    struct kap_random *random;
+    struct kap_clock clock;
+    int64_t now_ns;
+    struct server_options options;
+    struct server *server;
+    /* The actions to come, with the earliest at the end. */
+    struct action *actions;
+    size_t nactions, actions_cap;
+    /* People acknowledge each message within 25 s. Otherwise they often miss one. */
+    bool are_attentive;
+    enum fault fault;
+    int64_t fault_ns, fault_end_ns;
+    struct alert alerts[ALERTS];
+    int64_t silenced_until_ns[RULES];
+    /* Somebody has acknowledged an incident with critical alerts of this rule, and so its further hosts. */
+    bool is_covered[RULES][SITES];
+    int64_t called_ns[PEOPLE];
+    int ncalls;
+    bool is_traced;
+};
+
+#define TRACE(n, format, ...) \
+    ((n)->is_traced ? print_message("%8.2f " format "\n", (double)((n)->now_ns - START_NS) / KAP_S, __VA_ARGS__) \
+                    : (void)0)
+
+static int draw(struct night *n, int below)
+{
+    return (int)kap_random_below(n->random, (uint64_t)below);
+}
+
+static int64_t draw_time(struct night *n, int64_t below_ns)
+{
+    return (int64_t)kap_random_below(n->random, (uint64_t)below_ns);
+}
+
+static void plan(struct night *n, struct action action)
+{
+    KAP_GROW(n->actions, n->actions_cap, n->nactions + 1);
+    size_t i = n->nactions++;
+    for (; i > 0 && n->actions[i - 1].at_ns <= action.at_ns; i--)
+        n->actions[i] = n->actions[i - 1];
+    n->actions[i] = action;
+}
+
+/* --- The oracle --- */
+
+static int get_person_on_call(const struct night *n)
+{
+    return n->now_ns >= n->options.shift_ns;
+}
+
+static bool is_silenced(const struct night *n, int alert)
+{
+    return n->now_ns < n->silenced_until_ns[get_rule(alert)];
+}
+
+static void note_received(struct night *n, const struct message *m)
+{
+    for (int a = 0; a < ALERTS; a++) {
+        if (m->levels[a] == KAP_LEVEL_OK)
+            continue;
+        TRACE(n, "    alert %d, %s", a, kap_level_name(m->levels[a]));
+        if (n->alerts[a].level == KAP_LEVEL_OK || is_silenced(n, a))
+            fail_msg("a phone gets the alert %d, which has ended or is silenced", a);
+        if (n->are_attentive && n->fault == NO_FAULT && m->person > get_person_on_call(n))
+            fail_msg("the next person is woken for the alert %d, although the first acknowledges everything", a);
+        n->alerts[a].received[m->person] = KAP_MAX(n->alerts[a].received[m->person], m->levels[a]);
+    }
+}
+
+/* A key acknowledges what the call has said. The page behind a link shows the present level of the person's alerts. */
+static void note_press(struct night *n, const struct message *m)
+{
+    for (int a = 0; a < ALERTS; a++) {
+        struct alert *alert = &n->alerts[a];
+        const bool is_known = m->is_call ? m->levels[a] == KAP_LEVEL_CRITICAL
+                                         : m->levels[a] || (m->nalerts > 1 && alert->received[m->person]);
+        if (!is_known || alert->level != KAP_LEVEL_CRITICAL)
+            continue;
+        alert->is_acknowledged = true;
+        n->is_covered[get_rule(a)][get_site(a)] |= m->nalerts > 1;
+    }
+}
+
+static void note_level(struct night *n, int alert, enum kap_level level)
+{
+    bool has_open = false;
+    if (level == KAP_LEVEL_OK)
+        n->alerts[alert] = (struct alert){ 0 };
+    n->alerts[alert].level = level;
+    for (int a = get_rule(alert) * HOSTS; get_rule(a) == get_rule(alert); a++)
+        has_open |= n->alerts[a].level != KAP_LEVEL_OK && get_site(a) == get_site(alert);
+    n->is_covered[get_rule(alert)][get_site(alert)] &= has_open;
+}
+
+/* Checks a critical alert that the person on call has not received yet. */
+static void check_owed_alert(struct night *n, int a)
+{
+    struct alert *alert = &n->alerts[a];
+    const int64_t waited_ns = n->now_ns - alert->owed_ns;
+    const bool has_only_calls = n->options.contacts == ONLY_CALL || n->options.contacts == TWO_CALLS;
+    const bool was_just_called = has_only_calls && n->called_ns[get_person_on_call(n)] > alert->owed_ns - KAP_MINUTE;
+    /* A message may fail while the alert is below CRITICAL or silenced, and is not sent again for that. */
+    const bool has_met_fault = n->fault != NO_FAULT && n->now_ns >= n->fault_ns &&
+                               (n->fault >= UNAUTHORIZED || alert->owed_ns < n->fault_end_ns + 30 * KAP_S);
+    const int64_t limit_ns = (was_just_called ? 90 : 30) * KAP_S;
+    if (waited_ns <= limit_ns)
+        return;
+    alert->is_explained = alert->is_explained || (has_met_fault && server_has_problem(n->server, get_rule(a)));
+    if (!alert->is_explained)
+        fail_msg("the critical alert %d has not reached the person on call in %d s, and no problem says why", a,
+                 (int)(limit_ns / KAP_S));
+    const bool is_permanent = n->fault == UNAUTHORIZED || (n->fault == NO_RECEPTION && n->options.contacts == ONLY_SMS);
+    if (!is_permanent && n->now_ns > KAP_MAX(n->fault_end_ns, alert->owed_ns) + 4 * KAP_MINUTE)
+        fail_msg("the person on call is not tried again for the alert %d after a temporary failure", a);
+}
+
+static void check_alerts(struct night *n)
+{
+    const int person = get_person_on_call(n);
+    for (int a = 0; a < ALERTS; a++) {
+        struct alert *alert = &n->alerts[a];
+        if (alert->level != KAP_LEVEL_CRITICAL || alert->received[person] == KAP_LEVEL_CRITICAL || is_silenced(n, a) ||
+            alert->is_acknowledged || n->is_covered[get_rule(a)][get_site(a)]) {
+            alert->owed_ns = 0;
+            continue;
+        }
+        if (!alert->owed_ns || (person == 1 && alert->owed_ns < n->options.shift_ns))
+            alert->owed_ns = n->now_ns;
+        check_owed_alert(n, a);
+    }
+}
+
+/* --- Twilio and the people --- */
+
+static void plan_response(struct night *n, const struct message *m, int kind, int64_t after_ns)
+{
+    plan(n, (struct action){ n->now_ns + after_ns, kind, .message = memcpy(KAP_NEW(struct message), m, sizeof *m) });
+}
+
+static int receive_request(void *ctx, const struct message *m)
+{
+    static const int statuses[FAULTS] = { 201, 503, 429, 401, 201 };
+    struct night *n = ctx;
+    const enum fault fault = n->now_ns >= n->fault_ns && n->now_ns < n->fault_end_ns ? n->fault : NO_FAULT;
+    TRACE(n, "%s to person %d with %d alerts, fault %d", m->is_call ? "call" : "SMS", m->person, m->nalerts, fault);
+    if (statuses[fault] != 201 || m->nalerts == 0)
+        return statuses[fault];
+    if (m->is_call) {
+        assert_true(n->now_ns - n->called_ns[m->person] >= KAP_MINUTE);
+        n->called_ns[m->person] = n->now_ns;
+        n->ncalls++;
+    }
+    if (fault == NO_RECEPTION) {
+        plan_response(n, m, UNDELIVERED, KAP_S);
+        return 201;
+    }
+    note_received(n, m);
+    if (n->are_attentive || draw(n, 3) == 0)
+        plan_response(n, m, PRESS, 5 * KAP_S + draw_time(n, 20 * KAP_S));
+    else if (m->is_call && draw(n, 2)) /* Otherwise a voicemail answers. */
+        plan_response(n, m, NO_ANSWER, 30 * KAP_S);
+    return 201;
+}
+
+static void perform(struct night *n, struct action a)
+{
+    if (a.kind == RAISE) {
+        TRACE(n, "alert %d is %s", a.alert, kap_level_name(a.level));
+        note_level(n, a.alert, a.level);
+        server_raise(n->server, a.alert, a.level);
+    } else if (a.kind == SILENCE) {
+        const int seconds = 10 + draw(n, 200);
+        TRACE(n, "rule %d is silenced for %d s", get_rule(a.alert), seconds);
+        n->silenced_until_ns[get_rule(a.alert)] = n->now_ns + seconds * KAP_S;
+        server_silence(n->server, get_rule(a.alert), seconds);
+    } else if (a.kind == PRESS) {
+        TRACE(n, "person %d acknowledges a message with %d alerts", a.message->person, a.message->nalerts);
+        note_press(n, a.message);
+        server_acknowledge(n->server, a.message);
+    } else {
+        TRACE(n, "person %d is not reached", a.message->person);
+        server_report_failure(n->server, a.message, a.kind == UNDELIVERED);
+    }
+    kap_free(a.message);
+}
+
+/* --- Nights --- */
+
+static int64_t read_clock(void *ctx)
+{
+    return ((const struct night *)ctx)->now_ns;
+}
+
+static void init_night(struct night *n, struct kap_random *random)
+{
+    *n = (struct night){ random, { read_clock, read_clock, n }, START_NS, .are_attentive = true };
+    n->is_traced = kap_str_is(kap_str(getenv("KAP_SEEDS")), "1");
+    n->options = (struct server_options){ &n->clock, .shift_ns = INT64_MAX, .on_request = receive_request, .ctx = n };
+    n->options.seed = (uint64_t)draw(n, INT32_MAX);
+    n->options.contacts = (enum contacts)draw(n, CONTACT_CHOICES);
+    n->options.step_ns = (draw(n, 2) ? 5 : 1) * KAP_MINUTE;
+    n->options.repeats_first_step = draw(n, 4) == 0;
+}
+
+static void play(struct night *n)
+{
+    TRACE(n, "contacts %d, steps of %d s, first one repeated: %d, shift at %lld, attentive: %d", n->options.contacts,
+          (int)(n->options.step_ns / KAP_S), n->options.repeats_first_step,
+          (long long)((n->options.shift_ns - START_NS) / KAP_S), n->are_attentive);
+    n->server = server_new(&n->options);
+    for (; n->now_ns < START_NS + NIGHT_NS; n->now_ns += TICK_NS) {
+        for (; n->nactions && n->actions[n->nactions - 1].at_ns <= n->now_ns; n->now_ns += KAP_US)
+            perform(n, n->actions[--n->nactions]);
+        server_run(n->server);
+        check_alerts(n);
+    }
+    server_free(n->server);
+    while (n->nactions)
+        kap_free(n->actions[--n->nactions].message);
+    kap_free(n->actions);
+}
+
+/* Plans an alert that begins at the level, and then changes up to `changes` times at intervals below `pace_ns`. */
+static void plan_alert(struct night *n, int alert, enum kap_level level, int64_t at_ns, int changes, int64_t pace_ns)
+{
+    static const enum kap_level levels[] = { KAP_LEVEL_OK, KAP_LEVEL_OK, KAP_LEVEL_WARNING, KAP_LEVEL_CRITICAL };
+    for (int left = draw(n, changes + 1); left >= 0; left--) {
+        plan(n, (struct action){ at_ns, RAISE, alert, level });
+        level = levels[draw(n, KAP_COUNT(levels))];
+        at_ns += draw_time(n, pace_ns);
+    }
+}
+
+static void plan_outage(struct night *n)
+{
+    enum { ONE_ALERT, FLAPPING, ALL_RULES_OF_A_HOST, ALL_HOSTS_OF_A_RULE, MAINTENANCE, KINDS };
+    const int kind = draw(n, KINDS), alert = draw(n, ALERTS);
+    const enum kap_level level = draw(n, 2) ? KAP_LEVEL_CRITICAL : KAP_LEVEL_WARNING;
+    const int64_t at_ns = START_NS + draw_time(n, NIGHT_NS * 2 / 3), spread_ns = draw(n, 2) ? KAP_S : KAP_MINUTE;
+    if (kind == MAINTENANCE)
+        plan(n, (struct action){ at_ns, SILENCE, alert });
+    if (kind == FLAPPING)
+        plan_alert(n, alert, level, at_ns, 12, 20 * KAP_S);
+    for (int a = 0; a < ALERTS; a++)
+        if ((kind == ONE_ALERT && a == alert) || (kind == ALL_RULES_OF_A_HOST && a % HOSTS == alert % HOSTS) ||
+            (kind == ALL_HOSTS_OF_A_RULE && get_rule(a) == get_rule(alert)))
+            plan_alert(n, a, level, at_ns + draw_time(n, spread_ns), 2, 5 * KAP_MINUTE);
+}
+
+static void play_random_night(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.are_attentive = draw(&n, 2);
+    if (draw(&n, 3) == 0)
+        n.options.shift_ns = START_NS + draw_time(&n, NIGHT_NS);
+    n.fault = draw(&n, 2) ? NO_FAULT : (enum fault)(1 + draw(&n, FAULTS - 1));
+    n.fault_ns = START_NS + draw_time(&n, NIGHT_NS / 2);
+    n.fault_end_ns = n.fault_ns + draw_time(&n, 3 * KAP_MINUTE);
+    for (int outages = 2 + draw(&n, 10); outages > 0; outages--)
+        plan_outage(&n);
+    play(&n);
+}
+
+static void play_storm(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.options.contacts = ONLY_CALL;
+    const int64_t spread_ns = 1 + draw_time(&n, 2 * KAP_MINUTE);
+    for (int a = 0; a < ALERTS; a++)
+        plan(&n, (struct action){ START_NS + draw_time(&n, spread_ns), RAISE, a, KAP_LEVEL_CRITICAL });
+    play(&n);
+    assert_in_range(n.ncalls, 1, 3);
+}
+
+TEST(random_nights_reach_the_person_on_call_and_let_the_next_one_sleep)
+{
+    for_seeds(40, play_random_night);
+}
+
+TEST(random_storms_of_200_alerts_in_eight_topics_are_at_most_three_calls)
+{
+    for_seeds(5, play_storm);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    kap_log_set_level(KAP_LOG_OFF);
+    return run_all_tests(NULL, NULL);
+}
