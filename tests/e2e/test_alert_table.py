@@ -115,7 +115,7 @@ class Commands(Table):
         self.members[2].client('kapacitor', 'alerts', 'ack', '-to', 'eva', 't/a')
         wait_for('the hand-over', lambda: self.levels('eva') == ['CRITICAL'])
         self.on_all('eva has it', lambda a: a['state'] == 'taken' and a['by']['name'] == 'eva' and a['escalation'][0]['paused'])
-        self.assertIn('further step', self.members[0].client('kapacitor', 'alerts', 'escalate', 't/a', check=False)[1])
+        self.on_all('she can get help', lambda a: a['escalation'][0]['can-escalate'])
         self.assertIn('no open alert "b"', self.members[0].client('kapacitor', 'alerts', 'end', 't/a', 't/b', check=False)[1])
 
         self.members[1].client('kapacitor', 'alerts', 'end', '-by', 'eva', 't/a')

@@ -232,6 +232,7 @@ class Calls(WithTwilio):
         self.assertEqual(self.server.get('/alerts/why/disk/db-1')['held-by'].count('acknowledgement'), 1)
         self.server.client('kapacitor', 'alert', 'escalate', 'disk/db-1')
         self.expect('Call', BEN, r'Help needed for ann\. CRITICAL: db-1')
+        self.assertIn('further step', self.server.client('kapacitor', 'alert', 'escalate', 'disk/db-1', check=False)[1])
         self.server.client('kapacitor', 'alert', 'ack', '-to', 'ben', 'disk/db-1')
         self.expect('Call', BEN, r'Handed over to ben\. CRITICAL: db-1').end('no-answer')
         self.expect('Message', BEN, r'^Handed over to ben\. CRITICAL: db-1')
