@@ -6,6 +6,7 @@
  * KAP_TASK_ALERTS_TOPIC; kap_problem_limit_delay() with 0 makes that alert due at once. */
 #include "api/v1/health/problem_checks.h"
 
+#include "alerts/notify/destination.h"
 #include "alerts/state/table/table.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
@@ -85,10 +86,12 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_unreached_write_text(u, &text);
     if (u->why == KAP_UNREACHED_REFUSED) {
-        /* If other handlers have got the alerts, an alert about the problem is only of use if somebody is sent it. */
+        /* If other handlers have got the alerts, an alert about the problem is only of use if somebody is sent it.
+         * If all contacts have failed, NobodyReached alerts already. */
         const struct failures *all = ctx;
-        const bool needs_alert = u->has_reached_nobody ||
-                                 kap_topics_has_handlers(all->api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC));
+        const bool needs_alert = u->has_reached_nobody
+                                     ? !kap_is_contact(u->name)
+                                     : kap_topics_has_handlers(all->api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC));
         add_failure(ctx, u->topic, u->name,
                     (struct failure){ .text = text.p, .cause = "", .needs_alert = needs_alert });
         return;
