@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "config/config.h"
 #include "init.h"
+#include "server/admin_reset.h"
 #include "server/backtest.h"
 #include "server/crash/signals.h"
 #include "server/daemon.h"
@@ -50,10 +51,13 @@ static const char usage[] = "kapacitord: processes streams and batches of data, 
                             "  import [FILE]   At the next start, import the store of Kapacitor 1.5 to 1.8,\n"
                             "                  even if this server has definitions. Default: the\n"
                             "                  kapacitor.db that [storage] names.\n"
+                            "  reset-admin NAME\n"
+                            "                  Print a new password for this admin, who is created if\n"
+                            "                  necessary. It applies after SIGHUP or the next start.\n"
                             "  version         Print the version.\n"
                             "  help            Print this help.\n"
                             "\n"
-                            "Options of run, config, restore, accept-loss and import:\n"
+                            "Options of run, config, restore, accept-loss, import and reset-admin:\n"
                             "  -config FILE         The configuration. Default: KAPACITOR_CONFIG_PATH, then\n"
                             "                       ~/.kapacitor/kapacitor.conf, then\n"
                             "                       /etc/kapacitor/kapacitor.conf.\n"
@@ -307,6 +311,24 @@ static enum kap_status accept_loss(int argc, char **argv, struct kap_error *err)
     return st;
 }
 
+/* The command "reset-admin". It prints only the password to standard output. */
+static enum kap_status reset_admin(int argc, char **argv, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf password = { 0 };
+    struct arguments a = { .takes_file = true };
+    struct kap_config *config = NULL;
+    KAP_TRY(parse_arguments(argc, argv, &a, err));
+    if (!a.file)
+        return kap_fail(err, KAP_EINVAL, "which admin? kapacitord reset-admin [-config FILE] NAME");
+    KAP_TRY(load_config(&a, &config, err));
+    const enum kap_status st = kap_admin_reset_request(config, a.file, &password, err);
+    kap_config_free(config);
+    KAP_TRY(st);
+    fprintf(stderr, "The admin %s gets this password when you reload the server (SIGHUP) or start it:\n", a.file);
+    puts(password.p);
+    return KAP_OK;
+}
+
 /* Restarts the program with the same arguments, and returns only on failure. It resolves /proc/self/exe first, because
  * the process would otherwise be named "exe". */
 static enum kap_status restart_process(char **argv, struct kap_error *err)
@@ -341,6 +363,8 @@ int main(int argc, char **argv)
         status = run_file_command(argc, argv, strcmp(command, "restore") == 0, &err);
     else if (strcmp(command, "accept-loss") == 0)
         status = accept_loss(argc, argv, &err);
+    else if (strcmp(command, "reset-admin") == 0)
+        status = reset_admin(argc, argv, &err);
     else if (strcmp(command, "backtest") == 0) /* Internal: the server starts such a process for each backtest. */
         return kap_daemon_backtest();
     else if (strcmp(command, "version") == 0)

@@ -30,7 +30,6 @@
 
 /* Number of file descriptors that are reserved for everything except HTTP connections. */
 #define RESERVED_FILES 512
-#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
 static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
 {

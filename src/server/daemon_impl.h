@@ -60,6 +60,8 @@
 #include "tasks/task.h"
 #include <stdatomic.h>
 
+#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
+
 /* The stages of a stop, in order. They show what is still to be stored if the stop hangs: first the checkpoints of the
  * tasks, then the outbox (undelivered alert events), and last the queues of points for InfluxDB. */
 enum kap_stop_stage { KAP_STOP_BEGUN, KAP_STOP_TASKS_STORED, KAP_STOP_OUTBOX_STORED, KAP_STOP_QUEUES_CLOSE };

@@ -11,6 +11,7 @@
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "cluster/membership/cluster_api.h"
+#include "server/admin_reset.h"
 #include "tasks/load.h"
 
 /* Raises or ends the problem that says that the load directory has errors. `err` is NULL if the directory could be
@@ -66,6 +67,7 @@ static int64_t run_setup(void *ctx)
     kap_tasks_await_changes(d->tasks);
     if (is_start)
         kap_first_admin_make(d->config, d->users);
+    kap_admin_reset_apply(d->data_dir, d->users);
     if (load->enabled)
         d->load_errors = load_directory(&options);
     d->is_setting_up = false;

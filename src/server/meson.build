@@ -1,4 +1,5 @@
 sources += files(
+    'admin_reset.c',
     'backtest.c',
     'backup.c',
     'daemon.c',

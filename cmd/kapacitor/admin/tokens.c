@@ -1,4 +1,4 @@
-/* The command `kapacitor token`, which lists, adds and revokes API tokens. A token is a named, expiring credential of a
+/* The command `kapacitor token`, which lists, adds, extends and revokes API tokens. A token is a named, expiring credential of a
  * user, which programs use instead of a password. It is valid on all members of a cluster. Each subcommand calls the
  * API below /tokens, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
@@ -15,7 +15,7 @@ static struct {
 } options;
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "for", &options.duration, "How long the token is valid. Default: 90d." },
+    { KAP_FLAG_STRING, "for", &options.duration, "How long the token is valid from now. Default: 90d." },
     { KAP_FLAG_LIST, "permission", &options.permissions,
       "Limit the token to this permission; may be given several times. Default: all of its user." },
     { KAP_FLAG_STRING, "user", &options.user, "For admins: the user whose tokens are meant." },
@@ -57,6 +57,22 @@ static void write_path(const char *name, struct kap_buf *path)
         kap_buf_adds(path, "?user=");
         kap_client_escape(path, options.user);
     }
+}
+
+static int extend_token(struct kap_client *c, const char *name)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
+    json_auto_t *body = json_object(), *token = NULL;
+    struct kap_error err;
+    if (options.duration)
+        json_object_set_new(body, "duration", kap_json_tree_str(kap_str(options.duration)));
+    write_path(name, &path);
+    if (kap_client_call_json(c, "PATCH", path.p, body, &token, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    if (kap_command_json)
+        return kap_command_print_json(json_incref(token));
+    kap_buf_addf(&out, "The token %s expires at %s.\n", name, kap_json_get_cstr(token, "expires"));
+    return kap_command_print(&out);
 }
 
 static void add_row(struct kap_text_table *table, const json_t *token)
@@ -120,6 +136,8 @@ static int run_command(struct kap_client *c, const struct kap_command *self, cha
         return list_tokens(c);
     if (n == 2 && strcmp(args[0], "add") == 0)
         return add_token(c, args[1]);
+    if (n == 2 && strcmp(args[0], "extend") == 0)
+        return extend_token(c, args[1]);
     if (n > 1 && strcmp(args[0], "revoke") == 0)
         return revoke_tokens(c, args + 1, n - 1);
     return kap_command_report_mismatch();

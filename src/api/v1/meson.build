@@ -32,6 +32,7 @@ sources += files(
     'health/problem_handlers.c',
     'health/problem_settings.c',
     'health/problem_tasks.c',
+    'health/problem_tokens.c',
     'health/problems.c',
     'metrics/exposition.c',
     'metrics/metric_names.c',

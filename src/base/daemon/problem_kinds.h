@@ -136,7 +136,8 @@ KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Tasks [have/had] received no data",
      "Stream tasks have had no points since their start, for 75 s.",
      "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
-     "them with [`from().rare()`](../nodes/from.md).")
+     "them with [`from().rare()`](../nodes/from.md). If a [subscription](../guides/influxdb.md#subscriptions) has never "
+     "delivered, read InfluxDB's log: for HTTPS it needs `ca-certs` in its section `[subscriber]`.")
 KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
      "The task {subject} [keeps/kept] groups without data",
      "The task uses more and more memory for groups that get no data any more.",
@@ -282,6 +283,14 @@ KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, P
      "The certificate {subject} of {host} [has/had] expired",
      "Peers that verify the certificate refuse new connections.",
      "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, POLLED,
+     "The token {subject} [is/was] about to expire",
+     "A token that is in use expires within 14 days. The alert waits until half of the token's lifetime has passed.",
+     "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed.")
+KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "The token {subject} [is/was] refused",
+     "In the last 5 minutes, a program has sent an expired token. Its points or alerts do not arrive.",
+     "[Extend the token](users.md#tokens) with `kapacitor token extend`. The program needs no new secret.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
      "{host} [is/was] open to other machines",
      "Other machines can take the server over without credentials, through the API or the RPC port.",

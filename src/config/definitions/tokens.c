@@ -5,6 +5,7 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "config/definitions/users_impl.h"
 
 static char *make_id(struct kap_str secret)
@@ -12,6 +13,11 @@ static char *make_id(struct kap_str secret)
     char digest[USERS_HEX_DIGITS + 1];
     users_hash_text(secret, digest);
     return kap_asprintf("_tok:%s", digest);
+}
+
+static const char *make_extension_id(const char *token_id, struct kap_arena *arena)
+{
+    return kap_arena_printf(arena, "_ext:%s", token_id + strnlen(token_id, strlen("_tok:")));
 }
 
 static struct kap_token read_token(const json_t *json, struct kap_arena *arena)
@@ -55,16 +61,38 @@ bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_t
 
 /* --- Verifying and listing --- */
 
+/* Returns the token of an entry with its current expiry. The caller holds `lock`. */
+static struct kap_token copy_token(const struct kap_users *u, const struct entry *e, struct kap_arena *arena)
+{
+    const struct entry *extension = kap_map_get(u->entries, kap_str(make_extension_id(e->name, arena)));
+    struct kap_token token = read_token(e->token, arena);
+    if (extension && extension->until_s > token.expires_ns / KAP_S)
+        token.expires_ns = KAP_MIN(extension->until_s, INT64_MAX / KAP_S) * KAP_S;
+    token.use = e->token_use;
+    return token;
+}
+
+static void record_use(struct kap_token_use *use, bool has_expired, int64_t now_ns)
+{
+    if (!has_expired)
+        use->refused_since_ns = 0;
+    else if (!use->refused_since_ns || now_ns - use->last_ns >= KAP_TOKEN_REFUSAL_GAP_NS)
+        use->refused_since_ns = now_ns;
+    use->last_ns = now_ns;
+}
+
 enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                   struct kap_token *ret, struct kap_error *err)
 {
     KAP_AUTO_FREE char *id = make_id(secret);
     struct kap_user owner;
     kap_lock(&u->lock);
-    const struct entry *e = kap_map_get(u->entries, kap_str(id));
+    struct entry *e = kap_map_get(u->entries, kap_str(id));
     const bool is_known = e && e->token;
-    if (is_known)
-        *ret = read_token(e->token, arena);
+    if (is_known) {
+        *ret = copy_token(u, e, arena);
+        record_use(&e->token_use, ret->expires_ns <= now_ns, now_ns);
+    }
     kap_unlock(&u->lock);
     if (!is_known)
         return kap_fail(err, KAP_EDENIED, "the token is unknown, or has been revoked");
@@ -107,7 +135,7 @@ static struct selection select_tokens(struct kap_users *u, const struct kap_toke
         if (!matches_filter(e->token, f))
             continue;
         s.ids[s.n] = kap_arena_str(arena, kap_str(e->name));
-        s.tokens[s.n++] = read_token(e->token, arena);
+        s.tokens[s.n++] = copy_token(u, e, arena);
     }
     kap_unlock(&u->lock);
     return s;
@@ -129,7 +157,7 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
     return s.n;
 }
 
-/* --- Creating and revoking --- */
+/* --- Creating, extending and revoking --- */
 
 /* Prepares for the new token `t`: deletes its user's expired tokens, and checks that its name is free and the limit not
  * reached. The caller holds `change_lock`. */
@@ -174,6 +202,26 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
     kap_unlock(&u->change_lock);
     if (st == KAP_OK)
         kap_buf_adds(ret, secret);
+    return st;
+}
+
+/* An extension has no effect without its token, so revoking leaves it. Like other entries with `until_s`, it is deleted
+ * after that time (action_links.c). */
+enum kap_status kap_tokens_extend(struct kap_users *u, const struct kap_token *token, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_token_filter filter = { token->user.name, token->name, &token->is_sso };
+    kap_lock(&u->change_lock);
+    const struct selection s = select_tokens(u, &filter, arena);
+    enum kap_status st = s.n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
+    for (size_t i = 0; i < s.n && st == KAP_OK; i++) {
+        struct entry *e = KAP_NEW(struct entry);
+        e->name = kap_strdup(make_extension_id(s.ids[i].p, arena));
+        e->db = kap_strdup("");
+        e->until_s = token->expires_ns / KAP_S;
+        st = users_put(u, e, err);
+    }
+    kap_unlock(&u->change_lock);
     return st;
 }
 

@@ -534,6 +534,29 @@ enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const
     return st;
 }
 
+enum kap_status kap_users_make_password(struct kap_buf *ret_password, char **ret_hash, struct kap_error *err)
+{
+    enum { PASSWORD_DIGITS = 32, BCRYPT_COST = 10 };
+    char secret[USERS_HEX_DIGITS + 1];
+    users_make_secret(secret);
+    kap_buf_addn(ret_password, secret, PASSWORD_DIGITS);
+    return hash_password(BCRYPT_COST, kap_strn(secret, PASSWORD_DIGITS), ret_hash, err);
+}
+
+enum kap_status kap_users_reset_admin(struct kap_users *u, struct kap_str name, const char *hash, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *own_name = kap_strndup(name.p, name.n), *own_hash = kap_strdup(hash);
+    kap_lock(&u->change_lock);
+    struct entry *old = copy_user_entry(u, name);
+    /* As in create_user(), a new user must not get the tokens of an earlier one. */
+    enum kap_status st = old ? KAP_OK : users_revoke_tokens(u, name, err);
+    if (st == KAP_OK)
+        st = users_store(u, &(struct entry){ .name = own_name, .hash = own_hash, .admin = true }, err);
+    kap_unlock(&u->change_lock);
+    users_entry_free(old);
+    return st;
+}
+
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     kap_lock(&u->change_lock);

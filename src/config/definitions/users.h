@@ -91,6 +91,12 @@ struct kap_user_change {
 /* Changes a user. Returns KAP_ENOTFOUND if there is none. */
 enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                  struct kap_error *err);
+/* Appends a new random password to `ret_password`, and sets `*ret_hash`, which must be NULL, to its bcrypt hash. The
+ * caller frees the hash. */
+enum kap_status kap_users_make_password(struct kap_buf *ret_password, char **ret_hash, struct kap_error *err);
+/* Stores the admin `name` with a hash from kap_users_make_password(), in place of any user of that name. */
+enum kap_status kap_users_reset_admin(struct kap_users *u, struct kap_str name, const char *hash,
+                                      struct kap_error *err);
 /* Deletes a user, and revokes the user's named tokens. A missing user is not an error. */
 enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err);
 

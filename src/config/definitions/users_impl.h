@@ -6,7 +6,8 @@
  * never collide.
  *   NAME         a user                      hash, admin, permissions
  *   _sub:TOKEN   a subscription token        db
- *   _tok:DIGEST  a named API token           token
+ *   _tok:DIGEST  a named API token           token, token_use
+ *   _ext:DIGEST  the extension of a token    until_s
  *   _ses:DIGEST  a login session             user, password_digest, until_s
  *   _key:NUMBER  a key for action links      link_key, until_s
  *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s */
@@ -14,7 +15,7 @@
 #define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 
 #include "base/containers/map.h"
-#include "config/definitions/users.h"
+#include "config/definitions/tokens.h"
 #include "base/threads/lock.h"
 
 #include <jansson.h>
@@ -31,9 +32,10 @@ struct entry {
     char *link_key;
     /* The attributes of a named token (tokens.c). */
     json_t *token;
+    struct kap_token_use token_use;
     /* How often action links have changed the acknowledgement of an alert, and how often they have silenced it. */
     uint32_t acknowledged, silenced;
-    /* Unix time at which a session, key or use count expires; 0 for other entries. */
+    /* Unix time at which a session, key, use count or extension expires; 0 for other entries. */
     int64_t until_s;
     /* The entry exists only in the memory of this member, and not in the store. */
     bool is_unstored;

@@ -1,6 +1,6 @@
-/* /tokens: creates, lists and revokes named tokens. A token is a secret with which a program logs in as a user, for a
- * limited time and with some or all of that user's permissions. Users manage their own tokens, and admins those of all
- * users. config/definitions/tokens.h stores them.
+/* /tokens: creates, lists, extends and revokes named tokens. A token is a secret with which a program logs in as a
+ * user, for a limited time and with some or all of that user's permissions. Users manage their own tokens, and admins
+ * those of all users. config/definitions/tokens.h stores them.
  *
  * The check_, read_ and limit_ functions return false after they have responded with an error. */
 #include "config/definitions/tokens.h"
@@ -80,16 +80,24 @@ static void list_tokens(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, 200, NULL);
 }
 
+/* Like read_filter(), for a request that must name one token. */
+static bool read_single_filter(struct kap_request *rq, struct kap_token_filter *ret)
+{
+    if (!read_filter(rq, ret))
+        return false;
+    if (!ret->name.n || !ret->user.n)
+        kap_reply_error(rq, 400, "the %s of the token is missing", ret->name.n ? "user" : "name");
+    return ret->name.n && ret->user.n;
+}
+
 static void revoke_token(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_token_filter filter;
     struct kap_error err;
-    if (!read_filter(rq, &filter))
+    if (!read_single_filter(rq, &filter))
         return;
-    if (!filter.name.n || !filter.user.n)
-        kap_reply_error(rq, 400, "the %s of the token is missing", filter.name.n ? "user" : "name");
-    else if (kap_tokens_revoke(api->users, &filter, &err) == KAP_OK)
+    if (kap_tokens_revoke(api->users, &filter, &err) == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_failure(rq, err.status, &err);
@@ -208,10 +216,57 @@ static void create_token(void *ctx, struct kap_request *rq)
     }
 }
 
+/* --- Extending a token --- */
+
+/* Sets the token's expiry to "duration" from now. The lifetime of a token of single sign-on always counts from its
+ * creation, because it has the permissions that the user's groups gave at that time. */
+static bool read_extension(const struct kap_api *api, struct kap_request *rq, const json_t *body, struct kap_token *t)
+{
+    const struct kap_config_sso *sso = kap_config_section(api->config, "sso");
+    struct kap_token renewed = { .created_ns = kap_clock_wall(api->clock) / KAP_S * KAP_S, .is_sso = t->is_sso };
+    if (!read_duration(api, rq, body, &renewed))
+        return false;
+    if (t->is_sso && renewed.expires_ns - t->created_ns > sso->max_token_ns) {
+        kap_reply_error(rq, 400, "the token would become older than [sso] max-token-duration: create a new one");
+        return false;
+    }
+    t->expires_ns = KAP_MAX(t->expires_ns, renewed.expires_ns / KAP_S * KAP_S);
+    return true;
+}
+
+static void extend_token(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    json_auto_t *body = kap_body_object(rq);
+    struct kap_token_filter filter;
+    struct kap_token *token;
+    struct kap_error err;
+    struct kap_json j;
+    if (!body || !check_types(rq, body) || !read_single_filter(rq, &filter))
+        return;
+    if (kap_tokens_list(api->users, &filter, kap_request_arena(rq), &token) == 0) {
+        kap_reply_error(rq, 404, "%.*s has no token \"%.*s\"", KAP_STR_ARG(filter.user), KAP_STR_ARG(filter.name));
+        return;
+    }
+    if (!read_extension(api, rq, body, token))
+        return;
+    if (kap_tokens_extend(api->users, token, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    write_token_fields(&j, token, kap_clock_wall(api->clock));
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
 const struct kap_route kap_routes_tokens[] = {
     { "GET", "/tokens", list_tokens, KAP_FOR_ACCOUNTS, 0, "user" },
     { "POST", "/tokens", create_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, NULL,
       "name user permissions duration" },
+    { "PATCH", "/tokens/", extend_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, "user", "duration",
+      .audit = "duration" },
     { "DELETE", "/tokens/", revoke_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 0, "user" },
     { 0 },
 };

@@ -22,8 +22,6 @@
 
 /* Points may wait this long for an InfluxDB server before that is a problem. */
 #define MAX_QUEUE_DELAY_NS (60 * KAP_S)
-/* A certificate is reported this long before it expires. */
-#define EXPIRES_SOON_S (14 * 24 * 3600)
 
 /* The state of one run of the checks. */
 struct check {
@@ -169,7 +167,7 @@ static void check_certificate(void *ctx, const struct kap_certificate_expiry *e)
     const struct check *c = ctx;
     const int64_t left_s = e->expires_s - kap_clock_wall(c->api->clock) / KAP_S;
     KAP_AUTO_BUF struct kap_buf date = { 0 };
-    if (left_s > EXPIRES_SOON_S)
+    if (left_s > KAP_EXPIRES_SOON_S)
         return;
     kap_time_rfc3339nano(&date, KAP_MAX(e->expires_s, 0) * KAP_S);
     kap_problem_raise(left_s > 0 ? KAP_PROBLEM_CERTIFICATE_EXPIRES : KAP_PROBLEM_CERTIFICATE_EXPIRED, kap_str(e->key),
@@ -221,6 +219,7 @@ struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool
     check_inputs(&c);
     kap_problems_check_tasks(api);
     kap_problems_check_handlers(api);
+    kap_problems_check_tokens(api);
     struct kap_cluster_check found = kap_cluster_raise_problems(api->cluster, is_periodic);
     found.may_be_transient |= c.may_be_transient;
     for (enum kap_problem_kind kind = 0; kind < KAP_PROBLEM_KINDS; kind++)

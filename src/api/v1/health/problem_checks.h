@@ -14,6 +14,8 @@
 
 /* A handler counts as stuck once it has accepted no delivery for this long. */
 #define KAP_HANDLER_STUCK_NS (5 * KAP_S)
+/* Certificates and tokens are reported this long before they expire. */
+#define KAP_EXPIRES_SOON_S (14 * 24 * 3600)
 
 /* Runs all checks. `is_periodic` is true for the monitor, and false for a request, which avoids waiting for other
  * members where it can. The result says whether one of the problems may be transient, and how far the members' clocks
@@ -25,6 +27,9 @@ bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why);
 
 /* Raises problems for handlers and schedules whose alerts reach nobody. Part of kap_problems_run_checks(). */
 void kap_problems_check_handlers(const struct kap_api *api);
+
+/* Raises problems for tokens that are in use, and expire soon or have expired. Part of kap_problems_run_checks(). */
+void kap_problems_check_tokens(const struct kap_api *api);
 
 /* Raises problems for this member's tasks that do not run, get no data or fail. Part of kap_problems_run_checks(). */
 void kap_problems_check_tasks(const struct kap_api *api);
