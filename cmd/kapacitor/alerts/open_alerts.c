@@ -59,13 +59,19 @@ static void write_filter(char **words, size_t n, struct kap_buf *filter)
         kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
 }
 
-/* Returns the alert's message with a note if it has no data. The caller frees it. */
+/* Returns the alert's message with a note if it has no data. A default message is followed by the value and the limit,
+ * except in the server's own alerts, which have advice. The caller frees the result. */
 static char *format_message(const json_t *alert)
 {
-    KAP_AUTO_BUF struct kap_buf time = { 0 };
-    const char *message = kap_json_get_cstr(alert, "message"), *since = kap_json_get_cstr(alert, "no-data-since");
-    return *since ? kap_asprintf("(no data since %s) %s", kap_command_shorten_time(since, &time), message)
-                  : kap_strdup(message);
+    KAP_AUTO_BUF struct kap_buf time = { 0 }, text = { 0 };
+    const char *since = kap_json_get_cstr(alert, "no-data-since"), *summary = kap_json_get_cstr(alert, "summary");
+    const char *condition = kap_json_get_cstr(alert, "condition");
+    if (*since)
+        kap_buf_addf(&text, "(no data since %s) ", kap_command_shorten_time(since, &time));
+    kap_buf_adds(&text, kap_json_get_cstr(alert, "message"));
+    if (*summary && !json_object_get(alert, "advice"))
+        kap_buf_addf(&text, " (%s%s%s)", summary, *condition ? "; " : "", condition);
+    return kap_strdup(kap_buf_str(&text).p);
 }
 
 /* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */

@@ -57,8 +57,10 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
         ev.group = join_tags(a->tags, s->arena);
         kap_tasks_find_rule_facts(s->api->tasks, s->rule_cache, &ev, s->arena, &rule);
         texts.title = copy_text(s->arena, rule.headline);
-        if (!rule.has_message)
+        if (!rule.has_message) {
             texts.summary = copy_text(s->arena, rule.value);
+            texts.condition = copy_text(s->arena, rule.rule);
+        }
     }
     return texts;
 }
@@ -67,5 +69,6 @@ void alert_write_texts(const struct alert_texts *texts, struct kap_json *j)
 {
     write_optional_text(j, "title", texts->title);
     write_optional_text(j, "summary", texts->summary);
+    write_optional_text(j, "condition", texts->condition);
     write_optional_text(j, "advice", texts->advice);
 }

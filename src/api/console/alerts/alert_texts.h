@@ -10,6 +10,8 @@
 struct alert_texts {
     /* Replacements for the ID and for the message. */
     struct kap_str title, summary;
+    /* The limits that go with the summary, such as "alerts if used is more than 90". */
+    struct kap_str condition;
     /* What to do about a problem of the server. */
     struct kap_str advice;
 };

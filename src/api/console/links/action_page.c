@@ -121,7 +121,11 @@ static void add_state(const struct action_page *v, const struct linked_alert *a,
     KAP_AUTO_BUF struct kap_buf sentence = { 0 };
     write_alert_status(v, a, &sentence);
     kap_buf_adds(out, "<p>");
-    kap_html_text(out, a->message);
+    kap_html_text(out, a->summary.n ? a->summary : a->message);
+    if (a->condition.n) {
+        kap_buf_adds(out, "<br>The rule ");
+        kap_html_text(out, a->condition);
+    }
     kap_buf_addf(out, "</p>\n<p><b class=\"%s\">%s</b> for ", kap_level_name(a->level), levels[a->level]);
     kap_html_duration(out, v->alerts.now_ns - a->since_ns);
     kap_buf_adds(out, ", ");

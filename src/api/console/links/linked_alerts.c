@@ -5,6 +5,7 @@
 #include "alerts/state/table/receivers.h"
 #include "alerts/state/topics/topics.h"
 #include "api/console/alerts/alert_incident.h"
+#include "api/console/alerts/alert_texts.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "config/config.h"
@@ -15,7 +16,8 @@
 static void add_alert(struct linked_alerts *all, const struct alert_selection *s, const struct kap_listed_alert *a,
                       struct kap_str topic)
 {
-    const struct alert_item it = alert_make_item(s, a);
+    struct alert_item it = alert_make_item(s, a);
+    const struct alert_texts texts = alert_make_texts(s, &(struct alert_row){ .items = &it, .n = 1 });
     const struct kap_strings topics = { KAP_ARENA_ARRAY(s->arena, struct kap_str, a->ntopics), a->ntopics };
     for (size_t i = 0; i < a->ntopics; i++)
         topics.v[i] = kap_sym_str(a->topics[i]);
@@ -23,6 +25,8 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
     all->v[all->n++] = (struct linked_alert){ .row = { topic, kap_arena_str(s->arena, a->id) },
                                               .topics = topics,
                                               .message = kap_arena_str(s->arena, a->message),
+                                              .summary = texts.summary,
+                                              .condition = texts.condition,
                                               .level = it.state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : a->level,
                                               .state = it.state,
                                               .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,

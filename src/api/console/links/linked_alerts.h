@@ -15,6 +15,8 @@ struct linked_alert {
     /* All topics of the alert. */
     struct kap_strings topics;
     struct kap_str message;
+    /* The value and the limit, which people read in place of a default message. They are empty otherwise. */
+    struct kap_str summary, condition;
     enum kap_level level;
     enum kap_alert_state state;
     /* When the alert reached its level, or when it ended. */
