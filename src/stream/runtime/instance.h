@@ -119,7 +119,7 @@ struct kap_node {
      * array because a field in the group state would cost each message a cache miss. */
     uint32_t *arrivals_s;
     /* The hosts whose latest points have failed in this node (failing_hosts.h), or NULL if there are none. */
-    struct kap_map *failing_hosts;
+    struct kap_failing_hosts *failing_hosts;
     /* Callbacks that observe what the node emits, or NULL. */
     const struct kap_capture *capture;
     /* The `stats` nodes that count what this node emits, or NULL. */
