@@ -670,6 +670,24 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/definitions/check:
+    get:
+      operationId: listHints
+      tags: [tasks]
+      summary: Validate the stored definitions against the present configuration and the recent input.
+      parameters:
+      - {name: task, in: query, description: Only this task. It may be disabled., schema: {type: string}}
+      responses:
+        '200':
+          description: The hints about enabled tasks, handlers, people and schedules.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hints]
+                properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: checkDefinitions
       tags: [tasks]
@@ -701,6 +719,7 @@ paths:
                 type: object
                 required: [findings]
                 properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
                   findings:
                     type: array
                     items:
@@ -2876,6 +2895,30 @@ paths:
   /kapacitor/v1/tokens/{name}:
     parameters:
     - {name: name, in: path, required: true, schema: {type: string}}
+    patch:
+      operationId: extendToken
+      tags: [server]
+      summary: Make a token last longer, even if it has expired. Its secret stays the same.
+      parameters:
+      - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                duration: {type: string, description: 'From now; 90d by default. A later expiry stays.'}
+      responses:
+        '200':
+          description: The token.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Token'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     delete:
       operationId: revokeToken
       tags: [server]
@@ -4839,6 +4882,15 @@ components:
           description: Those that only their level keeps out.
           items: {$ref: '#/components/schemas/Alert'}
         others: {type: integer, description: Open alerts that it is not about.}
+        missed:
+          type: object
+          description: Present if the alerts of enabled tasks lack a tag that the silence requires.
+          required: [tags, tasks, hosts]
+          properties:
+            tags: {type: array, items: {type: string}}
+            tasks: {type: array, items: {type: string}}
+            hosts: {type: array, items: {type: string}, description: The hosts that have the tags in all their series.}
+            silence: {type: object, description: 'The conditions of a second silence that names these tasks and hosts, for up to 500 of each.'}
         kept-back:
           type: object
           description: Notifications of the last 24 hours that it would have kept back.
@@ -5182,6 +5234,7 @@ components:
         handler: {type: string}
         kind: {type: string}
         state: {type: string, enum: [failing, slow, works, idle]}
+        fault: {type: string, description: Why the handler cannot work. Its state is then failing.}
         failing-since: {type: string, format: date-time}
         waiting: {type: integer}
         last:
@@ -5269,6 +5322,19 @@ components:
         properties:
           member: {type: string}
           error: {type: string}
+    Hint:
+      type: object
+      description: A suspicion about a valid definition.
+      required: [kind, id, severity, check, message]
+      properties:
+        kind: {type: string}
+        id: {type: string}
+        severity: {type: string, enum: [hint]}
+        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals or failed.'}
+        message: {type: string}
+        line: {type: integer}
+        character: {type: integer}
+        tag: {type: string, description: Of dropped-tag.}
     Token:
       type: object
       required: [name, user, admin, permissions, created, expires, expired]

@@ -100,6 +100,19 @@ static enum kap_status member_remove(struct kap_client *c, const char *name, str
     return removed ? kap_ctl_show(removed, kap_format_removed_member, err) : kap_ctl_print_success(err);
 }
 
+/* Prints the hints about the stored definitions to standard error. They are only advice, so a server that cannot give
+ * them is no failure. */
+static void print_hints(struct kap_client *c)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    json_auto_t *response = NULL;
+    struct kap_error ignored;
+    fflush(stdout);
+    if (kap_client_call_json(c, "GET", "/definitions/check", NULL, &response, &ignored) == KAP_OK)
+        kap_format_hints(response, &out);
+    fputs(kap_buf_str(&out).p, stderr);
+}
+
 /* The command "status" has found a problem. This sets the exit code. */
 static bool is_degraded;
 static enum kap_status show_status(struct kap_client *c, const char *argument, struct kap_error *err)
@@ -109,7 +122,10 @@ static enum kap_status show_status(struct kap_client *c, const char *argument, s
     KAP_TRY(kap_client_call_json(c, "GET", "/cluster/status", NULL, &response, err));
     const char *health = json_string_value(json_object_get(response, "health"));
     is_degraded = !health || strcmp(health, "ok") != 0;
-    return kap_ctl_show(response, kap_format_cluster_status, err);
+    KAP_TRY(kap_ctl_show(response, kap_format_cluster_status, err));
+    if (!as_json)
+        print_hints(c);
+    return KAP_OK;
 }
 
 /* Prints the list of topics or tasks at `path`, or only the entry `name` if that is not NULL. */

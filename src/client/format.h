@@ -43,6 +43,8 @@ void kap_format_added_member(const json_t *member, struct kap_buf *out);
 void kap_format_removed_member(const json_t *member, struct kap_buf *out);
 /* Appends the cluster's health, members, problems and warnings, from GET /cluster/status. */
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out);
+/* Formats the response of GET /definitions/check, with one line for each hint. */
+void kap_format_hints(const json_t *response, struct kap_buf *out);
 /* Appends a table of the members that own each topic, from GET /cluster/topics. */
 void kap_format_topic_owners(const json_t *response, struct kap_buf *out);
 /* Appends a table of the members that run each task, from GET /cluster/tasks. */

@@ -5,6 +5,7 @@
 
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/text/printable.h"
 #include "client/table.h"
 
 static json_t *get_array(const json_t *v, const char *key)
@@ -119,6 +120,22 @@ static void print_advice(const json_t *status, struct kap_buf *out)
         json_object_set_new(printed, name, json_true());
     }
     json_decref(printed);
+}
+
+void kap_format_hints(const json_t *response, struct kap_buf *out)
+{
+    const json_t *hint;
+    size_t i;
+    json_array_foreach(get_array(response, "hints"), i, hint)
+    {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        kap_buf_addf(&text, "%s %s", kap_json_get_cstr(hint, "kind"), kap_json_get_cstr(hint, "id"));
+        if (kap_json_get_int(hint, "line"))
+            kap_buf_addf(&text, ", line %lld", kap_json_get_int(hint, "line"));
+        kap_buf_adds(&text, ": ");
+        kap_add_printable(&text, kap_json_get_str(hint, "message"));
+        add_line(out, "Hint", text.p);
+    }
 }
 
 void kap_format_cluster_status(const json_t *status, struct kap_buf *out)

@@ -611,6 +611,18 @@ void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_at
             count_message(h, t->outcomes[i].ev->task, at_ns);
 }
 
+void kap_history_add_test(struct kap_history *h, struct kap_str topic, struct kap_str handler, int64_t took_ns,
+                          const char *error)
+{
+    kap_lock(&h->lock);
+    struct handler_stats *f = find_or_add_stats(h, topic, handler);
+    f->last = (struct kap_attempt_result){ .at_ns = kap_clock_wall(h->clock), .took_ns = took_ns };
+    set_owned_text(&f->response, &f->last.answer, KAP_STR(""));
+    set_owned_text(&f->error, &f->last.error, kap_str(error ? error : ""));
+    f->failing_since_ns = !error ? 0 : f->failing_since_ns ? f->failing_since_ns : f->last.at_ns;
+    kap_unlock(&h->lock);
+}
+
 void kap_history_each_handler(struct kap_history *h, void (*fn)(void *ctx, const struct kap_handler_health *f),
                               void *ctx)
 {

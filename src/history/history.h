@@ -54,6 +54,9 @@ int64_t kap_history_flush(struct kap_history *h);
 /* Records an attempt of a handler to deliver one or more events: updates the statistics, and stores the text and the
  * deliveries that have ended. */
 void kap_history_add_attempt(struct kap_history *h, const struct kap_dispatch_attempt *t);
+/* Makes a test message the handler's latest attempt. `error` is NULL if it was sent. It is not counted or stored. */
+void kap_history_add_test(struct kap_history *h, struct kap_str topic, struct kap_str handler, int64_t took_ns,
+                          const char *error);
 /* Records a receipt (see struct kap_recorded_delivery). It changes no statistics, since the handler has worked. */
 void kap_history_add_receipt(struct kap_history *h, const struct kap_recorded_delivery *d);
 /* Discards the statistics of a handler that was removed. */

@@ -7,7 +7,7 @@
 #include "stream/nodes/alert/alert_outline.h"
 #include "tasks/task.h"
 
-/* Calls fn() with the outline of each alert node that names a topic, in all tasks. No lock is held during the call. The
+/* Calls fn() with the outline of each alert node in all tasks. No lock is held during the call. The
  * outlines are cached, so each script is evaluated only once. */
 void kap_tasks_each_outline(struct kap_tasks *t,
                             void (*fn)(void *ctx, struct kap_str task, const struct kap_alert_outline *a), void *ctx);

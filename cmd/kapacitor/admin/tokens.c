@@ -1,6 +1,6 @@
-/* The command `kapacitor token`, which lists, adds, extends and revokes API tokens. A token is a named, expiring credential of a
- * user, which programs use instead of a password. It is valid on all members of a cluster. Each subcommand calls the
- * API below /tokens, and its function returns the exit code. */
+/* The command `kapacitor token`, which lists, adds, extends and revokes API tokens. A token is a named, expiring
+ * credential of a user, which programs use instead of a password. It is valid on all members of a cluster. Each
+ * subcommand calls the API below /tokens, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "client/program.h"

@@ -19,7 +19,7 @@
 /* The values of the flags. `labels` has those of -match. */
 static struct kap_flag_list tags, levels, labels, windows;
 static const char *id, *topic, *event, *comment, *zone, *up_to, *starts, *author;
-static bool until_ok;
+static bool until_ok, by_host;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "topic", &topic, "Pattern of the topic." },
     { KAP_FLAG_STRING, "event", &event, "Pattern of the event ID." },
@@ -29,6 +29,8 @@ static const struct kap_flag flags[] = {
       "LABEL=VALUE, LABEL!=VALUE, LABEL=~REGEX or LABEL!~REGEX; may be given several times." },
     { KAP_FLAG_STRING, "up-to", &up_to, "The highest level that is silenced." },
     { KAP_FLAG_BOOL, "until-ok", &until_ok, "For the alerts that are open now, each until it is OK." },
+    { KAP_FLAG_BOOL, "by-host", &by_host,
+      "For the tasks whose alerts lack the tags: mute the hosts that have these tags now, by name." },
     { KAP_FLAG_LIST, "window", &windows,
       "Recurring hours in which it applies: 'mon-fri 22:00-06:00'; may be given several times." },
     { KAP_FLAG_STRING, "zone", &zone, "Time zone of -window and -starts: Europe/Berlin. Default: UTC." },
@@ -214,6 +216,32 @@ static void warn_about_missed_alerts(struct kap_client *c, const json_t *silence
     json_decref(wider);
 }
 
+/* Appends the first few texts of a JSON array. */
+static void write_names(const json_t *names, struct kap_buf *out)
+{
+    enum { MAX_SHOWN = 10 };
+    for (size_t i = 0; i < json_array_size(names) && i < MAX_SHOWN; i++)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", kap_json_text(json_array_get(names, i)).p);
+    if (json_array_size(names) > MAX_SHOWN)
+        kap_buf_addf(out, " and %zu more", json_array_size(names) - MAX_SHOWN);
+}
+
+/* Appends which tasks the silence misses, and how to mute them too. `missed` is from the preview, and may be NULL. */
+static void write_missed_tasks(const json_t *missed, struct kap_buf *out)
+{
+    if (!missed)
+        return;
+    kap_buf_adds(out, "hint: it does not mute ");
+    write_names(json_object_get(missed, "tasks"), out);
+    kap_buf_adds(out, ", whose alerts lack the tag ");
+    write_names(json_object_get(missed, "tags"), out);
+    if (json_object_get(missed, "silence")) {
+        kap_buf_adds(out, ".\nRepeat the command with -by-host to mute them for ");
+        write_names(json_object_get(missed, "hosts"), out);
+    }
+    kap_buf_adds(out, ".\n");
+}
+
 /* Prints to standard error how many open alerts the silence matches, and lists up to 20 of them. */
 static void print_hits(struct kap_client *c, const json_t *silence)
 {
@@ -236,6 +264,8 @@ static void print_hits(struct kap_client *c, const json_t *silence)
                                   : ".");
     if (hits)
         kap_text_table_print(t, &out);
+    if (!by_host)
+        write_missed_tasks(json_object_get(response, "missed"), &out);
     fputs(out.p, stderr);
     if (event || topic || tags.n)
         warn_about_missed_alerts(c, silence, hits);
@@ -282,6 +312,28 @@ static void print_effect(struct kap_client *c, const json_t *silence)
 
 /* --- The subcommands --- */
 
+/* Replaces the conditions on tags by the hosts and tasks that the server proposes. The silence gets another ID than the
+ * one that it complements. */
+static enum kap_status select_by_host(struct kap_client *c, json_t *body, struct kap_error *err)
+{
+    json_auto_t *preview = NULL;
+    KAP_TRY(kap_client_call_json(c, "POST", "/alerts/silences?preview=true", body, &preview, err));
+    const json_t *missed = json_object_get(preview, "missed");
+    json_t *matchers = json_object_get(json_object_get(missed, "silence"), "matchers");
+    if (!matchers)
+        return kap_fail(err, KAP_EINVAL, "-by-host: %s",
+                        !missed ? "no task drops these tags, so the silence works without it"
+                        : json_array_size(json_object_get(missed, "hosts"))
+                            ? "there are too many hosts or tasks to name"
+                            : "no host has these tags in all its series");
+    json_object_del(body, "filter");
+    json_object_del(body, "tags");
+    json_object_set(body, "matchers", matchers);
+    if (id)
+        json_object_set_new(body, "id", json_sprintf("%s-hosts", id));
+    return KAP_OK;
+}
+
 /* Creates a silence from the flags and from the arguments, which are the terms of a filter and a duration. Prints its
  * ID. */
 static int add_silence(struct kap_client *c, char **args, size_t n)
@@ -302,6 +354,8 @@ static int add_silence(struct kap_client *c, char **args, size_t n)
     if (filter.n)
         json_object_set_new(body, "filter", kap_json_tree_str(kap_buf_str(&filter)));
     enum kap_status st = build_body(body, &err);
+    if (st == KAP_OK && by_host)
+        st = select_by_host(c, body, &err);
     if (st == KAP_OK)
         st = kap_client_call_json(c, "POST", "/alerts/silences", body, &response, &err);
     json_decref(body);

@@ -636,7 +636,8 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
         const char *message = kap_json_get_cstr(finding, "message");
         if (!finding_is_error(finding)) {
             finding_print(finding, d ? d->path : NULL, "warning");
-            json_array_append(r->warnings, finding);
+            if (!finding_is_hint(finding))
+                json_array_append(r->warnings, finding);
         } else if (options.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
             d->error = kap_strdup(message);
         } else if (options.plan) {

@@ -239,7 +239,7 @@ static void validate_definitions(struct check_run *r, const struct definitions *
     json_array_foreach(findings, i, finding)
     {
         const struct definition *d = findings_find_subject(all, finding);
-        const bool is_error = options.strict || finding_is_error(finding);
+        const bool is_error = (options.strict && !finding_is_hint(finding)) || finding_is_error(finding);
         if (!d ||
             (!d->is_rule && !is_yaml_or_json(d->path) && kap_str_is(kap_json_get_str(finding, "check"), "script")))
             continue;

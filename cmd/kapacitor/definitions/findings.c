@@ -36,6 +36,7 @@ json_t *findings_fetch(struct kap_client *c, const json_t *proposal)
     struct kap_error err;
     const enum kap_status st = kap_client_call_json(c, "POST", "/definitions/check", proposal, &response, &err);
     json_t *findings = json_incref(json_object_get(response, "findings"));
+    json_array_extend(findings, json_object_get(response, "hints"));
     json_decref(response);
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         fprintf(stderr, "warning: the server has not validated the definitions: %s\n", err.msg);
@@ -57,9 +58,14 @@ bool finding_is_error(const json_t *finding)
     return kap_str_is(kap_json_get_str(finding, "severity"), "error");
 }
 
+bool finding_is_hint(const json_t *finding)
+{
+    return kap_str_is(kap_json_get_str(finding, "severity"), "hint");
+}
+
 void finding_print(const json_t *finding, const char *path, const char *severity)
 {
-    fprintf(stderr, "%s%s%s: ", path ? path : "", path ? ": " : "", severity);
+    fprintf(stderr, "%s%s%s: ", path ? path : "", path ? ": " : "", finding_is_hint(finding) ? "hint" : severity);
     if (kap_json_get_int(finding, "line"))
         fprintf(stderr, "line %lld char %lld: ", kap_json_get_int(finding, "line"),
                 kap_json_get_int(finding, "character"));

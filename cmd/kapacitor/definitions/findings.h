@@ -21,6 +21,8 @@ struct definition *findings_find_subject(const struct definitions *all, const js
 /* Returns true if the finding is an error, for which the server would refuse the definition, and false for a
  * warning. */
 bool finding_is_error(const json_t *finding);
+/* Returns true if the finding is only a suspicion. It is printed as "hint", and never changes the exit code. */
+bool finding_is_hint(const json_t *finding);
 /* Prints the finding to standard error, as in "PATH: warning: line 3 char 6: MESSAGE". `severity` is the word after the
  * path, and `path` may be NULL. */
 void finding_print(const json_t *finding, const char *path, const char *severity);

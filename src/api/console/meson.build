@@ -1,6 +1,7 @@
 sources += files(
     'changes.c',
     'cluster_stats.c',
+    'hints.c',
     'history.c',
     'oncall.c',
     'session.c',
@@ -33,6 +34,7 @@ sources += files(
     'page/console_list.c',
     'silences/inhibitions.c',
     'silences/silence_list.c',
+    'silences/silence_misses.c',
     'silences/silence_preview.c',
     'silences/silences.c',
     'tasks/activity.c',

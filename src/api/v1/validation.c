@@ -5,11 +5,13 @@
 #include "api/v1/validation.h"
 
 #include "api/v1/offline/recording.h"
-#include "api/validation/validation.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "config/definitions/overrides.h"
+#include "inputs/log/log.h"
+#include "inputs/log/survey.h"
 #include "net/prometheus/client.h"
+#include "storage/disk.h"
 #include "tasks/rule_files.h"
 #include "tasks/task.h"
 
@@ -18,20 +20,47 @@
  * KB of response headers. */
 enum { HEADERS_MAX = 5, HEADER_BYTES = 400 };
 
-/* Validates a proposal against this server's configuration and definitions. The caller owns the array of findings. */
-static json_t *validate(const struct kap_api *api, const json_t *proposal)
+#define SURVEYED_NS (24 * KAP_HOUR) /* Tasks are compared with points that have arrived within this time. */
+
+struct kap_validation_site kap_api_get_validation_site(const struct kap_api *api)
 {
-    const struct kap_validation_site site = { api->tasks ? kap_tasks_registry(api->tasks) : NULL,
-                                              api->overrides ? kap_overrides_config(api->overrides) : api->config,
-                                              api->tasks, api->topics, api->oncall };
-    return kap_validate_proposal(&site, proposal);
+    return (struct kap_validation_site){ api->tasks ? kap_tasks_registry(api->tasks) : NULL,
+                                         api->overrides ? kap_overrides_config(api->overrides) : api->config,
+                                         api->tasks, api->topics, api->oncall };
+}
+
+/* The input log is left alone while the disk fails, because reading it could hang. */
+json_t *kap_api_validate_with_data(const struct kap_api *api, const json_t *proposal)
+{
+    KAP_AUTO_BUF struct kap_buf disk_problem = { 0 };
+    struct kap_validation_site site = kap_api_get_validation_site(api);
+    struct kap_survey *survey = NULL;
+    if (api->input_log && json_object_size(json_object_get(proposal, "tasks")) &&
+        !kap_disk_describe_problem(api->disk, &disk_problem))
+        survey = kap_survey_new(kap_input_log_folder(api->input_log), kap_clock_wall(api->clock) - SURVEYED_NS);
+    site.survey = survey;
+    json_t *findings = kap_validate_proposal(&site, proposal);
+    kap_survey_free(survey);
+    return findings;
+}
+
+/* Returns a new array with only the hints among the findings, or with all others. The API lists hints separately,
+ * because its clients may take every other finding for a failure. */
+static json_t *select_findings(const json_t *findings, bool wants_hints)
+{
+    json_t *selected = json_array();
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (kap_str_is(kap_json_get_str(json_array_get(findings, i), "severity"), "hint") == wants_hints)
+            json_array_append(selected, json_array_get(findings, i));
+    return selected;
 }
 
 json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct kap_str id, json_t *body)
 {
-    json_t *proposal = json_pack("{s:{s%:o}}", kinds, id.p, id.n, body), *findings = validate(api, proposal);
-    json_decref(proposal);
-    return findings;
+    const struct kap_validation_site site = kap_api_get_validation_site(api);
+    json_auto_t *proposal = json_pack("{s:{s%:o}}", kinds, id.p, id.n, body);
+    json_auto_t *findings = kap_validate_proposal(&site, proposal);
+    return select_findings(findings, false);
 }
 
 void kap_reply_findings(struct kap_request *rq, json_t *findings)
@@ -159,7 +188,8 @@ static void check_at_each_store(const struct kap_api *api, const struct kap_prom
  * instead of the latter, because they must not run their own queries with the store's credentials. */
 static json_t *validate_with_store(const struct kap_api *api, const struct kap_request *rq, const json_t *proposal)
 {
-    json_t *findings = validate(api, proposal), *expressions = json_object_get(proposal, "expressions");
+    json_t *findings = kap_api_validate_with_data(api, proposal);
+    json_t *expressions = json_object_get(proposal, "expressions");
     const struct kap_prometheus_store *store = json_object_size(expressions) ? find_default_store(api) : NULL;
     if (store && kap_request_is_reader(rq))
         add_store_finding(findings, json_object_iter_key(json_object_iter(expressions)), false,
@@ -186,7 +216,9 @@ static void check_definitions(void *ctx, struct kap_request *rq)
             return;
         }
     }
-    json_auto_t *response = json_pack("{s:o}", "findings", validate_with_store(ctx, rq, proposal));
+    json_auto_t *all = validate_with_store(ctx, rq, proposal);
+    json_auto_t *response = json_pack("{s:o, s:o}", "findings", select_findings(all, false), "hints",
+                                      select_findings(all, true));
     KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(kap_request_out(rq), text);
     kap_reply_body(rq, 200, NULL);

@@ -7,9 +7,15 @@
 #define KAP_API_V1_VALIDATION_H
 
 #include "api/v1/resource.h"
+#include "api/validation/validation.h"
 
 extern const struct kap_route kap_routes_validation[];
 
+/* Returns this server's configuration and definitions, which are borrowed. */
+struct kap_validation_site kap_api_get_validation_site(const struct kap_api *api);
+/* Validates a proposal, and compares its tasks with the recent input. The caller owns the array of findings, which
+ * includes the hints. */
+json_t *kap_api_validate_with_data(const struct kap_api *api, const json_t *proposal);
 /* Validates one definition, and returns the array of findings, which the caller owns. `kinds` is the plural of its
  * kind, such as "tasks" or "handlers". Takes over the reference to `body`. For a task, a JSON null means the stored
  * one. */

@@ -29,11 +29,7 @@ static bool is_one_of(const struct kap_graph_node *node, const struct kap_node_t
 
 static bool sets_field(const struct kap_graph_node *node, struct kap_str name)
 {
-    const struct kap_strings results = kap_graph_node_get_texts(node, "as");
-    for (size_t i = 0; i < results.n; i++)
-        if (kap_str_eq(results.v[i], name))
-            return true;
-    return false;
+    return validation_has_name(kap_graph_node_get_texts(node, "as"), name);
 }
 
 static bool calls_keep(const struct kap_graph_node *node)
@@ -83,7 +79,7 @@ static void check_name(struct reader *r, struct kap_str name, bool is_number)
     const struct kap_strings results = remover ? kap_graph_node_get_texts(remover, "as") : (struct kap_strings){ 0 };
     if (results.n == 0)
         return;
-    r->has_warning = true;
+    r->has_warning = r->v->has_script_warning = true;
     validation_warn(r->v, "invalid", "there is no field \"%.*s\" below %s() in line %d; its result is \"%.*s\"",
                     KAP_STR_ARG(name), remover->type->kind, remover->line, KAP_STR_ARG(results.v[0]));
 }

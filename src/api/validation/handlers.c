@@ -1,6 +1,6 @@
 /* Validates alert handlers: their options, and whether the services that they use (Slack, SMTP, ..) exist and are
  * enabled in the configuration. Mistakes are added as findings (errors and warnings) to the struct validation of
- * internal.h. Also implements the two functions of validation.h that check a single handler. */
+ * internal.h. Also implements the functions of validation.h that check only handlers. */
 #include "api/validation/internal.h"
 
 #include "alerts/handlers/handlers.h"
@@ -108,7 +108,8 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
     if (is_disabled(v, type->kind))
         validation_warn(v, "disabled", "%s: disable-handlers contains this kind", type->kind);
     else if (type->check && type->check(options, &env, &err) != KAP_OK)
-        validation_warn(v, "invalid", "%s: %s", type->kind, err.msg);
+        validation_warn(v, "invalid", "%s: %s", type->kind,
+                        v->hides_options ? "its options do not fit the configuration" : err.msg);
     else if (is_known && kap_service_choose(type, options, &env, &err) != KAP_OK)
         validation_warn(v, "disabled", "[%s] is not enabled in the configuration, so nothing is sent", type->section);
     else
@@ -169,4 +170,25 @@ void validation_check_handler(struct validation *v, const json_t *body)
     }
     kap_handler_unref(h);
     kap_handler_spec_done(&spec);
+}
+
+void kap_validate_stored_handlers(const struct kap_validation_site *site,
+                                  void (*fn)(void *ctx, struct kap_str topic, struct kap_str id, const char *reason),
+                                  void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    json_auto_t *findings = json_array(), *schedules = json_object();
+    struct validation v = { site,           .findings = findings,        .subject = { "handler", "" },
+                            .arena = arena, .used_schedules = schedules, .hides_options = true };
+    size_t n;
+    KAP_AUTO_FREE struct kap_listed_handler *all = kap_topics_list_handlers(site->topics, &n);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_handler *h = all[i].handler;
+        validation_check_service(&v, h->type, h->options);
+        if (json_array_size(findings))
+            fn(ctx, kap_sym_str(all[i].topic), h->id, kap_json_get_cstr(json_array_get(findings, 0), "message"));
+        json_array_clear(findings);
+        kap_arena_reset(arena);
+        kap_handler_unref(h);
+    }
 }

@@ -66,11 +66,15 @@ struct validation {
     struct kap_arena *arena;
     /* Maps the name of each topic that the proposal names to its struct known_topic. */
     struct kap_map *topics;
-    /* The outlines of the proposed tasks, owned. An entry is NULL for a task without a named topic. */
+    /* The outlines of the proposed tasks, owned. An entry is NULL for a task without an alert. */
     struct kap_task_outline **outlines;
     size_t noutlines;
     /* The keys of these JSON objects are the topics and the schedules that something sends alerts to. */
     json_t *used_topics, *used_schedules;
+    /* The current script has a mistake that a hint would only repeat. */
+    bool has_script_warning;
+    /* The findings are for all readers, so they must not quote the options of a handler. */
+    bool hides_options;
 };
 
 /* These two add a finding about the current subject, and return it borrowed: a warning, or an error for a definition
@@ -78,6 +82,9 @@ struct validation {
 json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *validation_refuse(struct validation *v, const char *check, const char *message);
+/* Does the same for any severity. */
+json_t *validation_add_finding(struct validation *v, const char *severity, const char *check, const char *message);
+bool validation_has_name(struct kap_strings names, struct kap_str name);
 /* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
 bool validation_is_listed(const struct validation *v, const char *list, const char *name);
 /* Returns true if the proposal neither replaces nor removes the stored definition `id`. `kinds` is the plural of its
@@ -134,6 +141,13 @@ void validation_check_destination(struct validation *v, const struct kap_handler
 /* Warns if an expression of the node reads a field that an earlier node has removed (fields.c). */
 void validation_check_fields(struct validation *v, const struct kap_graph_node *node);
 
+/* Adds the hints about the current task (hints/hints.h). */
+void validation_give_hints(struct validation *v, const struct kap_graph *g);
+
+/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short,
+ * or that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on
+ * purpose (unused.c). */
+bool validation_is_misspelling(const char *a, const char *b);
 /* Adds a name to `used_topics` or `used_schedules`. This and the next function are in unused.c. */
 void validation_mark_used(json_t *used, struct kap_str name);
 /* Warns of proposed handlers and schedules that no alert will reach. Call it after

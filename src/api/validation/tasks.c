@@ -17,6 +17,7 @@ static void on_script_warning(void *ctx, int line, int character, const char *me
     struct validation *v = ctx;
     v->subject.line = line;
     v->subject.character = character;
+    v->has_script_warning = true;
     validation_warn(v, "script", "%s", message);
     v->subject.line = 0;
 }
@@ -54,6 +55,23 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         validation_require_handler(v, kap_alert_topic(node));
 }
 
+/* Gives a graph without dbrp statements the databases of the task's proposed or stored definition. */
+static void set_databases(const struct validation *v, struct kap_graph *graph)
+{
+    if (graph->ndbrps || !v->site->survey)
+        return;
+    json_auto_t *stored = kap_tasks_get_rule(v->site->tasks, KAP_DEFINITION_TASK, kap_str(v->subject.id));
+    const json_t *list = json_object_get(json_object_get(json_object_get(v->proposal, "tasks"), v->subject.id),
+                                         "dbrps");
+    if (json_array_size(list) == 0)
+        list = json_object_get(stored, "dbrps");
+    KAP_AUTO_FREE struct kap_dbrp *dbrps = KAP_ARRAY(struct kap_dbrp, json_array_size(list) + 1);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        dbrps[i] = (struct kap_dbrp){ kap_json_get_str(json_array_get(list, i), "db"),
+                                      kap_json_get_str(json_array_get(list, i), "rp") };
+    kap_graph_set_dbrps(graph, dbrps, json_array_size(list));
+}
+
 /* Evaluates a script, and checks its nodes unless it is a template. `definition` is a JSON object with "script" and
  * "type", and `values` has the vars or is NULL. */
 static void check_script(struct validation *v, const json_t *definition, const json_t *values, bool is_template)
@@ -71,6 +89,7 @@ static void check_script(struct validation *v, const json_t *definition, const j
     struct kap_tick_script *script = NULL;
     struct kap_graph *graph = NULL;
     struct kap_error err;
+    v->has_script_warning = false;
     if (kap_tick_vars_from_json(values, &vars, &err) != KAP_OK ||
         kap_tick_parse(kap_json_get_str(definition, "script"), &script, &err) != KAP_OK ||
         kap_tick_eval(script, &opt, &graph, NULL, NULL, &err) != KAP_OK) {
@@ -79,6 +98,9 @@ static void check_script(struct validation *v, const json_t *definition, const j
         for (size_t i = 0; i < graph->n; i++)
             check_node(v, graph->nodes[i]);
         validation_add_alerts(v, graph);
+        set_databases(v, graph);
+        if (!v->has_script_warning)
+            validation_give_hints(v, graph);
     }
     kap_graph_unref(graph);
     kap_tick_script_free(script);

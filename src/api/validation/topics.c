@@ -147,6 +147,8 @@ void validation_add_alerts(struct validation *v, const struct kap_graph *g)
     v->outlines = KAP_ARENA_GROW(v->arena, v->outlines, v->noutlines);
     v->outlines[v->noutlines++] = outline;
     for (size_t i = 0; outline && i < outline->n; i++) {
+        if (outline->v[i].topic.n == 0)
+            continue;
         struct known_alert own = { v->subject.id, &outline->v[i] };
         struct known_topic *t = get_whole_topic(v, own.outline->topic);
         json_t *reported = json_object();
@@ -169,7 +171,7 @@ static void check_stored_alert(void *ctx, struct kap_str task, const struct kap_
 {
     struct validation *v = ctx;
     struct known_topic *t = kap_map_get(v->topics, a->topic);
-    if (!validation_keeps_stored(v, "tasks", task.p))
+    if (a->topic.n == 0 || !validation_keeps_stored(v, "tasks", task.p))
         return;
     validation_mark_used(v->used_topics, a->topic);
     if (!t)

@@ -12,10 +12,7 @@
 
 /* --- Topics --- */
 
-/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short,
- * or that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on
- * purpose. */
-static bool is_misspelling(const char *a, const char *b)
+bool validation_is_misspelling(const char *a, const char *b)
 {
     size_t i = 0;
     while (a[i] && tolower((unsigned char)a[i]) == tolower((unsigned char)b[i]))
@@ -52,7 +49,7 @@ static void check_topic(struct validation *v, struct kap_str topic)
     if (json_object_get(v->used_topics, topic.p))
         return;
     for (void *it = json_object_iter(v->used_topics); it; it = json_object_iter_next(v->used_topics, it)) {
-        if (!is_misspelling(topic.p, json_object_iter_key(it)))
+        if (!validation_is_misspelling(topic.p, json_object_iter_key(it)))
             continue;
         if (!has_collected_events(v->site->topics, topic))
             validation_warn(v, "unknown-name", "no task sends alerts to the topic \"%s\", did you mean \"%s\"?",

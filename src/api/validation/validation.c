@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-static json_t *add_finding(struct validation *v, const char *severity, const char *check, const char *message)
+json_t *validation_add_finding(struct validation *v, const char *severity, const char *check, const char *message)
 {
     json_t *finding = json_pack("{s:s, s:o, s:s, s:s, s:o}", "kind", v->subject.kind, "id",
                                 kap_json_tree_str(kap_str(v->subject.id)), "severity", severity, "check", check,
@@ -28,12 +28,20 @@ json_t *validation_warn(struct validation *v, const char *check, const char *fmt
     va_start(args, fmt);
     (void)vsnprintf(message, sizeof message, fmt, args);
     va_end(args);
-    return add_finding(v, "warning", check, message);
+    return validation_add_finding(v, "warning", check, message);
 }
 
 json_t *validation_refuse(struct validation *v, const char *check, const char *message)
 {
-    return add_finding(v, "error", check, message);
+    return validation_add_finding(v, "error", check, message);
+}
+
+bool validation_has_name(struct kap_strings names, struct kap_str name)
+{
+    for (size_t i = 0; i < names.n; i++)
+        if (kap_str_eq(names.v[i], name))
+            return true;
+    return false;
 }
 
 bool validation_is_listed(const struct validation *v, const char *list, const char *name)

@@ -8,8 +8,8 @@
  * For the kinds in "complete", the proposal replaces all stored definitions. The configuration sections in "configures"
  * are about to be changed, so nothing is checked against them.
  *
- * The output is a list of *findings*. A finding is an error if the server would refuse the definition, and otherwise a
- * warning.
+ * The output is a list of *findings*. A finding is an error if the server would refuse the definition, a warning if a
+ * part of it cannot work, and a hint if that is only a suspicion. A hint must never fail a command.
  *     {"kind": "task", "id": "cpu", "severity": "warning", "check": "dropped-tag", "message": "..",
  *      "line": 3, "character": 6}
  * A name is reported as unknown only if all names of its kind are known. The functions may be called on any thread but
@@ -28,10 +28,16 @@ struct kap_validation_site {
     struct kap_tasks *tasks;
     struct kap_topics *topics;
     struct kap_oncall *oncall;
+    /* The recent input (inputs/log/survey.h), with which hints compare the tasks. */
+    const struct kap_survey *survey;
 };
 
 /* Validates a proposal, and returns the JSON array of findings, which the caller owns. */
 json_t *kap_validate_proposal(const struct kap_validation_site *site, const json_t *proposal);
+/* Calls `fn` for each handler of `site->topics` that cannot send anything, with a reason that quotes no secret. */
+void kap_validate_stored_handlers(const struct kap_validation_site *site,
+                                  void (*fn)(void *ctx, struct kap_str topic, struct kap_str id, const char *reason),
+                                  void *ctx);
 /* Creates a handler from its definition to check it, and stores it in `ret` for the caller to release. Fails if a
  * server would refuse the handler whatever its configuration is. */
 enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct kap_handler **ret,

@@ -127,6 +127,14 @@ KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The task [cannot run, or its points fail](../internals/tasks.md#restarts-after-a-failure), so it misses "
      "alerts. If only the points of some hosts fail, the problem names them.",
      "Run `kapacitor explain` for the task, and correct its script or its data.")
+KIND(GROUPS_FAIL, "GroupsFail", "task", CLUSTER, WARNING, 0, 300, POLLED,
+     "The task {subject} [does/did] not watch some groups",
+     "All points of the named groups have failed at a node for 30 s, usually because they lack a field.",
+     "Give the field a value with [`default()`](../nodes/default.md), or leave these series out with `where()`.")
+KIND(JOIN_DROPS, "JoinDrops", "task", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "A join of the task {subject} [matches/matched] nothing",
+     "The join has received points for a minute, and for twice its longest earlier pause, without finding a match.",
+     "Give both sides the same groups, and the same times with [`tolerance()`](../nodes/join.md) or aligned windows.")
 KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Data [have/had] stopped arriving",
      "Stream tasks have had no points for [twice their usual interval](../internals/tasks.md#data-that-stop).",
@@ -208,6 +216,10 @@ KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 
      "error are one problem.",
      "Check the service, and the handler's URL and credentials. Correcting them sends the open alerts. Otherwise "
      "send its [dead letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letters replay`.")
+KIND(HANDLER_UNUSABLE, "HandlerUnusable", "of/handler", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "The handler {subject} [cannot/could not] work",
+     "The handler's service is not enabled, or it lacks a recipient or its schedule. Up to ten handlers are named.",
+     "Correct the handler or the section of its service, and try it with `kapacitor handler test`.")
 KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
      "A template of the handler {subject} [is/was] failing",
      "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "

@@ -8,4 +8,5 @@ sources += files(
     'own_series.c',
     'reader.c',
     'schema.c',
+    'survey.c',
 )

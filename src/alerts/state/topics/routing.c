@@ -295,6 +295,25 @@ void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, s
     kap_free(r.topics);
 }
 
+struct kap_listed_handler *kap_topics_list_handlers(struct kap_topics *ts, size_t *ret_n)
+{
+    struct kap_listed_handler *all = NULL;
+    size_t n = 0, cap = 0;
+    void *value;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->topics, &i, NULL, &value);) {
+        const struct kap_topic *t = value;
+        KAP_GROW(all, cap, n + t->ndefined + t->ninlines);
+        for (size_t k = 0; k < t->ndefined; k++)
+            all[n++] = (struct kap_listed_handler){ t->name, kap_handler_ref(t->defined[k].handler) };
+        for (size_t k = 0; k < t->ninlines && !t->is_closed; k++)
+            all[n++] = (struct kap_listed_handler){ t->name, kap_handler_ref(t->inlines[k]) };
+    }
+    kap_unlock(&ts->lock);
+    *ret_n = n;
+    return all;
+}
+
 void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
                           void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx)
 {

@@ -12,6 +12,12 @@ void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, s
 /* Calls `fn` with the definition of each defined handler of the topic. `fn` must not call the registry of topics. */
 void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
                           void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx);
+struct kap_listed_handler {
+    const struct kap_sym *topic;
+    struct kap_handler *handler;
+};
+/* Returns the defined and inline handlers of all topics. The caller releases each handler, and frees the array. */
+struct kap_listed_handler *kap_topics_list_handlers(struct kap_topics *ts, size_t *ret_n);
 /* Returns the topics to which a `publish` handler passes events. The list is empty for other kinds, and belongs to the
  * handler. */
 struct kap_strings kap_handler_get_targets(const struct kap_handler *h);

@@ -7,10 +7,12 @@
  *
  * Each member knows its own deliveries. The member that receives a request merges the parts of all; an *inner* request,
  * which comes from another member, gets only the local part. The routes run in the `http call` pool and may wait. */
+#include "api/console/handlers/deliveries.h"
+
 #include "api/v1/forwarding/fan_out.h"
 #include "api/v1/forwarding/merged_list.h"
 #include "api/v1/forwarding/proxy.h"
-#include "api/v1/resource.h"
+#include "api/v1/validation.h"
 #include "api/console/handlers/sent_texts.h"
 
 #include "alerts/state/topics/topics.h"
@@ -313,6 +315,11 @@ static void add_defined(void *ctx, struct kap_str topic, struct kap_str id, cons
     json_object_set_new(ensure_entry(ctx, topic, id), "kind", json_string(kind));
 }
 
+static void add_fault(void *ctx, struct kap_str topic, struct kap_str id, const char *reason)
+{
+    json_object_set_new(ensure_entry(ctx, topic, id), "fault", json_string(reason));
+}
+
 static void add_to_count(json_t *object, const char *key, uint64_t more)
 {
     json_object_set_new(object, key, json_integer(json_integer_value(json_object_get(object, key)) + (json_int_t)more));
@@ -461,10 +468,10 @@ static const char *const states[] = { "failing", "slow", "works", "idle" };
 static size_t get_state_index(const json_t *e)
 {
     const json_t *last = json_object_get(e, "last");
+    if (json_object_get(e, "fault") || json_object_get(last, "failing-since"))
+        return 0;
     if (!last)
         return 3;
-    if (json_object_get(last, "failing-since"))
-        return 0;
     return kap_json_get_int(last, "took-ms") > SLOW_S * 1000 ? 1 : 2;
 }
 
@@ -509,13 +516,14 @@ static json_t *make_sorted_list(const struct handlers *h, bool is_inner)
     return list;
 }
 
-/* Handles GET /alerts/handlers. */
-static void list_handlers(void *ctx, struct kap_request *rq)
+json_t *kap_handlers_gather_health(const struct kap_api *api, struct kap_request *rq)
 {
-    const struct kap_api *api = ctx;
+    const struct kap_validation_site site = kap_api_get_validation_site(api);
     struct handlers h = { .all = json_object() };
     h.dead_letters = (json_int_t)kap_alerts_count_dead_letters(api->alerts);
     kap_topics_each_handler(api->topics, add_defined, &h);
+    if (!kap_request_is_from_member(rq))
+        kap_validate_stored_handlers(&site, add_fault, &h);
     kap_history_each_handler(api->history, add_health, &h);
     kap_alerts_each_stuck_handler(api->alerts, add_waiting, &h);
     KAP_AUTO_RESPONSES struct kap_member_responses others = kap_fan_out(
@@ -526,9 +534,15 @@ static void list_handlers(void *ctx, struct kap_request *rq)
     json_t *response = json_object();
     json_object_set_new(response, "handlers", make_sorted_list(&h, kap_request_is_from_member(rq)));
     json_object_set_new(response, "dead-letters", json_integer(h.dead_letters));
-    kap_reply_tree(rq, response);
-    json_decref(response);
     json_decref(h.all);
+    return response;
+}
+
+/* Handles GET /alerts/handlers. */
+static void list_handlers(void *ctx, struct kap_request *rq)
+{
+    json_auto_t *response = kap_handlers_gather_health(ctx, rq);
+    kap_reply_tree(rq, response);
 }
 
 const struct kap_route kap_routes_deliveries[] = {

@@ -11,6 +11,7 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "api/console/routes.h"
+#include "history/history.h"
 
 /* Returns a new critical event with the topic and ID "test", which belong to no alert. */
 static struct kap_event *make_test_event(const struct kap_api *api, const struct kap_handler *h)
@@ -83,7 +84,11 @@ static void test_handler(void *ctx, struct kap_request *rq)
                         h->type->kind);
     } else {
         struct kap_error err = { 0 };
-        reply_result(rq, kap_handler_send_test(api, h, &err), &err);
+        const int64_t began_ns = kap_clock_mono(api->clock);
+        const enum kap_verdict verdict = kap_handler_send_test(api, h, &err);
+        kap_history_add_test(api->history, topic, id, kap_clock_mono(api->clock) - began_ns,
+                             verdict == KAP_SENT ? NULL : err.msg);
+        reply_result(rq, verdict, &err);
     }
     kap_handler_unref(h);
 }

@@ -289,6 +289,8 @@ void silence_reply_preview(const struct kap_api *api, struct kap_request *rq, js
         kap_json_member_u64(&j, "others", count_matches(&s, &open, MATCH_NONE));
         alert_select_done(&open);
         write_prevented(api, rq, &s, &j);
+        if (!kap_request_is_from_member(rq))
+            silence_write_misses(api, &s, kap_request_arena(rq), &j);
         kap_json_object_end(&j);
         kap_reply_body(rq, 200, NULL);
     } else {

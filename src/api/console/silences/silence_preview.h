@@ -23,6 +23,10 @@ enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_
 /* Responds with what the silence defined by `json` would do, without storing it: which open alerts it matches, and
  * which notifications of the last day it would have prevented. May add a duration to `json`. */
 void silence_reply_preview(const struct kap_api *api, struct kap_request *rq, json_t *json);
+/* Writes the member "missed" of a preview, if the alerts of some tasks lack a tag that the silence requires.
+ * Implemented in silence_misses.c. */
+void silence_write_misses(const struct kap_api *api, const struct kap_silence *s, struct kap_arena *arena,
+                          struct kap_json *j);
 /* Responds with the page of unexpired silences that the request's "offset", "limit" and "filter" ask for. Implemented
  * in silence_list.c. */
 void silence_list_page(const struct kap_api *api, struct kap_request *rq);

@@ -7,6 +7,7 @@
 #include "api/v1/health/problem_checks.h"
 
 #include "alerts/state/table/table.h"
+#include "api/v1/validation.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
 #include "cluster/alerts/alerts.h"
@@ -17,6 +18,8 @@
 #define ALERT_AFTER_NS (60 * KAP_S)
 /* Up to this many handlers with the same cause get a problem each. More are combined into one. */
 enum { SEPARATE_MAX = 3 };
+/* The most handlers that are reported as unusable. One disabled service may affect thousands. */
+enum { UNUSABLE_MAX = 10 };
 
 /* One failing handler. */
 struct failure {
@@ -36,6 +39,8 @@ struct failures {
     struct kap_arena *arena;
     struct failure *v;
     size_t n;
+    /* The number of handlers that the validation has found unable to send. */
+    size_t nunusable;
 };
 
 static const char *make_subject(const struct failures *all, struct kap_str topic, struct kap_str name)
@@ -131,10 +136,20 @@ static void raise_failure_group(const struct failure *v, size_t n)
             kap_problem_limit_delay(KAP_PROBLEM_HANDLER_FAILS, kap_str(v[i < raised ? i : 0].subject), 0);
 }
 
+static void raise_unusable_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *reason)
+{
+    struct failures *all = ctx;
+    if (all->nunusable++ < UNUSABLE_MAX)
+        kap_problem_raise(KAP_PROBLEM_HANDLER_UNUSABLE, kap_str(make_subject(all, topic, id)),
+                          "handler %.*s of topic %.*s cannot work: %s", KAP_STR_ARG(id), KAP_STR_ARG(topic), reason);
+}
+
 void kap_problems_check_handlers(const struct kap_api *api)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct failures all = { api, arena };
+    const struct kap_validation_site site = kap_api_get_validation_site(api);
+    kap_validate_stored_handlers(&site, raise_unusable_handler, &all);
     kap_alerts_each_stuck_handler(api->alerts, on_stuck_handler, &all);
     kap_topics_each_unreached(api->topics, on_unreached_alerts, &all);
     if (all.n)

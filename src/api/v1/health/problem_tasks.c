@@ -12,6 +12,7 @@
 #include "base/memory/mem.h"
 #include "base/daemon/quarantine.h"
 #include "inputs/batch/source.h"
+#include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/from.h"
 #include "stream/nodes/prometheus_rule/rule.h"
 #include "stream/engine/engine.h"
@@ -31,7 +32,8 @@
 #define PROBLEM_AFTER_NS (30 * KAP_S)
 /* How long all points must have failed at any node, until the problem gets an alert. */
 #define ALERT_AFTER_NS (60 * KAP_S)
-#define RESUME_NS (20 * KAP_S) /* Time to retry queries after a store has recovered. */
+#define UNMATCHED_NS (60 * KAP_S) /* How long a join must have matched nothing, until that is a problem. */
+#define RESUME_NS (20 * KAP_S)    /* Time to retry queries after a store has recovered. */
 enum {
     /* The problem of a task that has not run for this many seconds gets an alert. */
     DOWN_S = 30,
@@ -39,6 +41,8 @@ enum {
     FAILURES_MIN = 3,
     /* The number of errors without a success from which a node counts as failing. */
     ERRORS_MIN = 3,
+    /* The number of messages without a match from which a join is reported. */
+    UNMATCHED_MIN = 6,
     /* The maximum number of tasks that the text of one problem names. */
     NAMED_MAX = 3,
     /* The maximum number of error texts that one check fetches, because each fetch waits for a worker thread. */
@@ -54,6 +58,9 @@ struct watched_node {
     int64_t failed, since_ns;
     /* For a query node, the wall time of the latest check at which its store had a problem. */
     int64_t store_failed_ns;
+    /* For a join: the messages since its last output, when the first of them was seen, and the longest such time that
+     * an output has ended. */
+    int64_t unmatched, unmatched_since_ns, longest_wait_ns;
 };
 
 /* What the checks remember about an enabled task of this member. */
@@ -203,6 +210,26 @@ static void check_node(struct check *c, struct kap_str task, struct watched_task
         kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, 0);
 }
 
+/* Raises a problem if a join receives messages and emits none. One side may be much slower than the other, so a wait
+ * like an earlier one is tolerated. Call it before update_node(). */
+static void check_join(const struct check *c, struct kap_str task, struct watched_node *n,
+                       const struct kap_node_stats *now)
+{
+    if (n->unmatched == 0)
+        n->unmatched_since_ns = c->wall_ns;
+    const int64_t waited_ns = c->wall_ns - n->unmatched_since_ns;
+    n->unmatched += now->collected - n->collected;
+    if (now->emitted != n->succeeded) {
+        n->longest_wait_ns = KAP_MAX(n->longest_wait_ns, waited_ns);
+        n->unmatched = 0;
+    }
+    if (n->unmatched >= UNMATCHED_MIN && waited_ns >= KAP_MAX(UNMATCHED_NS, 2 * n->longest_wait_ns))
+        kap_problem_raise(
+            KAP_PROBLEM_JOIN_DROPS, task,
+            "task %.*s runs here, but its node %s finds no points with the same time and group on all sides",
+            KAP_STR_ARG(task), now->node->name);
+}
+
 /* Updates and checks the entries of all nodes of a task. They start afresh if the number of nodes has changed. */
 static void check_nodes(struct check *c, struct kap_str task, struct watched_task *w, const struct kap_task_stats *st)
 {
@@ -214,6 +241,8 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched_tas
     }
     for (size_t i = 0; i < st->n; i++) {
         const struct kap_graph_node *node = st->nodes[i].node;
+        if (node->type == &kap_node_join)
+            check_join(c, task, &w->nodes[i], &st->nodes[i]);
         update_node(&w->nodes[i], &st->nodes[i], c->wall_ns);
         check_node(c, task, w, &w->nodes[i], node);
     }
@@ -221,19 +250,29 @@ static void check_nodes(struct check *c, struct kap_str task, struct watched_tas
         w->reason_node = NULL;
 }
 
-static void describe_failing_hosts(struct kap_instance *s, void *text)
+struct failure_texts {
+    struct kap_buf *hosts, *groups;
+};
+
+static void describe_failures(struct kap_instance *s, void *ctx)
 {
-    kap_failing_hosts_describe(s, text);
+    const struct failure_texts *texts = ctx;
+    kap_failing_hosts_describe(s, texts->hosts);
+    kap_failing_hosts_describe_groups(s, texts->groups);
 }
 
-/* Raises a problem if a node fails for all points of some hosts. Waits for the task's worker thread. */
+/* Raises a problem if a node fails for all points of some hosts or groups. Waits for the task's worker thread. */
 static void check_hosts(const struct check *c, struct kap_str task)
 {
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (kap_engine_with_task(c->api->engine, task, describe_failing_hosts, &text, NULL) != KAP_OK || text.n == 0)
-        return;
-    kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), text.p);
-    kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
+    KAP_AUTO_BUF struct kap_buf hosts = { 0 }, groups = { 0 };
+    (void)kap_engine_with_task(c->api->engine, task, describe_failures, &(struct failure_texts){ &hosts, &groups },
+                               NULL);
+    if (hosts.n) {
+        kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), hosts.p);
+        kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, DOWN_S);
+    } else if (groups.n) {
+        kap_problem_raise(KAP_PROBLEM_GROUPS_FAIL, task, "task %.*s runs here, but %s", KAP_STR_ARG(task), groups.p);
+    }
 }
 
 /* --- Tasks without data --- */

@@ -243,7 +243,7 @@ struct kap_task_outline *kap_task_outline_new(const struct kap_graph *g, struct 
     enum { NAMES_BYTES = 160 };
     size_t n = 0;
     for (size_t i = 0; i < g->n; i++)
-        n += g->nodes[i]->type == &kap_node_alert && kap_alert_topic(g->nodes[i]).n;
+        n += g->nodes[i]->type == &kap_node_alert;
     if (n == 0)
         return NULL;
     struct kap_arena *arena = kap_arena_new_for(sizeof(struct kap_task_outline) +
@@ -253,7 +253,7 @@ struct kap_task_outline *kap_task_outline_new(const struct kap_graph *g, struct 
     o->v = KAP_ARENA_ARRAY(arena, struct kap_alert_outline, n);
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *node = g->nodes[i];
-        if (node->type != &kap_node_alert || !kap_alert_topic(node).n)
+        if (node->type != &kap_node_alert)
             continue;
         struct kap_alert_outline *a = &o->v[o->n++];
         *a = (struct kap_alert_outline){ kap_arena_str(arena, kap_alert_topic(node)), node->line, node->character };

@@ -9,8 +9,9 @@
 
 #include "lang/pipeline/graph.h"
 
-/* The outline of one alert node with a named topic. */
+/* The outline of one alert node. */
 struct kap_alert_outline {
+    /* It is empty if the script names no topic. */
     struct kap_str topic;
     /* The position of the node in the script. */
     int line, character;
@@ -26,7 +27,7 @@ struct kap_alert_outline {
     uint64_t filter_hash;
 };
 
-/* The outlines of all alert nodes of a task that have a named topic. */
+/* The outlines of all alert nodes of a task. */
 struct kap_task_outline {
     /* Owns all memory of the outline, including this struct. */
     struct kap_arena *arena;
@@ -34,7 +35,7 @@ struct kap_task_outline {
     size_t n;
 };
 
-/* Returns the outline of a task, which the caller frees, or NULL if it has no alert node with a named topic. Call it
+/* Returns the outline of a task, which the caller frees, or NULL if it has no alert node. Call it
  * before kap_graph_settle(), which frees the arguments of the script's calls. */
 struct kap_task_outline *kap_task_outline_new(const struct kap_graph *g, struct kap_str task);
 void kap_task_outline_free(struct kap_task_outline *o); /* Accepts NULL. */

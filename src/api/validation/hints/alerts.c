@@ -1,0 +1,197 @@
+/* Gives the hints about an alert node: its levels and resets, its templates, and its recipients (hints.h). */
+#include "api/validation/hints/hints.h"
+
+#include "alerts/state/topics/topics.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "stream/nodes/alert/alert_fields.h"
+
+#include <ctype.h>
+
+/* The properties of the levels, from the lowest to the highest. */
+static const struct level {
+    const char *condition, *reset;
+} levels[] = { { "info", "infoReset" }, { "warn", "warnReset" }, { "crit", "critReset" } };
+
+/* --- Conditions --- */
+
+static const struct kap_expr *get_condition(const struct review *r, const char *property)
+{
+    return *(const struct kap_expr *const *)review_get_property(r, property);
+}
+
+/* Reads two conditions, and returns true if both compare the same value with a number. */
+static bool read_pair(struct review *r, const struct kap_expr *a, const struct kap_expr *b, struct threshold ret[2])
+{
+    return review_read_threshold(a, &ret[0]) && review_read_threshold(b, &ret[1]) &&
+           strcmp(review_format_expression(r, ret[0].value), review_format_expression(r, ret[1].value)) == 0;
+}
+
+static bool is_beyond(const struct threshold *t, double value)
+{
+    return t->is_upper ? value > t->limit : value < t->limit;
+}
+
+static void check_order(struct review *r, const struct level *level)
+{
+    const struct kap_expr *condition = get_condition(r, level->condition), *reset = get_condition(r, level->reset);
+    struct threshold t[2];
+    if (reset && !condition)
+        review_add_hint(r, reset, "limits", "%s() has no effect without %s()", level->reset, level->condition);
+    if (read_pair(r, condition, reset, t) && (t[0].is_upper == t[1].is_upper || is_beyond(&t[0], t[1].limit)))
+        review_add_hint(r, reset, "limits", "%s() says when the level ends, so it needs %s", level->reset,
+                        kap_arena_printf(r->arena, t[0].is_upper ? "< and a limit below %g" : "> and a limit above %g",
+                                         t[0].limit));
+    for (const struct level *higher = level + 1; higher < levels + KAP_COUNT(levels); higher++)
+        if (read_pair(r, condition, get_condition(r, higher->condition), t) && t[0].is_upper == t[1].is_upper &&
+            is_beyond(&t[1], t[0].limit))
+            review_add_hint(r, condition, "limits",
+                            "%s() never applies, because %s() is reached first; are the limits swapped?",
+                            level->condition, higher->condition);
+}
+
+/* Returns the first call of a function that remembers earlier values, or NULL. */
+static const struct kap_expr *find_stateful_call(const struct kap_expr *e)
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return NULL;
+    if (e->kind == KAP_EXPR_CALL &&
+        (kap_str_is(e->name, "sigma") || kap_str_is(e->name, "spread") || kap_str_is(e->name, "count")))
+        return e;
+    const struct kap_expr *found = find_stateful_call(e->left);
+    for (size_t i = 0; i < e->nargs && !found; i++)
+        found = find_stateful_call(e->args[i]);
+    return found ? found : find_stateful_call(e->right);
+}
+
+static void check_shared_state(struct review *r, const struct flow *input, const struct kap_expr *condition)
+{
+    const struct kap_expr *call = find_stateful_call(condition);
+    if (call && input->grouping && (input->grouping->has_star || input->grouping->names.n))
+        review_add_hint(r, call, "groups",
+                        "in an alert, %.*s() mixes the values of all groups; compute it above with |eval(lambda: "
+                        "%s).as('%.*s').keep()",
+                        KAP_STR_ARG(call->name), review_format_expression(r, call), KAP_STR_ARG(call->name));
+}
+
+/* An alert recovers only when a good point of its own group reaches it. */
+static void check_recovery(struct review *r, const struct flow *input, const struct kap_expr *condition)
+{
+    struct threshold t[2];
+    if (!input->is_known || review_find_call(r->node, "noRecoveries"))
+        return;
+    const bool is_comparison = condition->op >= KAP_OP_EQ && condition->op <= KAP_OP_NOT_MATCH;
+    const struct column *c = is_comparison && condition->left->kind == KAP_EXPR_REFERENCE
+                                 ? flow_find_column(input, condition->left->name)
+                                 : NULL;
+    if (c && c->is_tag && condition->right->kind == KAP_EXPR_LITERAL && flow_is_grouped_by(input, c->name))
+        review_add_hint(
+            r, condition, "groups",
+            "the alert cannot recover, because each value of \"%.*s\" is a group of its own; leave it out of groupBy()",
+            KAP_STR_ARG(c->name));
+    const bool is_constant = condition->kind == KAP_EXPR_LITERAL && condition->value.type == KAP_BOOL &&
+                             condition->value.b;
+    if (input->value_filter && (is_constant || (read_pair(r, input->value_filter, condition, t) &&
+                                                t[0].is_upper == t[1].is_upper && !is_beyond(&t[0], t[1].limit))))
+        review_add_hint(r, input->value_filter, "limits",
+                        "the alert cannot recover, because where() drops all good points");
+}
+
+/* --- Templates --- */
+
+/* Returns the names that a template looks up in `map`, as in .Tags.host and index .Tags "host". */
+static struct kap_strings list_template_names(struct review *r, const char *text, const char *map)
+{
+    struct kap_strings names = { 0 };
+    while ((text = strstr(text, map)) != NULL) {
+        text += strlen(map);
+        const char *start = text + strspn(text, " ");
+        size_t n = *start == '"' ? strcspn(start + 1, "\"") : 0;
+        while (*text == '.' && (isalnum((unsigned char)text[n + 1]) || text[n + 1] == '_' || text[n + 1] & 0x80))
+            n++;
+        names.v = KAP_ARENA_GROW(r->arena, names.v, names.n);
+        names.v[names.n++] = n ? kap_strn(start + 1, n) : KAP_STR("");
+    }
+    return names;
+}
+
+/* A template with a condition or a fallback is not checked, because it may expect a name to be missing. */
+static void check_template_names(struct review *r, struct flow *input, const char *text, bool is_tag)
+{
+    if (strstr(text, "{{ if ") || strstr(text, "{{if ") || strstr(text, "with .") || strstr(text, "with index") ||
+        strstr(text, "or .") || strstr(text, "or (index"))
+        return;
+    const struct kap_strings names = list_template_names(r, text, is_tag ? ".Tags" : ".Fields");
+    for (size_t i = 0; i < names.n && input->is_known; i++) {
+        const struct column *c = names.v[i].n
+                                     ? review_require_column(r, input, NULL, is_tag ? "tag" : "field", names.v[i])
+                                     : NULL;
+        if (c && c->type != KAP_MISSING && c->is_tag != is_tag)
+            review_add_hint(r, NULL, "no-data", "a template finds \"%.*s\" only in %s", KAP_STR_ARG(c->name),
+                            c->is_tag ? ".Tags" : ".Fields");
+    }
+}
+
+static void check_templates(struct review *r, struct flow input)
+{
+    const char *id = kap_arena_str(r->arena, *(const struct kap_str *)review_get_property(r, "id")).p;
+    const char *message = kap_arena_str(r->arena, *(const struct kap_str *)review_get_property(r, "message")).p;
+    const struct kap_group_by by = { .names = list_template_names(r, id, ".Tags") };
+    check_template_names(r, &input, id, true);
+    check_template_names(r, &input, message, true);
+    check_template_names(r, &input, message, false);
+    /* An empty name means that the template uses the whole map. */
+    if (!input.is_known || !id[0] || strstr(id, ".Group") || validation_has_name(by.names, KAP_STR("")))
+        return;
+    const char *tag = flow_find_separating_tag(&input, &by, input.grouping);
+    if (tag)
+        review_add_hint(r, NULL, "shared-id",
+                        "groups that differ in \"%s\" have the same ID, so they are one alert; add {{ index .Tags "
+                        "\"%s\" }} to id()",
+                        tag, tag);
+}
+
+/* --- Recipients --- */
+
+/* The hints are given only for a rule whose data arrive regularly, which is no longer a draft. */
+static void check_recipients(struct review *r, const struct flow *input)
+{
+    const struct kap_graph_node *node = r->node;
+    const int64_t interval_ns = flow_get_interval(input);
+    bool changes_only = false;
+    if (!interval_ns || !r->v->site->topics || kap_topics_count_globals(r->v->site->topics, node, &changes_only))
+        return;
+    if (!node->nhandlers && !kap_alert_topic(node).n) {
+        if (!node->nchildren && !review_find_call(node, "inhibit"))
+            review_add_hint(r, NULL, "no-handler",
+                            "the alert has neither a topic nor a handler, so nobody is notified");
+    } else if (input->has_single_series && node->parents[0]->edge == KAP_EDGE_STREAM && interval_ns <= KAP_MINUTE &&
+               !review_find_call(node, "stateChangesOnly") && !review_find_call(node, "noRecoveries")) {
+        review_add_hint(r, NULL, "intervals",
+                        "an open alert raises an event for each point, every %s; add stateChangesOnly()",
+                        review_format_duration(r, interval_ns));
+    }
+}
+
+void review_check_alert(struct review *r, const struct flow *input)
+{
+    bool has_level = false;
+    for (const struct level *level = levels; level < levels + KAP_COUNT(levels); level++) {
+        const struct kap_expr *condition = get_condition(r, level->condition);
+        check_order(r, level);
+        if (!condition)
+            continue;
+        has_level = true;
+        check_shared_state(r, input, condition);
+        check_recovery(r, input, condition);
+        review_check_limits(r, input, condition, true);
+        if (get_condition(r, level->reset))
+            review_check_limits(r, input, get_condition(r, level->reset), false);
+    }
+    if (!input->is_known)
+        return;
+    if (!has_level)
+        review_add_hint(r, NULL, "limits", "the alert has none of info(), warn() and crit(), so it is always OK");
+    check_templates(r, *input);
+    check_recipients(r, input);
+}
