@@ -137,6 +137,18 @@ static void warn_about_contacts(struct kap_client *c, const json_t *people)
     json_decref(proposal);
 }
 
+/* Prints the server's hints about schedules, such as one that no handler uses. */
+static void print_schedule_hints(struct kap_client *c)
+{
+    json_auto_t *response = NULL;
+    struct kap_error ignored;
+    (void)kap_client_call_json(c, "GET", "/definitions/check", NULL, &response, &ignored);
+    const json_t *hints = json_object_get(response, "hints");
+    for (size_t i = 0; i < json_array_size(hints); i++)
+        if (kap_str_is(kap_json_get_str(json_array_get(hints, i), "kind"), "schedule"))
+            finding_print(json_array_get(hints, i), NULL, "hint");
+}
+
 /* Prints the problems that the server has found in schedules and people. Fails if there are any, so that it can be used
  * in CI. */
 static int check_schedules(struct kap_client *c)
@@ -150,6 +162,8 @@ static int check_schedules(struct kap_client *c)
     json_t *problems = json_array();
     add_problems(schedules, "", problems);
     warn_about_contacts(c, json_object_get(response, "people"));
+    if (!kap_command_json)
+        print_schedule_hints(c);
     add_problems(json_object_get(response, "people"), "person ", problems);
     json_array_extend(problems, json_object_get(response, "problems"));
     for (size_t i = 0; i < json_array_size(problems); i++)
