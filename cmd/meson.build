@@ -39,6 +39,7 @@ programs = {
         'definitions/export.c',
         'definitions/export_secrets.c',
         'definitions/export_services.c',
+        'definitions/file_errors.c',
         'definitions/findings.c',
         'definitions/rules.c',
         'definitions/secrets.c',

@@ -15,6 +15,7 @@
 #include "commands.h"
 #include "config/definitions/silence_files.h"
 #include "definitions/apply.h"
+#include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "definitions/rules.h"
 #include "definitions/secrets.h"
@@ -49,10 +50,11 @@ void apply_report_failure(struct apply_run *r, const char *kind, const char *id,
     r->failed++;
     json_array_append_new(r->errors, json_pack("{s:s, s:s, s:s, s:s}", "kind", kind, "id", id, "path", path ? path : "",
                                                "error", message));
+    KAP_AUTO_FREE char *explained = file_errors_explain(path, message);
     if (path)
-        fprintf(stderr, "! %s: %s\n", path, message);
+        fprintf(stderr, "! %s: %s\n", path, explained);
     else
-        fprintf(stderr, "! %s %s: %s\n", kind, id, message);
+        fprintf(stderr, "! %s %s: %s\n", kind, id, explained);
 }
 
 static void report_change(struct apply_run *r, enum apply_change change, const struct definition *d,

@@ -19,6 +19,7 @@
 #include "config/config.h"
 #include "config/definitions/files.h"
 #include "server/registry.h"
+#include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "definitions/rules.h"
 #include "lang/pipeline/dot.h"
@@ -59,7 +60,10 @@ static void print_message(const struct script_file *f, const char *kind, const c
     /* The message about an unreadable file already begins with its path, which is not repeated. */
     if (strncmp(message, f->path, n) == 0 && strncmp(message + n, ": ", 2) == 0)
         message += n + 2;
-    kap_buf_addf(&b, "%s: %s: %s\n", f->path, kind, message);
+    kap_buf_addf(&b, "%s: %s: ", f->path, kind);
+    if (hint && hint->line && !strstr(message, "line "))
+        kap_buf_addf(&b, "line %d char %d: ", hint->line, hint->character);
+    kap_buf_addf(&b, "%s\n", message);
     if (f->text.n)
         (void)kap_tick_error_excerpt(&b, kap_buf_str(&f->text), message, hint);
     if (hint && hint->text[0])
@@ -210,7 +214,8 @@ struct check_run {
 
 static void report_file(struct check_run *r, const char *path, bool is_error, const char *message)
 {
-    print_message(&(struct script_file){ .path = path }, is_error ? "error" : "warning", message, NULL);
+    KAP_AUTO_FREE char *explained = file_errors_explain(path, message);
+    print_message(&(struct script_file){ .path = path }, is_error ? "error" : "warning", explained, NULL);
     r->nerrors += is_error;
 }
 

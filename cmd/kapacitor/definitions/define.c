@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "commands.h"
 #include "config/definitions/references.h"
+#include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "tasks/dbrp.h"
 #include "tasks/files.h"
@@ -284,7 +285,11 @@ static int define_topic_handler(struct kap_client *c, const struct kap_command *
         show_warnings(c, "handlers", json_incref(defined));
     json_decref(defined);
     json_decref(list);
-    return st == KAP_OK ? 0 : kap_program_report_error(&err);
+    if (st == KAP_OK)
+        return 0;
+    KAP_AUTO_FREE char *explained = file_errors_explain(args[0], err.msg);
+    (void)kap_fail(&err, err.status, "%s", explained);
+    return kap_program_report_error(&err);
 }
 
 static const struct kap_flag task_flags[] = {

@@ -4,6 +4,8 @@
 
 #include "api/validation/validation.h"
 #include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "definitions/file_errors.h"
 #include "server/registry.h"
 
 #include <stdio.h>
@@ -69,7 +71,10 @@ void finding_print(const json_t *finding, const char *path, const char *severity
     if (kap_json_get_int(finding, "line"))
         fprintf(stderr, "line %lld char %lld: ", kap_json_get_int(finding, "line"),
                 kap_json_get_int(finding, "character"));
-    fputs(kap_json_get_cstr(finding, "message"), stderr);
+    const bool needs_line = finding_is_error(finding) || finding_is_hint(finding);
+    KAP_AUTO_FREE char *message = file_errors_explain(needs_line && !json_object_get(finding, "line") ? path : NULL,
+                                                      kap_json_get_cstr(finding, "message"));
+    fputs(message, stderr);
     /* One file may define several handlers, so the path alone is ambiguous. */
     if (kap_str_is(kap_json_get_str(finding, "kind"), "handler"))
         fprintf(stderr, " (handler %s)", kap_json_get_cstr(finding, "id"));

@@ -149,6 +149,20 @@ static void check_texts_and_grouping(struct validation *v, const struct kap_hand
         validation_warn(v, "invalid", "repeat: it is shorter than the group's interval, which counts instead");
 }
 
+void validation_check_empty_options(struct validation *v, const json_t *handler)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(handler, "options"), key, value)
+    {
+        if (json_is_null(value))
+            validation_add_finding(
+                v, "hint", "invalid",
+                kap_arena_printf(
+                    v->arena, "the option \"%s\" has no value; in YAML, a value that begins with # needs quotes", key));
+    }
+}
+
 void validation_check_handler(struct validation *v, const json_t *body)
 {
     struct kap_handler_spec spec = { 0 };
@@ -158,6 +172,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
         !h) {
         validation_refuse(v, "invalid", err.msg);
     } else {
+        validation_check_empty_options(v, body);
         check_options(v, h);
         check_texts_and_grouping(v, h);
         validation_check_service(v, h->type, h->options);

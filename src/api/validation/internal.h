@@ -109,6 +109,9 @@ bool validation_check_element(struct validation *v, const char *section, struct 
  * configured. */
 void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options);
 
+/* Gives a hint for each option of a handler or contact that is null, as after "channel: #db" (handlers.c). */
+void validation_check_empty_options(struct validation *v, const json_t *handler);
+
 /* Warns if no schedule of this name will exist after the proposal. This and the next function are in people.c. */
 void validation_require_schedule(struct validation *v, struct kap_str name);
 /* Adds an error for each person whom the proposal removes while a stored schedule or override still names them. */

@@ -64,22 +64,19 @@ static void check_contact(void *ctx, const struct kap_handler *contact)
     validation_check_service(ctx, contact->type, contact->options);
 }
 
-/* Of a stored contact only the destination is checked, because other warnings may quote its options. */
-static void check_stored_contact(void *ctx, const struct kap_handler *contact)
-{
-    validation_check_destination(ctx, contact->type, contact->options);
-}
-
 void validation_check_person(struct validation *v, const json_t *body)
 {
     struct kap_error err;
     json_t *stored = json_is_null(body) && v->site->oncall
                          ? kap_oncall_get(v->site->oncall, KAP_ONCALL_PERSON, kap_str(v->subject.id))
                          : NULL;
+    v->hides_options = stored != NULL;
     if (stored)
-        (void)kap_oncall_check_person(stored, check_stored_contact, v, &err);
+        (void)kap_oncall_check_person(stored, check_contact, v, &err);
     else if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
         validation_refuse(v, "invalid", err.msg);
+    for (size_t i = 0; i < json_array_size(json_object_get(body, "contacts")); i++)
+        validation_check_empty_options(v, json_array_get(json_object_get(body, "contacts"), i));
     json_decref(stored);
 }
 

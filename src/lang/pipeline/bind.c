@@ -150,6 +150,30 @@ static size_t list_method_names(struct kap_bind_target on, enum kap_op op, const
     return n;
 }
 
+/* Returns advice for a method that people know from other products or from the names of levels, or NULL. */
+static const char *find_foreign_method(struct kap_str name)
+{
+    static const struct {
+        const char *name, *advice;
+    } methods[] = {
+        { "for",
+          "to wait before alerting, put |stateDuration(lambda: ..) above the alert, and compare \"state_duration\"" },
+        { "critical", "did you mean .crit(..)?" },
+        { "warning", "did you mean .warn(..)?" },
+        { "criticalReset", "did you mean .critReset(..)?" },
+        { "warningReset", "did you mean .warnReset(..)?" },
+        { "avg", "did you mean |mean(..)?" },
+        { "average", "did you mean |mean(..)?" },
+        { "rate", "did you mean |derivative(..)?" },
+        { "filter", "did you mean |where(..)?" },
+        { "map", "did you mean |eval(..)?" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(methods); i++)
+        if (kap_str_is_nocase(name, methods[i].name))
+            return methods[i].advice;
+    return NULL;
+}
+
 /* Writes a hint for an unknown method, normally the most similar valid name. Names for the call's own operator come
  * first. */
 static void suggest_method(struct kap_bind_target on, const struct kap_bind_call *call, char *hint)
@@ -159,6 +183,11 @@ static void suggest_method(struct kap_bind_target on, const struct kap_bind_call
     if (call->op == KAP_OP_AT) {
         (void)snprintf(hint, HINT_BYTES, "there is no [udf.functions.%.*s] in the configuration",
                        KAP_STR_ARG(call->name));
+        return;
+    }
+    const char *advice = find_foreign_method(call->name);
+    if (advice) {
+        (void)snprintf(hint, HINT_BYTES, "%s", advice);
         return;
     }
     const char *names[HINT_NAMES];
