@@ -415,7 +415,10 @@ static const char *make_configuration(const struct init *in, const char *member)
         { "cluster", "join", kap_arena_printf(in->arena, "[%s]", list_members(in, "\"", ":9091\"", ", ")) },
         { "cluster", "shared-secret-file", quote_toml(in, join_path(in, in->config_dir, SECRET_FILE)) },
         { "influxdb", "enabled", "false" },
-        { "influxdb", "subscription-protocol", "\"https\"" },
+        { "influxdb", "subscription-protocol",
+          in->authority.certificate ? "\"https\"\n  # InfluxDB must trust " AUTHORITY_FILE
+                                      ": name it as ca-certs in [subscriber] of influxdb.conf."
+                                    : "\"https\"" },
         { 0 },
     };
     kap_buf_adds(&text, "# Written by `kapacitord init`. docs/reference/configuration.md lists all keys.\n");
