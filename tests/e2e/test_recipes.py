@@ -21,12 +21,20 @@ CPU = 'cpu,host=a,cpu=cpu-total usage_idle={:.2f}'
 DISK = 'disk,host=a,path=/ used_percent={:.2f}'
 
 
+def read_script(recipe):
+    """Returns the script of a recipe, or the first one of a page."""
+    if recipe.endswith('.md'):
+        return re.search(r'(?s)```js\n(.*?)```', (ROOT / recipe).read_text())[1]
+    return next(ROOT.glob(f'docs/examples/**/{recipe}.tick')).read_text()
+
+
 def list_levels(recipe, line, values):
     """Returns the levels of the recipe's events, for a point in each interval. A value of None leaves its point out."""
     with tempfile.TemporaryDirectory() as folder:
         test = pathlib.Path(folder, 'a.test.yaml')
-        test.with_name('a.tick').write_text((ROOT / f'docs/examples/site/tasks/{recipe}.tick').read_text())
-        test.with_name('data').write_text(''.join(f'{line.format(v)} +{i * INTERVAL}s\n' for i, v in enumerate(values) if v is not None))
+        test.with_name('a.tick').write_text(read_script(recipe))
+        test.with_name('data').write_text(''.join(f'{one} +{i * INTERVAL}s\n' for i, v in enumerate(values) if v is not None
+                                                  for one in line.format(v).splitlines()))
         test.write_text("script: a.tick\ncases:\n- name: a\n  start: 2027-01-04T09:00:00Z\n  file: data\n  expect:\n    alerts: ''\n")
         subprocess.run([BUILD / 'cmd/kapacitor', 'test', '-update', test], check=True)
         return re.findall(r'Z (OK|WARNING|CRITICAL) ', test.read_text())
@@ -90,6 +98,43 @@ class Noise(unittest.TestCase):
         """A balancer answers with an old or a new certificate."""
         expiries = [self.random.choice((days, 80)) * DAY for days in hold(60, 5) + hold(60, -1) + hold(15, 80)]
         self.assertEqual(list_levels('certificate', 'x509_cert,host=a,source=s,common_name=a expiry={}i', expiries), ['WARNING', 'CRITICAL', 'OK'])
+
+    def test_an_error_page_fails_unless_its_status_is_expected(self):
+        line = 'http_response,host=a,server=u,result=success,status_code={0} http_response_code={0}i,result_code=0i'
+        self.assertEqual(list_levels('url_fails', line, self.random.choices([200, 502, 503], k=720) + hold(6, 200)), ['CRITICAL', 'OK'])
+        self.assertEqual(list_levels('url_fails', line + ',response_status_code_match=1i', hold(10, 401)), [])
+
+    def test_a_unit_in_a_loop_of_crashes(self):
+        running, waiting = 'active=active,sub=running', 'active=activating,sub=auto-restart'
+        states = self.random.choices([running, waiting, waiting], k=360) + hold(6, running)
+        self.assertEqual(list_levels('unit_failed', 'systemd_units,host=a,name=b,{} load_code=0i', states), ['CRITICAL', 'OK'])
+
+    def test_a_certificate_that_fails_verification(self):
+        results = self.random.choices(['valid', 'invalid', 'invalid'], k=360) + hold(15, 'valid')
+        line = 'x509_cert,host=a,source=s,common_name=a,verification={} expiry=9999999i'
+        self.assertEqual(list_levels('certificate', line, results), ['CRITICAL', 'OK'])
+
+    def test_the_first_rules_of_the_manual(self):
+        cores = 'cpu,host=a,cpu=cpu0 usage_idle=1\ncpu,host=a,cpu=cpu1 usage_idle=95\n'
+        for page in 'README.md', 'docs/start/first-alert.md', 'docs/start/cluster.md':
+            self.assertEqual(list_levels(page, cores + CPU, self.vary(60, 5, 15) + self.vary(10, 40, 60)), ['CRITICAL', 'OK'], page)
+
+    def test_inodes(self):
+        lines = 'disk,host=a,path=/efi inodes_used=0i,inodes_total=0i\ndisk,host=a,path=/ inodes_used={:.0f}i,inodes_total=1000i'
+        self.assertEqual(list_levels('inodes', lines, self.vary(60, 860, 940) + self.vary(30, 800, 890)), ['CRITICAL', 'OK'])
+
+    def test_input_stopped(self):
+        lines, disk = LOAD.format(1) + '\n{}', DISK.format(50)
+        self.assertEqual(list_levels('input_stopped', lines, hold(10, disk) + hold(10, '')), ['CRITICAL'])
+        self.assertEqual(list_levels('input_stopped', lines, (hold(10, '') + [disk]) * 3 + hold(10, disk)), ['CRITICAL', 'OK'])
+        self.assertEqual(list_levels('input_stopped', lines, hold(10, disk) + hold(30, None) + hold(10, disk)), [])
+
+    def test_anomaly(self):
+        """The unusual value of one host is the usual one of another."""
+        lines = 'cpu,host=a,cpu=cpu-total usage_user={:.2f}\ncpu,host=b,cpu=cpu-total usage_user=80'
+        day = self.vary(720, 5, 15) + self.vary(720, 10, 20)
+        bursts = (self.vary(60, 70, 90) + self.vary(60, 5, 15)) * 2
+        self.assertEqual(list_levels('anomaly', lines, day * 2 + bursts + day), ['WARNING', 'OK'])
 
     def test_host_silent(self):
         lossy = [value for _ in range(40) for value in [1] + [None] * self.random.randrange(10)]
