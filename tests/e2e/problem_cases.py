@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import time
+import unittest.mock
 
 from backlog import Overload
 from cluster import ROOT, make_random, requires, self_signed, wait_for
@@ -246,6 +247,28 @@ def leave_out_a_field(scene):
     rules = scene.first.request('GET', '/api/v1/rules')[1]
     assert '"err"' in rules and 'invalid math operator' in rules, rules
     feeder.lines = lambda: 'm n=1'
+
+
+@case('GroupsFail')
+def drop_the_field_of_one_target(scene):
+    scene.start()
+    scene.define('t', RULE.replace('|alert', ".groupBy('host', 'url')|alert"))
+    feeder = scene.feed('m,host=poller,url=a v=0\nm,host=poller,url=b result_code=1i')
+    yield {'task': 't'}
+    assert '1 group (host=poller,url=b)' in scene.list_problems('GroupsFail')[0]['text']
+    feeder.stop()
+    scene.feed('m,host=poller,url=b v=0')
+
+
+@case('JoinDrops')
+def join_different_times(scene):
+    scene.start()
+    for task, shift in ('t', '|shift(1u)'), ('sound', ''):
+        scene.define(task, f"var a = stream|from()\nstream|from(){shift}|join(a).as('a', 'b')|httpOut('out')")
+    scene.feed('m v=0')
+    yield {}
+    assert [problem['subject'] for problem in scene.list_problems('JoinDrops')] == ['t']
+    scene.first.client('kapacitor', 'disable', 't')
 
 
 @case('DataStopped')
@@ -486,6 +509,14 @@ def refuse_an_alert(scene):
     scene.first.client('kapacitor', 'dead-letters', 'replay', 'all')
 
 
+@case('HandlerUnusable')
+def use_a_disabled_service(scene):
+    scene.start()
+    scene.first.post('/alerts/topics/t/handlers', {'id': 'chat', 'kind': 'slack'})
+    yield {}
+    scene.first.post('/config/slack/', {'set': {'enabled': True, 'url': scene.sink.url}})
+
+
 @case('TextFails')
 def name_a_missing_alert_in_a_title(scene):
     scene.start()
@@ -681,6 +712,28 @@ def renew_a_certificate(scene, days):
 
 case('CertificateExpires')(lambda scene: renew_a_certificate(scene, 2))
 case('CertificateExpired')(lambda scene: renew_a_certificate(scene, -1))
+
+
+def use_a_token(scene, duration):
+    """A program keeps writing with a token, until an admin extends that."""
+    first = scene.first
+    scene.start()
+    first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
+    admin = first.post('/tokens', {'name': 'admin', 'user': 'root'})['token']
+    edit_config(first, '[http]', '[http]\nauth-enabled = true')
+    restart(first)
+    request = first.request
+    first.request = lambda method, path, body=None, **options: request(method, path, body, {'Authorization': f'Bearer {admin}'})
+    scene.enter_context(unittest.mock.patch.dict(os.environ, KAPACITOR_TOKEN=admin))
+    token = first.post('/tokens', {'name': 'agents', 'duration': duration})['token']
+    first.write = lambda lines, **options: request('POST', '/write?db=machine', lines, {'Authorization': f'Bearer {token}'})
+    scene.feed('m v=0')
+    yield {'user': 'root', 'token': 'agents'}
+    first.client('kapacitor', 'token', 'extend', 'agents')
+
+
+case('TokenExpires')(lambda scene: use_a_token(scene, '30s'))
+case('TokenRefused')(lambda scene: use_a_token(scene, '1s'))
 
 
 @case('APIIsOpen', is_quick=True)

@@ -217,8 +217,10 @@ static void check_definitions(void *ctx, struct kap_request *rq)
         }
     }
     json_auto_t *all = validate_with_store(ctx, rq, proposal);
-    json_auto_t *response = json_pack("{s:o, s:o}", "findings", select_findings(all, false), "hints",
-                                      select_findings(all, true));
+    json_auto_t *response = json_pack("{s:o}", "findings", select_findings(all, false));
+    json_auto_t *hints = select_findings(all, true);
+    if (json_array_size(hints))
+        json_object_set(response, "hints", hints);
     KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
     kap_buf_adds(kap_request_out(rq), text);
     kap_reply_body(rq, 200, NULL);

@@ -219,7 +219,7 @@ KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 
 KIND(HANDLER_UNUSABLE, "HandlerUnusable", "of/handler", CLUSTER, WARNING, 0, NEVER, POLLED,
      "The handler {subject} [cannot/could not] work",
      "The handler's service is not enabled, or it lacks a recipient or its schedule. Up to ten handlers are named.",
-     "Correct the handler or the section of its service, and try it with `kapacitor handler test`.")
+     "Correct the handler or the section of its service, and send it a test message from the console.")
 KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
      "A template of the handler {subject} [is/was] failing",
      "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "

@@ -6,6 +6,8 @@
 
 /* A host is reported when its points have failed for this long. */
 #define REPORT_AFTER_NS (30 * KAP_S)
+/* Groups are forgotten this long after the last error, so that one that has vanished costs the others no lookups. */
+#define FORGET_GROUPS_NS (2 * KAP_HOUR)
 
 /* The most hosts, and the most groups, that a node remembers, and that a text names. */
 enum { HOSTS_MAX = 1000, NAMED_MAX = 10 };
@@ -20,7 +22,16 @@ struct failures {
 /* Both maps have a struct failures for each name. */
 struct kap_failing_hosts {
     struct kap_map *hosts, *groups;
+    int64_t latest_error_ns;
 };
+
+static void free_failures(struct kap_map *failing)
+{
+    void *failures;
+    for (size_t i = 0; kap_map_next(failing, &i, NULL, &failures);)
+        kap_free(failures);
+    kap_map_free(failing);
+}
 
 /* Makes room for another host if the oldest one is silent. Returns whether there is room. */
 static bool make_room(struct kap_map *hosts, int64_t now_ns)
@@ -61,6 +72,7 @@ void kap_failing_hosts_note_error(struct kap_node *n, const struct kap_group *g)
         n->failing_hosts = KAP_NEW(struct kap_failing_hosts);
         *n->failing_hosts = (struct kap_failing_hosts){ kap_map_new(), kap_map_new() };
     }
+    n->failing_hosts->latest_error_ns = n->instance->arrival_s * KAP_S;
     const struct kap_str host = kap_lifecycle_get_host(g);
     add_failure(n->instance, n->failing_hosts->hosts, host);
     if (host.n == 0 || g->tags->n > 1)
@@ -74,7 +86,8 @@ void kap_failing_hosts_remove(struct kap_node *n, const struct kap_group *g)
         kap_free(kap_map_del(all->hosts, kap_lifecycle_get_host(g)));
     if (kap_map_len(all->groups))
         kap_free(kap_map_del(all->groups, kap_group_id(g)));
-    if (kap_map_len(all->hosts) + kap_map_len(all->groups) == 0)
+    const bool are_groups_silent = n->instance->arrival_s * KAP_S - all->latest_error_ns > FORGET_GROUPS_NS;
+    if (kap_map_len(all->hosts) == 0 && (kap_map_len(all->groups) == 0 || are_groups_silent))
         kap_failing_hosts_free(n);
 }
 
@@ -114,14 +127,6 @@ void kap_failing_hosts_describe(const struct kap_instance *s, struct kap_buf *ou
 void kap_failing_hosts_describe_groups(const struct kap_instance *s, struct kap_buf *out)
 {
     describe_failures(s, true, out);
-}
-
-static void free_failures(struct kap_map *failing)
-{
-    void *failures;
-    for (size_t i = 0; kap_map_next(failing, &i, NULL, &failures);)
-        kap_free(failures);
-    kap_map_free(failing);
 }
 
 void kap_failing_hosts_free(struct kap_node *n)

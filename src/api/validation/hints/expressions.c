@@ -17,7 +17,7 @@ static const char *find_similar_column(struct review *r, const struct flow *f, c
         const char *other = kap_arena_str(r->arena, f->columns[i].name).p;
         if (validation_is_misspelling(name, other))
             return other;
-        if (f->columns[i].is_tag && strlen(other) > 3 && strstr(name, other))
+        if (f->columns[i].is_tag && strlen(other) > 3 && kap_str_has_prefix(kap_str(name), kap_str(other)))
             partial = other;
     }
     return partial;
@@ -162,7 +162,8 @@ static void check_optional_name(struct review *r, struct flow *f, const struct k
 {
     if (e->kind != KAP_EXPR_REFERENCE || flow_find_column(f, e->name))
         return;
-    if (find_similar_column(r, f, kap_arena_str(r->arena, e->name).p))
+    const char *name = kap_arena_str(r->arena, e->name).p, *similar = find_similar_column(r, f, name);
+    if (similar && validation_is_misspelling(name, similar))
         (void)review_require_column(r, f, e, "field or tag", e->name);
     flow_set_column(r, f, (struct column){ e->name });
 }

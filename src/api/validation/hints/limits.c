@@ -9,6 +9,8 @@
 /* A limit is suspected of having the wrong unit if it is this many times above or below all values. */
 #define FAR_ABOVE 300.0
 #define FAR_BELOW 10000.0
+/* A limit of this many percent is no slip, but a way to turn a level off. */
+#define PERCENT_OFF 1000.0
 
 static bool read_number(const struct kap_expr *e, double *ret)
 {
@@ -70,8 +72,9 @@ static const char *find_unit_mistake(const struct column *c, const struct thresh
 {
     switch (c->quantity) {
     case QUANTITY_PERCENT:
-        return t->limit > 100 || (t->limit > 0 && t->limit < 1 && c->min > 1) ? "a percentage goes from 0 to 100"
-                                                                              : NULL;
+        return (t->limit > 100 && t->limit < PERCENT_OFF) || (t->limit > 0 && t->limit < 1 && c->min > 1)
+                   ? "a percentage goes from 0 to 100"
+                   : NULL;
     case QUANTITY_FRACTION: return t->limit >= 20 ? "a share goes from 0 to 1 unless you multiply it by 100.0" : NULL;
     case QUANTITY_COUNTER:
         return t->is_upper && c->max > t->limit ? "the value only rises; for the rate of a counter, use derivative()"

@@ -1,0 +1,322 @@
+#!/usr/bin/env python3
+"""Green means checked: rules that do not fit their data, handlers that cannot send, leaky silences and expiring tokens are named.
+
+usage: test_hints.py DEBUG_BUILD [unittest arguments]
+"""
+import base64
+import collections
+import json
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ('e2e', 'judges')]
+from cluster import EDITION, ROOT, Cluster, Sink, make_random, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
+from problem_scene import edit_config, restart  # noqa: E402
+from telegraf_site import data, native, tasks  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+DBRP = 'dbrp "telegraf"."autogen"\n'
+BY_PATH = "'host', 'path'"
+
+
+def make_lines(step, host, dc):
+    """Returns what Telegraf writes in one interval, without timestamps."""
+    tags, wave = f'host={host},dc={dc},team=db', step % 3
+    return [*(f'cpu,{tags},cpu={cpu} usage_idle={60 + wave},usage_user={30 - wave}' for cpu in ('cpu0', 'cpu1', 'cpu-total')),
+            *(f'disk,{tags},path={path} used_percent={used + wave},free=50000000000i,inodes_used={used}i,inodes_total=100i'
+              for path, used in (('/', 40), ('/var', 70))),
+            f'mem,{tags} used_percent={50 + wave}', f'system,{tags} load1=0.{wave + 1},n_cpus=4i', f'system,{tags} uptime={step * 10}i',
+            f'net,{tags},interface=eth0 bytes_recv={10 ** 9 + step * 1000}i,err_in=0i', f'net,{tags},interface=all icmp_inerrors=0i',
+            f'systemd_units,{tags},name=a.service,{"active=active,sub=running" if wave else "active=inactive,sub=dead"} load_code=0i',
+            f'http_response,{tags},server=shop,result=success,status_code=200 http_response_code=200i,response_time=0.2,result_type="success"',
+            f'x509_cert,{tags},source=shop,common_name=shop,verification=valid expiry={9000000 - step * 10}i']
+
+
+def select(measurement, by="'host'", where=''):
+    return f"stream|from().measurement('{measurement}')" + (where and f'.where(lambda: {where})') + (by and f'.groupBy({by})')
+
+
+def alert(condition='"used_percent" > 90'):
+    return f"|alert().crit(lambda: {condition}).stateChangesOnly().topic('ops')"
+
+
+MEMORY, DISK = select('mem'), select('disk', BY_PATH)
+WINDOW = '|window().period(1m).every(1m)'
+SHARE = """|eval(lambda: {}).as('share')""" + alert('"share" > 90')
+# Each rule has one mistake, and must get exactly one hint, which contains the text.
+MISTAKES = [
+    (select('disks') + alert(), "did you mean 'disk'"),
+    (MEMORY + ".retentionPolicy('week')" + alert(), 'arrive in "telegraf"."autogen"'),
+    (MEMORY + alert('"used_precent" > 90'), 'did you mean "used_percent"'),
+    (MEMORY + WINDOW + "|mean('value')" + alert('"mean" > 90'), 'no field "value"; it has used_percent'),
+    (select('mem', "'team', 'hostname'") + alert(), 'no tag "hostname", did you mean "host"'),
+    (select('mem', "'*'") + alert(), 'write groupBy(*)'),
+    (select('mem', "'host', 'used_percent'") + alert(), 'takes only tags'),
+    (select('mem', where='"team" == \'DB\'') + alert(), "did you mean 'db'"),
+    (select('mem', where='"dc" =~ /^lon/') + alert(), "values such as 'ams', 'fra'"),
+    (select('mem', where='"host" == \'web*\'') + alert(), 'no wildcard'),
+    (select('mem', where='"team" == "db"') + alert(), "write 'db'"),
+    (select('mem', where="'team' == 'db'") + alert(), 'write "team"'),
+    (select('mem', where='isPresent("used_percen")') + alert(), 'did you mean'),
+    (select('mem', where='''"dc" == 'ams' AND "dc" == 'fra' ''') + alert(), 'did you mean OR'),
+    (select('systemd_units') + alert('"active" == \'Failed\''), 'lower case'),
+    (select('systemd_units', '*') + alert('"active" == \'failed\''), 'cannot recover'),
+    (select('mem', where='"used_percent" > 90') + alert(), 'drops all good points'),
+    (DISK + SHARE.format('"inodes_used" / "inodes_total" * 100'), 'float("inodes_used") / float("inodes_total")'),
+    (DISK + SHARE.format('float("inodes_used") / float("inodes_total")'), 'from 0 to 1'),
+    (select('system') + alert('"load1" / "n_cpus" > 2'), 'types of the recent points'),
+    (select('http_response') + alert('"status_code" >= 500'), 'types of the recent points'),
+    (select('http_response') + WINDOW + "|mean('result_type')" + alert('"mean" > 1'), 'needs a number'),
+    (select('http_response') + alert('"response_time" > 500'), 'unit'),
+    (DISK + alert('"free" < 10'), 'unit'),
+    (MEMORY + alert('"used_percent" > 0.9'), 'from 0 to 100'),
+    (MEMORY + alert('"used_percent" < 90'), 'direction'),
+    (select('net', "'host', 'interface'") + alert('"bytes_recv" > 1000000'), 'derivative()'),
+    (select('disk') + alert(), "add 'path' to groupBy()"),
+    (select('mem', '') + alert(), "add 'host' to groupBy()"),
+    (DISK + alert() + ".id('{{ .Tags.host }}')", 'differ in "path" have the same ID'),
+    (MEMORY + alert() + """.message('{{ index .Fields "host" }}')""", 'only in .Tags'),
+    (MEMORY + WINDOW + "|mean('used_percent')" + alert('"mean" > 90') + ".message('{{ .Tags.dc }}')", 'no tag "dc"'),
+    (MEMORY + alert('sigma("used_percent") > 3'), '|eval(lambda: sigma("used_percent"))'),
+    (MEMORY + alert() + '.warn(lambda: "used_percent" > 95)', 'swapped'),
+    (MEMORY + alert() + '.critReset(lambda: "used_percent" > 85)', 'a limit below 90'),
+    (MEMORY + alert().replace('.stateChangesOnly()', ''), 'every 10s'),
+    (MEMORY + alert().replace(".topic('ops')", ''), 'neither a topic nor a handler'),
+    (MEMORY + '|window().period(1m).every(5m)' + alert(), 'only 1m of every 5m'),
+    (MEMORY + "|deadman(0.0, 5s).topic('ops')", 'also reports live ones'),
+    (select('mem', '') + "|deadman(0.0, 1m).topic('ops')", 'only if all hosts stop'),
+    (f"var a = {DISK}\n{MEMORY}|join(a).as('m', 'd')" + alert('"d.used_percent" > 90'), "grouped by 'path'"),
+    (f"var a = {select('system')}\n{MEMORY}|join(a).as('m', 's')" + alert(), 'm.used_percent'),
+]
+# These resemble mistakes, and are none.
+SOUND_RULES = [
+    select('backups') + alert(),
+    select('http_response', where='"result" == \'timeout\'') + '.rare()' + alert('TRUE') + '.noRecoveries()',
+    DISK + SHARE.format('"inodes_used" * 100 / "inodes_total"'),
+    select('disk') + WINDOW + "|max('used_percent')" + alert('"max" > 90'),
+    select('mem', "'host', 'owner'") + "|default().tag('owner', 'ops')" + alert(),
+    DISK + alert('"used_percent" > 60'),
+    MEMORY + alert('isPresent("swap") AND "swap" > 1'),
+]
+
+
+class Scene(unittest.TestCase):
+    def start(self, config=''):
+        self.cluster = Cluster(BUILD, ('serverA',), config, edition=EDITION)
+        self.addCleanup(self.cluster.__exit__, None, None, None)
+        self.member = self.cluster.start().members[0]
+
+    def run_client(self, *args, code=0):
+        got, text = self.member.client('kapacitor', *map(str, args), check=False)
+        self.assertEqual(got, code, text)
+        return text
+
+    def write_files(self, files):
+        root = pathlib.Path(tempfile.mkdtemp(dir=self.cluster.folder))
+        for name, text in files.items():
+            (root / name).parent.mkdir(exist_ok=True)
+            (root / name).write_text(text)
+        return root
+
+    def feed(self):
+        start = int(time.time()) - 120
+        self.member.write('\n'.join(f'{line} {start + 10 * step}' for step in range(12) for host in (('web.1', 'ams'), ('web-1', 'fra'))
+                                    for line in make_lines(step, *host)), 'telegraf', precision='s')
+        self.member.get('/input/schema')  # This flushes the input log.
+
+    def add_sink(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        self.member.post('/alerts/topics/ops/handlers', {'id': 'hook', 'kind': 'post', 'options': {'url': sink.url}})
+        return sink
+
+    def list_hints(self, script):
+        response = self.member.post('/definitions/check', {'tasks': {'t': {'script': script}}})
+        self.assertEqual([f for f in response['findings'] if f['severity'] != 'warning'], [])
+        return [hint['message'] for hint in response.get('hints', [])]
+
+
+class Rules(Scene):
+    def test_each_mistake_gets_one_hint(self):
+        self.start()
+        self.feed()
+        for script, text in MISTAKES:
+            with self.subTest(script):
+                hints = self.list_hints(DBRP + script)
+                self.assertEqual([text in hint for hint in hints], [True], hints)
+
+    def test_sound_rules_and_the_manual_get_none(self):
+        self.start()
+        self.feed()
+        files = [*ROOT.glob('docs/examples/site/tasks/*.tick'), *ROOT.glob('docs/examples/recipes/*.tick')]
+        pages = [re.search(r'(?s)```js\n(.*?)```', (ROOT / page).read_text())[1] for page in ('README.md', 'docs/start/first-alert.md')]
+        for script in [DBRP + rule for rule in SOUND_RULES] + [file.read_text() for file in files] + pages:
+            with self.subTest(script):
+                self.assertEqual(self.list_hints(script), [])
+
+    def test_any_chain_of_nodes_gets_a_few_hints_with_their_lines(self):
+        self.start()
+        self.feed()
+        random = make_random()
+        scripts = [rule for rule, _ in MISTAKES] + [file.read_text() for file in sorted(ROOT.glob('docs/nodes/examples/*.tick'))]
+        nodes = [node.split('\n\n')[0] for script in scripts for node in script.split('|')[1:]]
+        proposal = {f't{i}': {'script': DBRP + f'var a = {DISK}\n' + '|'.join([select('cpu'), *random.sample(nodes, 3)])} for i in range(1000)}
+        hints = self.member.post('/definitions/check', {'tasks': proposal})['hints']
+        self.assertLessEqual(max(collections.Counter(hint['id'] for hint in hints).values()), 5)
+        self.assertEqual([hint for hint in hints if hint.get('line', 0) < 2], [])
+
+    def test_the_benchmark_gets_hints_only_for_its_shared_sigma(self):
+        self.start()
+        scripts = tasks.make_scripts()
+        bodies = native.Bodies(data.Data(15, int(time.time()) - 120), self.cluster.folder)
+        for host in range(15):
+            self.member.write(bodies.make_text(host, list(range(12))), 'telegraf')
+        self.member.get('/input/schema')
+        proposal = {name: {'script': DBRP + script} for name, script in {**scripts, 'wrong': select('disk') + alert()}.items()}
+        hints = self.member.post('/definitions/check', {'tasks': proposal})['hints']
+        self.assertCountEqual([hint['id'] for hint in hints], ['wrong', *(name for name in scripts if 'sigma(' in scripts[name])], hints)
+
+    def test_a_hint_fails_no_command_and_lasts_until_the_rule_is_corrected(self):
+        self.start()
+        self.add_sink()
+        wrong = self.write_files({'tasks/disk.tick': DBRP + select('disk') + alert('sigma("used_percent") > 3')})
+        self.assertRegex(self.run_client('check', '-strict', wrong), 'disk.tick: hint: line 2 .*sigma')
+        self.assertNotIn('alternate', self.run_client('apply', wrong))
+        self.feed()
+        self.assertIn('alternate', self.run_client('apply', '-plan', wrong))
+        self.assertRegex(self.run_client('status'), 'Hint: task disk, line .*alternate')
+        plain = self.write_files({'t.tick': select('cpu') + alert('"usage_idle" < 10')})
+        self.assertIn('alternate', self.run_client('define', 'cpu', '-tick', plain / 't.tick', '-dbrp', 'telegraf.autogen'))
+        self.run_client('apply', self.write_files({'tasks/disk.tick': DBRP + DISK + alert()}))
+        self.assertNotIn('Hint', self.run_client('status'))
+
+    def test_errors_have_their_line_and_a_correction(self):
+        self.start()
+        handler = 'topic: ops\nid: h\nkind: slack\noptions:\n  '
+        contact = '- kind: smtp\n  options:\n    {}\n'
+        for name, text, pattern, code in [
+            ('tasks/t.tick', DBRP + MEMORY + alert('used > 90'), r'line 2 .*write a field or tag as "used"', 1),
+            ('tasks/t.tick', DBRP + MEMORY + '|alert().crit("used" > 90)', r'line 2 .*write lambda: before', 1),
+            ('tasks/t.tick', DBRP + MEMORY + alert() + '.for(5m)', 'stateDuration', 1),
+            ('tasks/t.tick', DBRP + MEMORY + '|alert().critical(lambda: TRUE)', r'did you mean \.crit\(', 1),
+            ('handlers/h.yaml', handler + 'chanel: db', r'unknown option "chanel", did you mean "channel"\? \(line 5\)', 1),
+            ('handlers/h.yaml', handler + 'channel: #db', r'hint: the option "channel" .*quotes \(line 5\)', 0),
+            ('people/p.yaml', 'contacts:\n' + contact.format('to: [a@b.c]') + contact.format('to: d@b.c'), r"2: the option 'to' must be a list.*\(line 7\)", 1),
+            ('people/p.yaml', 'contacts:\n' + contact.format('too: [a@b.c]'), r'did you mean "to"\? \(line 4\)', 1),
+            ('schedules/s.yaml', 'zone: UTC\nrotations:\n- peple: [a]', r'did you mean "people"\? \(line 3\)', 1),
+        ]:
+            with self.subTest(text):
+                self.assertRegex(self.run_client('check', '-strict', self.write_files({name: text}), code=code), '(?s)' + pattern)
+
+
+class Notifications(Scene):
+    def get_states(self):
+        return {h['handler']: h['state'] for h in self.member.get('/alerts/handlers')['handlers']}
+
+    def test_a_handler_fails_until_it_can_work_and_passes_its_test(self):
+        self.start()
+        sink = self.add_sink()
+        self.member.post('/alerts/topics/ops/handlers', {'id': 'chat', 'kind': 'slack'})
+        self.assertEqual(self.get_states(), {'chat': 'failing', 'hook': 'idle'})
+        self.assertRegex(self.run_client('status'), r'Warning: handler chat .*\[slack\] is not enabled')
+        self.member.post('/config/slack/', {'set': {'enabled': True, 'url': sink.url}})
+        for sink.status, state in (404, 'failing'), (200, 'works'):
+            self.member.post('/alerts/test/ops/hook', '')
+            self.assertEqual(self.get_states(), {'chat': 'idle', 'hook': state})
+            self.assertEqual(re.findall(r'handler (chat|ops/hook)', self.run_client('status')), ['ops/hook'] * (state == 'failing'))
+
+    def test_a_schedule_without_a_handler_is_named(self):
+        self.start()
+        site = ROOT / 'docs/examples/site'
+        self.run_client('apply', self.write_files({name: (site / name).read_text() for name in ('people/ann.yaml', 'people/ben.yaml', 'schedules/db.yaml')}))
+        for command in ['status'], ['oncall', 'check']:
+            self.assertIn('sends alerts to the schedule db', self.member.client('kapacitor', *command, check=False)[1])
+
+    def test_a_silence_names_the_rules_that_it_misses_and_mutes_only_its_own_hosts(self):
+        self.start()
+        sink = self.add_sink()
+        self.run_client('apply', self.write_files({
+            'tasks/memory.tick': DBRP + MEMORY + alert(), 'tasks/inline.tick': DBRP + MEMORY + "|deadman(0.0, 1h).log('/dev/null')",
+            'tasks/mean.tick': DBRP + MEMORY + "|movingAverage('used_percent', 2).as('used_percent')" + alert() + ".id('{{ .Tags.host }}')"}))
+        self.feed()
+        self.assertRegex(self.run_client('silence', 'add', 'dc=ams', '1h'), r'not mute inline, mean, whose .* dc.\n.*-by-host .* for web\.1\.\n')
+        self.assertNotIn('not mute', self.run_client('silence', 'add', 'dc=lon', 'task=memory', '1h'))
+        self.assertIn('no host has', self.run_client('silence', 'add', '-by-host', 'path=/var', '1h', code=3))
+        self.run_client('silence', 'add', '-by-host', 'dc=ams', '1h')
+        for _ in range(2):
+            self.member.write('mem,host=web.1,dc=ams used_percent=99\nmem,host=web-1,dc=fra used_percent=99', 'telegraf')
+        wait_for('the other host pages', lambda: {d.event['id'] for d in sink.all()} == {'web-1', 'mem:host=web-1'})
+        self.assertCountEqual([e['id'] for e in self.member.get('/alerts/events?state=silenced')['events']], ['web.1', 'mem:host=web.1'])
+
+    def test_the_link_and_the_list_show_the_value_and_the_limit(self):
+        texts = []
+        chat = Endpoint(lambda request: texts.append(str(json.loads(request.body))) or 200)
+        self.addCleanup(chat.close)
+        self.start(f'[[slack]]\nenabled = true\nurl = "{chat.url}"\n')
+        edit_config(self.member, '[http]', f'[http]\nconsole-url = "{self.member.url}"')
+        restart(self.member)
+        self.run_client('apply', self.write_files({'tasks/memory.tick': DBRP + MEMORY + alert() + '.slack()'}))
+        self.member.write('mem,host=a used_percent=97.5', 'telegraf')
+        link = re.search(r'/a/[\w-]+', wait_for('the message', lambda: texts)[0])[0]
+        self.assertRegex(self.member.request('GET', link)[1], r'97\.5.*90')
+        self.assertRegex(self.run_client('alert', 'list'), r'mem:host=a is CRITICAL.*97\.5.*90')
+
+
+class Credentials(Scene):
+    def setUp(self):
+        self.start('[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first"\n')
+        wait_for('the admin exists', lambda: self.member.get('/users/root'))
+        self.member.post('/users', {'name': 'ben', 'password': 'ben', 'type': 'normal', 'permissions': ['all']})
+        edit_config(self.member, '[http]', '[http]\nauth-enabled = true')
+        restart(self.member)
+
+    def run_as_admin(self, *args, code=0):
+        return self.run_client('-url', self.member.url.replace('//', '//root:first@'), *args, code=code)
+
+    def get_status_code(self, login, method='GET', path='/users', body=None):
+        credentials = f'Basic {base64.b64encode(login.encode()).decode()}' if ':' in login else f'Bearer {login}'
+        return self.member.request(method, '/kapacitor/v1' + path, body, {'Authorization': credentials})[0]
+
+    def write_with(self, token):
+        return self.get_status_code(token, 'POST', '/write?db=d', 'm v=1')
+
+    def test_a_token_in_use_is_named_before_and_after_its_expiry_and_can_be_extended(self):
+        tokens = {name: self.run_as_admin('token', 'add', name, '-permission', 'write_points', '-for', duration).split()[0]
+                  for name, duration in (('unused', '1d'), ('soon', '13d'), ('later', '15d'), ('agents', '1s'))}
+        self.assertEqual([self.write_with(tokens[name]) for name in ('soon', 'later')], [204, 204])
+        self.assertEqual(re.findall(r'the token (\w+) of', self.run_as_admin('status')), ['soon'])
+        wait_for('the token is refused', lambda: self.write_with(tokens['agents']) == 401)
+        self.assertRegex(self.run_as_admin('status', code=5), r'Problem: .*token agents of user root .*\[TokenRefused\]')
+        for login, body, status in (tokens['soon'], {}, 403), ('ben:ben', {}, 403), ('root:first', {'duration': '-1d'}, 400):
+            self.assertEqual(self.get_status_code(login, 'PATCH', '/tokens/soon?user=root', body), status)
+        for name in 'agents', 'soon':
+            self.run_as_admin('token', 'extend', name, '-for', '365d')
+        self.assertNotIn('token', self.run_as_admin('status'))
+        self.assertRegex(self.run_as_admin('audit'), r'agents PATCH by root.*\n.*365d')
+        restart(self.member)
+        self.assertEqual(self.write_with(tokens['agents']), 204)
+        self.run_as_admin('token', 'delete', 'agents')
+        self.assertIn('has no token', self.run_as_admin('token', 'extend', 'agents', code=3))
+        self.assertEqual(self.write_with(tokens['agents']), 401)
+
+    def test_a_local_command_resets_the_password_of_an_admin_once(self):
+        for name, reload in ('root', lambda: self.member.process.send_signal(signal.SIGHUP)), ('eva', lambda: restart(self.member)):
+            command = [BUILD / 'cmd/kapacitord', 'reset-admin', '-config', self.member.config, name]
+            password = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
+            request = self.member.folder / 'data/reset-admin.json'
+            self.assertNotIn(password, request.read_text())
+            reload()
+            wait_for('the password works', lambda: self.get_status_code(f'{name}:{password}') == 200, 30)
+            self.assertFalse(request.exists())
+        self.assertEqual(self.get_status_code('root:first'), 401)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], '-v', *sys.argv[2:]])
