@@ -4956,6 +4956,7 @@ components:
         message: {type: string}
         title: {type: string, description: 'Replaces a generated ID for people, as in "serverB is down". Pages of more than 200 rows have no title, summary or advice.'}
         summary: {type: string, description: 'Replaces a default message for people, as in "used is 97".'}
+        condition: {type: string, description: 'The limits that go with the summary, as in "alerts if used is more than 90".'}
         advice: {type: string, description: What to do about a problem of the server.}
         details: {type: string, description: Of a single alert.}
         details-format: {type: string, enum: [text, html], description: 'The description of a Prometheus alert is text, and the details of a script are HTML.'}

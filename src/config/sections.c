@@ -89,7 +89,7 @@ static const struct kap_prop http_props[] = {
     KEY(STRINGS, struct kap_config_http, trusted_proxies, "trusted-proxies",
         "Networks of the proxies whose user-header counts, such as \"10.0.0.5/32\"."),
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
-        "Require credentials. Create an admin first: see docs/operation/security.md."),
+        "Require credentials. Create an admin first: see docs/operation/users.md."),
     KEY(BOOL, struct kap_config_http, log_enabled, "log-enabled", "Log each request."),
     KEY(BOOL, struct kap_config_http, log_accepted_writes, "log-accepted-writes",
         "With log-enabled, log successful writes too. false: only writes that fail."),
@@ -223,7 +223,7 @@ static const struct kap_prop auth_props[] = {
 };
 static const struct kap_section auth_section = { .name = "auth",
                                                  .doc = "Users of the API.",
-                                                 .page = "operation/security.md",
+                                                 .page = "operation/users.md",
                                                  .size = sizeof(struct kap_config_auth),
                                                  .init = auth_init,
                                                  .props = auth_props };

@@ -41,7 +41,7 @@ http {
 
 
 def read_example(language):
-    section = (ROOT / 'docs/operation/security.md').read_text().split('## Single sign-on\n')[1]
+    section = (ROOT / 'docs/operation/sso.md').read_text()
     return re.search(f'```{language}\n(.*?)```', section, re.S)[1].replace('SECRET', SECRET).replace('10.0.0.5', PROXY)
 
 
