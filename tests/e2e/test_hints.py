@@ -70,6 +70,7 @@ MISTAKES = [
     (select('systemd_units', '*') + alert('"active" == \'failed\''), 'cannot recover'),
     (select('mem', where='"used_percent" > 90') + alert(), 'drops all good points'),
     (DISK + SHARE.format('"inodes_used" / "inodes_total" * 100'), 'float("inodes_used") / float("inodes_total")'),
+    (DISK + alert('"inodes_used" / "inodes_total" * 100 > 30'), 'drops the fraction'),
     (DISK + SHARE.format('float("inodes_used") / float("inodes_total")'), 'from 0 to 1'),
     (select('system') + alert('"load1" / "n_cpus" > 2'), 'types of the recent points'),
     (select('http_response') + alert('"status_code" >= 500'), 'types of the recent points'),

@@ -68,7 +68,7 @@ struct search {
     /* The best mention so far, and the lines of the entries that have it. */
     enum mention best;
     size_t found[3], nfound;
-    /* What the key of the first such entry may have meant, or NULL. */
+    /* A valid key that resembles the key of the first such entry, or NULL. */
     const char *suggestion;
 };
 

@@ -43,7 +43,7 @@ struct kap_survey {
     size_t n;
     /* Reading has stopped at a limit, so any measurement or series may be missing. */
     bool is_partial;
-    /* These own the memory of the survey. */
+    /* The arena owns the summaries, and the series cache owns their tags. */
     struct kap_arena *arena;
     struct kap_own_series own;
 };

@@ -146,8 +146,9 @@ static enum kap_type infer_type(struct review *r, const struct flow *f, const st
 /* Rounding is harmless in a conversion of units, in a share that is scaled first, and in a large quotient. */
 static void check_division(struct review *r, const struct flow *f, const struct kap_expr *e)
 {
-    const struct column quotient = flow_estimate_value(f, e);
-    if (e->right->kind == KAP_EXPR_LITERAL || e->left->op == KAP_OP_MUL || (quotient.has_range && quotient.min >= 10) ||
+    const struct column a = flow_estimate_value(f, e->left), b = flow_estimate_value(f, e->right);
+    const bool is_large = a.has_range && b.has_range && b.max > 0 && a.min >= 10 * b.max;
+    if (e->right->kind == KAP_EXPR_LITERAL || e->left->op == KAP_OP_MUL || is_large ||
         infer_type(r, f, e->left) != KAP_INT || infer_type(r, f, e->right) != KAP_INT)
         return;
     review_add_hint(r, e, "types",

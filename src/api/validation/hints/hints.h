@@ -1,4 +1,4 @@
-/* What the files of this folder share. They give *hints* about a rule that is valid, but probably does not do what its
+/* The files of this folder give *hints* about a rule that is valid, but probably does not do what its
  * author means. Some hints follow from the script alone, and the others from a survey of the recent input
  * (inputs/log/survey.h).
  *
@@ -13,12 +13,12 @@
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/util.h"
 
-/* What the numbers of a column seem to mean. */
+/* The probable meaning of the numbers in a column. */
 enum quantity { QUANTITY_OTHER, QUANTITY_PERCENT, QUANTITY_FRACTION, QUANTITY_COUNTER };
 
 struct column {
     struct kap_str name;
-    /* It is KAP_MISSING if the type is unknown or varies. */
+    /* The type of the values, or KAP_MISSING if it is unknown or varies. */
     enum kap_type type;
     bool is_tag;
     /* The values are those of the surveyed series, and no node has changed them. */
@@ -44,7 +44,7 @@ struct flow {
     size_t ncolumns;
     /* The latest condition that selects points by their fields, or NULL if there is none. */
     const struct kap_expr *value_filter;
-    /* It is NULL if the grouping is unknown. */
+    /* The tags by which the points are grouped, or NULL if they are unknown. */
     const struct kap_group_by *grouping;
 };
 
@@ -74,7 +74,7 @@ struct threshold {
 /* Adds a hint about the expression `at`, or about the current node if that is NULL. */
 void review_add_hint(struct review *r, const struct kap_expr *at, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-/* These two return texts in the review's arena. */
+/* Both functions return the value as a script would write it, allocated in the review's arena. */
 const char *review_format_expression(struct review *r, const struct kap_expr *e);
 const char *review_format_duration(struct review *r, int64_t ns);
 /* Returns the address of the current node's property `name`, which must exist. */

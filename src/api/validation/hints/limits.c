@@ -37,11 +37,13 @@ static double compute(enum kap_op op, double a, double b)
     return op == KAP_OP_ADD ? a + b : op == KAP_OP_SUB ? a - b : op == KAP_OP_MUL ? a * b : a / b;
 }
 
-/* The extremes of each of the four arithmetic operations are at the ends of its operands' ranges. */
+/* The extremes of each of the four arithmetic operations are at the ends of its operands' ranges. A division of
+ * integers gets no range, because it rounds. */
 static struct column estimate_operation(const struct flow *f, const struct kap_expr *e)
 {
     const struct column a = flow_estimate_value(f, e->left), b = flow_estimate_value(f, e->right);
-    if (!a.has_range || !b.has_range || (e->op == KAP_OP_DIV && b.min <= 0))
+    const bool has_integers = a.type == KAP_INT && b.type == KAP_INT;
+    if (!a.has_range || !b.has_range || (e->op == KAP_OP_DIV && (b.min <= 0 || has_integers)))
         return (struct column){ 0 };
     struct column result = { .has_range = true, .min = INFINITY, .max = -INFINITY };
     for (int corner = 0; corner < 4; corner++) {
@@ -62,8 +64,12 @@ struct column flow_estimate_value(const struct flow *f, const struct kap_expr *e
         return *c;
     if (read_number(e, &number))
         return (struct column){ .has_range = true, .min = number, .max = number };
-    if (e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "float") && e->nargs == 1)
-        return flow_estimate_value(f, e->args[0]);
+    if (e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "float") && e->nargs == 1) {
+        struct column converted = flow_estimate_value(f, e->args[0]);
+        converted.is_original &= converted.type == KAP_FLOAT;
+        converted.type = KAP_FLOAT;
+        return converted;
+    }
     return e->op >= KAP_OP_ADD && e->op <= KAP_OP_DIV ? estimate_operation(f, e) : (struct column){ 0 };
 }
 

@@ -11,7 +11,7 @@
 
 /* The outline of one alert node. */
 struct kap_alert_outline {
-    /* It is empty if the script names no topic. */
+    /* The topic that the script names, or an empty string. */
     struct kap_str topic;
     /* The position of the node in the script. */
     int line, character;
