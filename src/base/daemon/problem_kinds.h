@@ -127,6 +127,14 @@ KIND(TASK_FAILS, "TaskFails", "task", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The task [cannot run, or its points fail](../internals/tasks.md#restarts-after-a-failure), so it misses "
      "alerts. If only the points of some hosts fail, the problem names them.",
      "Run `kapacitor explain` for the task, and correct its script or its data.")
+KIND(GROUPS_FAIL, "GroupsFail", "task", CLUSTER, WARNING, 0, 300, POLLED,
+     "The task {subject} [does/did] not watch some groups",
+     "All points of the named groups have failed at a node for 30 s, usually because they lack a field.",
+     "Give the field a value with [`default()`](../nodes/default.md), or leave these series out with `where()`.")
+KIND(JOIN_DROPS, "JoinDrops", "task", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "A join of the task {subject} [matches/matched] nothing",
+     "The join has received points for a minute, and for twice its longest earlier pause, without finding a match.",
+     "Give both sides the same groups, and the same times with [`tolerance()`](../nodes/join.md) or aligned windows.")
 KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Data [have/had] stopped arriving",
      "Stream tasks have had no points for [twice their usual interval](../internals/tasks.md#data-that-stop).",
@@ -136,7 +144,8 @@ KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Tasks [have/had] received no data",
      "Stream tasks have had no points since their start, for 75 s.",
      "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
-     "them with [`from().rare()`](../nodes/from.md).")
+     "them with [`from().rare()`](../nodes/from.md). If a [subscription](../guides/influxdb.md#subscriptions) has never "
+     "delivered, read InfluxDB's log: for HTTPS it needs `ca-certs` in its section `[subscriber]`.")
 KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
      "The task {subject} [keeps/kept] groups without data",
      "The task uses more and more memory for groups that get no data any more.",
@@ -207,6 +216,10 @@ KIND(HANDLER_FAILS, "HandlerFails", "of/handler", CLUSTER, CRITICAL, 0, VARIES, 
      "error are one problem.",
      "Check the service, and the handler's URL and credentials. Correcting them sends the open alerts. Otherwise "
      "send its [dead letters](../concepts/alerts.md#dead-letters) with `kapacitor dead-letters replay`.")
+KIND(HANDLER_UNUSABLE, "HandlerUnusable", "of/handler", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "The handler {subject} [cannot/could not] work",
+     "The handler's service is not enabled, or it lacks a recipient or its schedule. Up to ten handlers are named.",
+     "Correct the handler or the section of its service, and send it a test message from the console.")
 KIND(TEXT_FAILS, "TextFails", "of/handler", CLUSTER, WARNING, 0, 0, 3600,
      "A template of the handler {subject} [is/was] failing",
      "The handler's [`title` or `text`](../guides/groups.md#title-and-text) has failed, so it has sent a default "
@@ -282,6 +295,14 @@ KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, P
      "The certificate {subject} of {host} [has/had] expired",
      "Peers that verify the certificate refuse new connections.",
      "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, POLLED,
+     "The token {subject} [is/was] about to expire",
+     "A token that is in use expires within 14 days. The alert waits until half of the token's lifetime has passed.",
+     "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed.")
+KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "The token {subject} [is/was] refused",
+     "In the last 5 minutes, a program has sent an expired token. Its points or alerts do not arrive.",
+     "[Extend the token](users.md#tokens) with `kapacitor token extend`. The program needs no new secret.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
      "{host} [is/was] open to other machines",
      "Other machines can take the server over without credentials, through the API or the RPC port.",
