@@ -24,6 +24,8 @@
 #define REFUSAL_NS KAP_MINUTE
 /* How long a shutdown waits for the confirmation of a message that is already in flight. */
 #define STOP_WAIT_NS (5 * KAP_S)
+/* librdkafka 2.6.1, as rd_kafka_version() returns it. Earlier versions repeat their nonce in a SCRAM login. */
+enum { CORRECT_SCRAM_VERSION = 0x02060100 };
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
@@ -241,7 +243,13 @@ static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
         return;
     kap_lock(&producers_lock);
     if (is_refusal || !p->refused_ns || now_ns - p->refused_ns > REFUSAL_NS) {
-        snprintf(p->cause, sizeof p->cause, "%s", reason);
+        if (p->has_faulty_scram &&
+            (error == RD_KAFKA_RESP_ERR__AUTHENTICATION || strstr(reason, "SASL authentication error")))
+            snprintf(p->cause, sizeof p->cause,
+                     "SCRAM failed (Kafka 4 needs librdkafka 2.6.1 or later, and this server has %s): %s",
+                     rd_kafka_version_str(), reason);
+        else
+            snprintf(p->cause, sizeof p->cause, "%s", reason);
         p->refused_ns = is_refusal ? now_ns : 0;
     }
     kap_unlock(&producers_lock);
@@ -359,6 +367,8 @@ enum kap_status kap_kafka_open_client(const void *section, rd_kafka_type_t type,
         return status;
     }
     ret->tokens = uses_tokens(c) ? kap_kafka_tokens_new(&c->oauth) : NULL;
+    ret->has_faulty_scram = kap_str_has_prefix(c->sasl_mechanism, KAP_STR("SCRAM")) &&
+                            rd_kafka_version() < CORRECT_SCRAM_VERSION;
     rd_kafka_conf_set_opaque(conf, ret);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_enable_sasl_queue(conf, 1);

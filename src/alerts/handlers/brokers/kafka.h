@@ -18,9 +18,11 @@ struct kap_kafka_client {
     rd_kafka_t *rk;
     /* The source of OAuth tokens. NULL unless the SASL mechanism is OAUTHBEARER. */
     struct kap_kafka_tokens *tokens;
+    /* The client logs in with SCRAM, and the library does that in a way that Kafka 4 rejects. */
+    bool has_faulty_scram;
     /* Why the brokers could not be reached since the latest success, or "" if no reason is known. This field and the
      * next are private to kafka.c, and protected by its lock. */
-    char cause[320];
+    char cause[420];
     /* When `cause` was set (monotonic clock), if it is a rejected certificate or login. Otherwise 0. */
     int64_t refused_ns;
 };
