@@ -1,8 +1,11 @@
-"""A Kafka broker with one partition whose log a test can edit, for states that the mock of librdkafka (kafka.py) cannot have.
+"""A Kafka broker whose logs a test can edit, for states that the mock of librdkafka (kafka.py) cannot have.
+Unlike that mock, it finds offsets by time, and fills each fetch up to its limits as Kafka does.
 
 It speaks one version of each request of a consumer: https://kafka.apache.org/protocol.
 """
+import bisect
 import contextlib
+import ctypes
 import io
 import socketserver
 import struct
@@ -11,10 +14,11 @@ import time
 from typing import NamedTuple
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, API_VERSIONS = 0, 1, 2, 3, 8, 9, 10, 18
+SASL_HANDSHAKE, SASL_AUTHENTICATE, JOIN_GROUP = 17, 36, 11  # librdkafka infers from the last one that a broker knows SASL.
 VERSIONS = {PRODUCE: (3, 3), FETCH: (4, 4), LIST_OFFSETS: (1, 2), METADATA: (4, 4), OFFSET_COMMIT: (2, 2), OFFSET_FETCH: (1, 1),
-            FIND_COORDINATOR: (0, 0), API_VERSIONS: (0, 0)}
-OFFSET_OUT_OF_RANGE, UNSUPPORTED_VERSION = 1, 35
-GZIP = 1
+            FIND_COORDINATOR: (0, 0), API_VERSIONS: (0, 0), SASL_HANDSHAKE: (0, 1), SASL_AUTHENTICATE: (0, 0), JOIN_GROUP: (0, 0)}
+OFFSET_OUT_OF_RANGE, UNSUPPORTED_VERSION, SASL_AUTHENTICATION_FAILED = 1, 35, 58
+GZIP, ZSTD = 1, 4
 
 
 def pack(form, *values):
@@ -37,7 +41,21 @@ def pack_record(index, value):
     return pack_varint(len(record)) + record
 
 
-PARTITION = pack('i', 1) + pack_string('telegraf') + pack('ii', 1, 0)  # precedes what is said about the only partition
+def compress_zstd(data):
+    out = ctypes.create_string_buffer(2 * len(data) + 100)
+    size = ctypes.CDLL('libzstd.so.1').ZSTD_compress(out, ctypes.c_size_t(len(out)), data, ctypes.c_size_t(len(data)), 3)
+    return out.raw[:size]
+
+
+TOPIC = pack('i', 1) + pack_string('telegraf')  # precedes the partitions in requests and responses
+
+
+def pack_partitions(items):
+    return TOPIC + pack('i', len(items)) + b''.join(items)
+
+
+def unpack_partitions(body, form):
+    return list(struct.iter_unpack('>' + form, body.partition(TOPIC)[2][4:]))
 
 
 class Batch(NamedTuple):
@@ -45,6 +63,44 @@ class Batch(NamedTuple):
     end: int
     time_ms: int
     encoded: bytes
+
+
+class Partition:
+    """A test may set `batches`, the group's offset `committed`, and `open_transaction`, the offset at which one begins."""
+
+    def __init__(self):
+        self.batches, self.committed, self.metadata, self.open_transaction = [], -1, '', None
+
+    def send(self, *messages, age=0, compress=None):
+        """Appends one batch. Its checksum is 0, as librdkafka does not check it by default."""
+        first, ms = self.find_ends()[0], int((time.time() - age) * 1000)
+        records = b''.join(pack_record(i, message.encode()) for i, message in enumerate(messages))
+        codec = {None: 0, compress_zstd: ZSTD}.get(compress, GZIP)
+        body = pack('ibIhiqqqhii', 0, 2, 0, codec, len(messages) - 1, ms, ms, -1, -1, -1, len(messages))
+        body += compress(records) if compress else records
+        self.batches = [*self.batches, Batch(first, first + len(messages), ms, pack('qi', first, len(body)) + body)]
+
+    def find_ends(self):
+        """Returns the end of the log, and the end of what consumers may read."""
+        batches, transaction = self.batches, self.open_transaction
+        end = batches[-1].end if batches else 0
+        return end, end if transaction is None else transaction
+
+    def find_offset(self, time_ms):
+        if time_ms < 0:
+            return self.find_ends()[1] if time_ms == -1 else 0
+        return next((batch.first for batch in self.batches if batch.time_ms >= time_ms), -1)
+
+    def read(self, offset, stable, limit, is_first):
+        """The last batch is cut at the limit. A first batch beyond the limit is sent only as the first of the whole response."""
+        batches, records = self.batches, b''
+        for batch in batches[bisect.bisect_right(batches, offset, key=lambda batch: batch.end):]:
+            if batch.end > stable or len(records) > limit:
+                break
+            if not records and len(batch.encoded) > limit:
+                return batch.encoded if is_first else b''
+            records += batch.encoded
+        return records[:limit]
 
 
 class Connection(socketserver.StreamRequestHandler):
@@ -59,13 +115,14 @@ class Connection(socketserver.StreamRequestHandler):
                 self.wfile.write(pack('ii', len(response) + 4, correlation) + response)
 
 
-class Broker(socketserver.ThreadingTCPServer):
-    """A test may set `batches`, the group's offset `committed`, and `open_transaction`, the offset at which one begins."""
+class Broker(socketserver.ThreadingTCPServer, Partition):
+    """The broker itself is partition 0 of its `partitions`. It refuses every login."""
     daemon_threads = True
 
-    def __init__(self):
+    def __init__(self, partitions=1):
         super().__init__(('127.0.0.1', 0), Connection)
-        self.batches, self.committed, self.open_transaction = [], -1, None
+        Partition.__init__(self)
+        self.partitions = [self, *(Partition() for _ in range(1, partitions))]
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def close(self):
@@ -75,39 +132,44 @@ class Broker(socketserver.ThreadingTCPServer):
     def make_config(self):
         return f'[[kafka]]\nenabled = true\nbrokers = ["127.0.0.1:{self.server_address[1]}"]\n[[kafka-input]]\ndatabase = "machine"\n'
 
-    def send(self, *messages, age=0, compress=None):
-        """Appends one batch. Its checksum is 0, as librdkafka does not check it by default."""
-        first, ms = self.batches[-1].end if self.batches else 0, int((time.time() - age) * 1000)
-        records = b''.join(pack_record(i, message.encode()) for i, message in enumerate(messages))
-        body = pack('ibIhiqqqhii', 0, 2, 0, GZIP if compress else 0, len(messages) - 1, ms, ms, -1, -1, -1, len(messages))
-        body += compress(records) if compress else records
-        self.batches = [*self.batches, Batch(first, first + len(messages), ms, pack('qi', first, len(body)) + body)]
-
     def respond(self, api, version, body):
         node = pack('i', 1) + pack_string('127.0.0.1') + pack('i', self.server_address[1])
         if api == API_VERSIONS:
             return pack('hi', UNSUPPORTED_VERSION if version else 0, len(VERSIONS)) + b''.join(pack('hhh', k, *v) for k, v in VERSIONS.items())
         if api == METADATA:
-            topic = pack('ih', 1, 0) + pack_string('telegraf') + pack('?ihiiiiii', False, 1, 0, 0, 1, 1, 1, 1, 1)
+            topic = pack('ih', 1, 0) + pack_string('telegraf') + pack('?i', False, len(self.partitions))
+            topic += b''.join(pack('hiiiiii', 0, i, 1, 1, 1, 1, 1) for i in range(len(self.partitions)))
             return pack('ii', 0, 1) + node + pack('h', -1) + pack_string('test') + pack('i', 1) + topic
         if api == FIND_COORDINATOR:
             return pack('h', 0) + node
+        if api == SASL_HANDSHAKE:
+            return pack('hi', 0, 1) + body
+        if api == SASL_AUTHENTICATE:
+            return pack('h', SASL_AUTHENTICATION_FAILED) + pack_string('invalid credentials') + pack('i', 0)
         if api == OFFSET_FETCH:
-            return PARTITION + pack('qhh', self.committed, 0, 0)
-        number, = struct.unpack_from('>q', body.partition(PARTITION)[2])  # The other requests have an offset or a time here.
-        if api == OFFSET_COMMIT:
-            self.committed = number
-            return PARTITION + pack('h', 0)
-        return pack('i', 0) + PARTITION + self.read_log(api, number)
-
-    def read_log(self, api, number):
-        batches, transaction = self.batches, self.open_transaction
-        end = batches[-1].end if batches else 0
-        stable = end if transaction is None else transaction
+            return pack_partitions([pack('iq', i, self.partitions[i].committed) + pack_string(self.partitions[i].metadata) + pack('h', 0)
+                                    for i, in unpack_partitions(body, 'i')])
         if api == LIST_OFFSETS:
-            at_time = next((batch.first for batch in batches if batch.time_ms >= number), -1)
-            return pack('hqq', 0, -1, {-1: stable, -2: 0}.get(number, at_time))
-        records = b''.join(batch.encoded for batch in batches if number < batch.end <= stable)
-        if not records:
+            return pack('i', 0) + pack_partitions([pack('ihqq', i, 0, -1, self.partitions[i].find_offset(time_ms))
+                                                   for i, time_ms in unpack_partitions(body, 'iq')])
+        return self.commit(body) if api == OFFSET_COMMIT else self.fetch(body)
+
+    def commit(self, body):
+        request, results = io.BytesIO(body.partition(TOPIC)[2][4:]), []
+        while head := request.read(14):
+            i, offset, size = struct.unpack('>iqh', head)
+            self.partitions[i].committed, self.partitions[i].metadata = offset, request.read(max(size, 0)).decode()
+            results.append(pack('ih', i, 0))
+        return pack_partitions(results)
+
+    def fetch(self, body):
+        least, most = struct.unpack_from('>ii', body, 8)
+        results, total = [], 0
+        for i, offset, limit in unpack_partitions(body, 'iqi'):
+            end, stable = self.partitions[i].find_ends()
+            records = self.partitions[i].read(offset, stable, max(min(limit, most - total), 0), total == 0)
+            results.append(pack('ihqqii', i, OFFSET_OUT_OF_RANGE if offset > end else 0, end, stable, 0, len(records)) + records)
+            total += len(records)
+        if total < least:
             time.sleep(0.1)
-        return pack('hqqii', OFFSET_OUT_OF_RANGE if number > end else 0, end, stable, 0, len(records)) + records
+        return pack('i', 0) + pack_partitions(results)

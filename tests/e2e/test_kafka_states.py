@@ -1,16 +1,19 @@
 #!/usr/bin/env python3
-"""The Kafka input with old offsets, a topic that is created again, damaged and huge messages, and an open transaction.
+"""The Kafka input with old offsets, a large backlog, a topic that is created again, damaged and huge messages, and an open transaction.
 
 usage: test_kafka_states.py BUILD
 """
 import gzip
 import pathlib
+import random
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import soak_only, wait_for  # noqa: E402
-from kafka_broker import Broker  # noqa: E402
+from kafka import call  # noqa: E402
+from kafka_broker import Broker, compress_zstd  # noqa: E402
 from problem_scene import Scene  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -26,11 +29,11 @@ class States(unittest.TestCase):
         self.scene = self.enterContext(Scene(BUILD, 1))
         self.server = self.scene.first
 
-    def start(self):
+    def start(self, source='from()'):
         """The server reads only when its task runs."""
         self.server.write_config(self.broker.make_config().replace('enabled = true', 'enabled = false'))
         self.scene.start()
-        self.scene.define('t', "stream|from()|cumulativeSum('v')|httpOut('out')")
+        self.scene.define('t', f"stream|{source}|cumulativeSum('v')|httpOut('out')")
         self.server.post('/config/kafka/default', {'set': {'enabled': True}})
         wait_for('the server reads', lambda: self.server.stats('kapacitor_kafka_input')['reading'])
 
@@ -47,6 +50,7 @@ class States(unittest.TestCase):
         self.broker.send('m v=1', age=60)
         self.start()
         self.check_sum(1)
+        self.assertRegex(str(self.scene.list_problems('MessagesLost')), '6 messages .* older than an hour')
         self.server.stop()
         self.broker.send('m v=10', age=DAY)
         self.server.start()
@@ -64,6 +68,56 @@ class States(unittest.TestCase):
         self.broker.send('m v=1000')
         self.check_sum(1225)
         self.assertIn('has become shorter', str(self.scene.list_problems('MessagesLost')))
+
+    def test_a_new_topic_that_has_grown_past_the_old_offset_is_read_from_its_beginning(self):
+        self.start()
+        self.broker.send('m v=1', 'm v=1', age=50)
+        self.check_sum(2)
+        self.server.stop()
+        self.broker.batches = []
+        self.broker.send(*['m v=10'] * 5)
+        self.server.start()
+        self.check_sum(52)
+        self.assertIn('has been replaced', str(self.scene.list_problems('MessagesLost')))
+
+    def test_a_failed_scram_login_names_an_old_library(self):
+        login = 'sasl-mechanism = "SCRAM-SHA-512"\nsasl-username = "u"\nsasl-password = "p"\nbrokers'
+        self.server.write_config(self.broker.make_config().replace('brokers', login))
+        self.server.start()
+        wait_for('the log has the reason', lambda: 'invalid credentials' in self.server.log.read_text(), 30)
+        self.assertEqual('needs librdkafka 2.6.1' in self.server.log.read_text(), call('version') < 0x02060100)
+
+    def check_backlog(self, lines_per_batch, random_bits):
+        """600 hosts have sent 20 lines every 10 s for 20 minutes. All 120 partitions have the same messages."""
+        self.broker = Broker(120)
+        self.addCleanup(self.broker.close)
+        numbers, now, lines = random.Random(1), int(time.time()), []
+        for age in range(1200, 0, -10):
+            for host in range(5):
+                lines += [f'm,host=h{host} v=1 {now - age}']
+                lines += [f'disk,host=h{host},path=/mnt/{i} ' + ','.join(f'field_{k}={numbers.getrandbits(random_bits)}i' for k in range(16))
+                          for i in range(19)]
+                if len(lines) == lines_per_batch:
+                    self.broker.send(*lines, age=age, compress=compress_zstd)
+                    lines = []
+        self.broker.send(f'm v=0 {now + 60}')  # This point releases those that wait for late ones.
+        for partition in self.broker.partitions:
+            partition.batches, partition.committed = self.broker.batches, 0
+        self.start("from().measurement('m').lateness(10s)")
+        self.check_sum(600 * 120)
+        process = pathlib.Path(f'/proc/{self.server.process.pid}')
+        peak_mib = int((process / 'status').read_text().split('VmHWM:')[1].split()[0]) // 1024
+        print(f'peak memory: {peak_mib} MiB')
+        if b'__asan_init' not in (process / 'exe').read_bytes():  # The sanitizer keeps freed memory.
+            self.assertLessEqual(peak_mib, 250)
+
+    @soak_only
+    def test_a_backlog_takes_little_memory_and_loses_no_point(self):
+        self.check_backlog(20, 16)
+
+    @soak_only
+    def test_a_backlog_that_compresses_very_well_takes_little_memory_too(self):
+        self.check_backlog(100, 0)
 
     def test_only_the_messages_of_damaged_batches_are_skipped(self):
         self.start()

@@ -7,7 +7,6 @@
 #include "inputs/kafka/consumer.h"
 
 #include "alerts/handlers/brokers/kafka.h"
-#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
 #include "base/threads/thread.h"
@@ -31,8 +30,15 @@ enum {
      * this also limits the rate of reading a backlog, to 190,000 Telegraf lines per second (the output of 40,000
      * hosts). */
     QUEUED_KB = 64 << 10,
-    /* Minimum queue size of one partition. */
-    LEAST_QUEUED_KB = 256,
+    /* The same limit as a number, because librdkafka needs some hundred bytes even for the shortest message. */
+    QUEUED_MESSAGES = 200000,
+    /* Limit on one response of a broker. librdkafka decompresses all of it at once, whatever the limits of the queues
+       are. Each partition gets an equal share, so that one response serves them all. Brokers still send a batch that is
+       larger than a share. */
+    FETCH_BYTES = 2 << 20,
+    /* A broker delays a response until it has this many bytes, because a separate fetch for each host's message would
+       cost more than processing its points. */
+    GATHERED_BYTES = 64 << 10,
     /* Larger messages are skipped. Brokers accept 1 MB by default. */
     MESSAGE_BYTES_MAX = 64 << 20,
 };
@@ -64,6 +70,12 @@ struct fetch {
     int64_t skips_before_ns;
     /* The brokers have been asked for the first offset at that time. */
     bool has_sought;
+    /* The offset at which that skipping began if it has to be reported, and otherwise -1. */
+    int64_t skipped_from;
+    /* The timestamp of the message before the offset `last_end`, or 0 if it is unknown. */
+    int64_t last_ms, last_end;
+    /* The fetch has begun at that message, to verify that the topic was not created again since it was read. */
+    bool is_verifying;
     struct search search;
     /* The latest successful probe. Protected by the consumer's lock. */
     struct kap_probe probe;
@@ -266,15 +278,25 @@ static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_s
         const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
         const int64_t next = KAP_MAX(c->partitions[i].next, least);
         c->partitions[i].next = KAP_MAX(next, 0);
-        c->fetches[i].skips_before_ns = offsets.n || floor.n ? 0 : kap_clock_wall(&kap_clock_system) - FIRST_BACKLOG_NS;
+        struct fetch *f = &c->fetches[i];
+        f->skips_before_ns = offsets.n || floor.n ? 0 : kap_clock_wall(&kap_clock_system) - FIRST_BACKLOG_NS;
+        f->skipped_from = f->skips_before_ns ? c->partitions[i].next : -1;
+        f->last_ms = kap_offsets_find_note(next == least ? floor : offsets, KAP_NOTE_LAST_MESSAGE_MS,
+                                           c->partitions[i].id);
+        f->last_end = next;
+        f->is_verifying = f->last_ms && next > 0;
     }
     return KAP_OK;
 }
 
 void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out)
 {
-    for (size_t i = 0; i < c->n; i++)
-        kap_offsets_add(out, c->partitions[i].id, c->partitions[i].next);
+    for (size_t i = 0; i < c->n; i++) {
+        const struct kap_partition *p = &c->partitions[i];
+        kap_offsets_add(out, p->id, p->next);
+        if (c->fetches[i].last_end == p->next)
+            kap_offsets_add_note(out, KAP_NOTE_LAST_MESSAGE_MS, p->id, c->fetches[i].last_ms);
+    }
 }
 
 enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_error *err)
@@ -307,7 +329,8 @@ static void start_fetch(struct kap_consumer *c, size_t i)
     f->queue = rd_kafka_queue_new(c->client.rk);
     f->error = RD_KAFKA_RESP_ERR_NO_ERROR;
     f->is_at_end = false;
-    const int64_t offset = f->search.error ? find_middle(&f->search) : c->partitions[i].next;
+    const int64_t offset = f->search.error ? find_middle(&f->search)
+                                           : c->partitions[i].next - (f->is_verifying ? 1 : 0);
     if (rd_kafka_consume_start_queue(c->topic, c->partitions[i].id, offset, f->queue) != 0)
         f->error = rd_kafka_last_error();
 }
@@ -327,11 +350,24 @@ static void restart_fetch(struct kap_consumer *c, size_t i)
     start_fetch(c, i);
 }
 
+/* Makes partition `i` continue at its beginning, except for messages that are older than the last one that was read.
+ * The caller then restarts the fetch. */
+static void rewind_partition(struct kap_consumer *c, size_t i)
+{
+    struct fetch *f = &c->fetches[i];
+    const bool is_last_usable = f->last_ms && f->last_ms <= c->polled_wall_ns / KAP_MS;
+    const int64_t last_ns = is_last_usable ? f->last_ms * KAP_MS : c->partitions[i].head_ns;
+    f->skips_before_ns = last_ns ? last_ns : c->polled_wall_ns - FIRST_BACKLOG_NS;
+    f->has_sought = false;
+    f->last_ms = 0;
+    c->partitions[i].next = 0;
+}
+
 /* Restarts a fetch that has stopped because its offset is out of range. If the valid range cannot be determined, the
  * new fetch stops in the same way, and this is tried again.
  *
  * A partition that has become shorter was either truncated, or belongs to a topic that was created again. If it begins
- * at 0 it may be new, so it is read from there, except for messages that are older than the last one that was read. */
+ * at 0 it may be new, so it is read from there. */
 static void jump_into_range(struct kap_consumer *c, size_t i)
 {
     struct kap_partition *p = &c->partitions[i];
@@ -340,12 +376,11 @@ static void jump_into_range(struct kap_consumer *c, size_t i)
     if (!rd_kafka_query_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &high, REQUEST_MS) &&
         (p->next < low || p->next > high)) {
         const int64_t to = p->next < low || low == 0 ? low : high;
-        if (!f->skips_before_ns) /* Otherwise the offset was not ours, and nothing is lost. */
-            c->opts.on_jump(c->opts.ctx, p->id, p->next, to);
-        if (to == 0) {
-            f->skips_before_ns = p->head_ns ? p->head_ns : c->polled_wall_ns - FIRST_BACKLOG_NS;
-            f->has_sought = false;
-        }
+        if (!f->skips_before_ns) /* Otherwise end_skipping() reports the loss, if there is any. */
+            c->opts.on_jump(c->opts.ctx, to > p->next ? KAP_JUMP_EXPIRED : KAP_JUMP_SHORTER, p->id, p->next, to);
+        if (to == 0)
+            rewind_partition(c, i);
+        f->skipped_from = KAP_MIN(f->skipped_from, to);
         p->next = to;
         p->awaited.end = KAP_MIN(p->awaited.end, high);
     }
@@ -362,8 +397,6 @@ static bool seek_past_old_messages(struct kap_consumer *c, size_t i)
     int64_t low, high;
     rd_kafka_topic_partition_list_add(list, topic, p->id)->offset = c->fetches[i].skips_before_ns / KAP_MS;
     c->fetches[i].has_sought = true;
-    kap_log(KAP_LOG_WARN, "kafka", "skipping old messages", kap_kv_s("topic", topic), kap_kv_i("partition", p->id),
-            kap_kv_i("offset", p->next - 1));
     if (rd_kafka_get_watermark_offsets(c->client.rk, topic, p->id, &low, &high) ||
         rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS) || list->elems[0].err)
         return false;
@@ -411,11 +444,39 @@ static int64_t get_message_time(const struct kap_consumer *c, const rd_kafka_mes
 /* What to do with a message or an error from the queue of a partition. */
 enum action { KEEP, DISCARD, RESTART };
 
+/* Compares the first result of a fetch with the message that was read last. If that has expired or was compacted,
+ * nothing can be verified. */
+static enum action verify_last_message(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
+{
+    const struct kap_partition *p = &c->partitions[i];
+    c->fetches[i].is_verifying = false;
+    if (m->err || m->offset != p->next - 1)
+        return RESTART;
+    if (rd_kafka_message_timestamp(m, NULL) == c->fetches[i].last_ms)
+        return DISCARD;
+    c->opts.on_jump(c->opts.ctx, KAP_JUMP_REPLACED, p->id, p->next, 0);
+    rewind_partition(c, i);
+    return RESTART;
+}
+
+/* Stops skipping old messages in partition `i`, and reports those that nobody has read. */
+static void end_skipping(struct kap_consumer *c, size_t i)
+{
+    const struct kap_partition *p = &c->partitions[i];
+    struct fetch *f = &c->fetches[i];
+    if (f->skipped_from >= 0 && p->next > f->skipped_from)
+        c->opts.on_jump(c->opts.ctx, KAP_JUMP_TOO_OLD, p->id, f->skipped_from, p->next);
+    f->skipped_from = -1;
+    f->skips_before_ns = 0;
+}
+
 /* Updates partition `i` with a message or an error from its queue. */
 static enum action examine_message(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
 {
     struct kap_partition *p = &c->partitions[i];
     struct fetch *f = &c->fetches[i];
+    if (f->is_verifying)
+        return verify_last_message(c, i, m);
     if (f->search.error || is_damaged(m)) {
         advance_search(c, i, m);
         return RESTART;
@@ -424,8 +485,8 @@ static enum action examine_message(struct kap_consumer *c, size_t i, const rd_ka
     f->is_at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
     f->error = f->is_at_end ? RD_KAFKA_RESP_ERR_NO_ERROR : m->err;
     if (f->is_at_end) {
+        end_skipping(c, i);
         p->next = KAP_MAX(p->next, m->offset); /* Skip the markers of transactions, which occupy offsets too. */
-        f->skips_before_ns = 0;
     }
     if (m->err)
         return DISCARD;
@@ -433,7 +494,7 @@ static enum action examine_message(struct kap_consumer *c, size_t i, const rd_ka
         p->next = m->offset + 1;
         return !f->has_sought && seek_past_old_messages(c, i) ? RESTART : DISCARD;
     }
-    f->skips_before_ns = 0;
+    end_skipping(c, i);
     if (m->len <= MESSAGE_BYTES_MAX)
         return KEEP;
     c->opts.on_skip(c->opts.ctx, p->id, m->offset, 1, "a message may have 64 MiB at most");
@@ -466,6 +527,7 @@ static void load_head(struct kap_consumer *c, size_t i)
         f->held_since_ns = 0;
     else if (!f->held_since_ns)
         f->held_since_ns = c->polled_ns;
+    p->is_stuck = f->error || f->held_since_ns;
 }
 
 static void release_message(struct kap_consumer *c)
@@ -500,7 +562,9 @@ bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message 
     const rd_kafka_message_t *m = c->taken = KAP_STEAL(c->fetches[i].head);
     *ret = (struct kap_kafka_message){ p->id, m->offset, get_message_time(c, m),
                                        kap_strn(m->len ? m->payload : "", m->len) };
-    p->next = m->offset + 1;
+    const int64_t ms = rd_kafka_message_timestamp(m, NULL);
+    c->fetches[i].last_ms = KAP_MAX(ms, 0);
+    p->next = c->fetches[i].last_end = m->offset + 1;
     p->has_head = false;
     load_head(c, i);
     return true;
@@ -552,8 +616,13 @@ enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_
 
 static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err)
 {
-    const size_t share_kb = QUEUED_KB / KAP_MAX(c->n, (size_t)1);
-    KAP_AUTO_FREE char *queued_kb = kap_asprintf("%zu", KAP_MAX(share_kb, (size_t)LEAST_QUEUED_KB));
+    const size_t shares = KAP_MAX(c->n, (size_t)1), share_bytes = FETCH_BYTES / shares + 1;
+    KAP_AUTO_FREE char *queued_kb = kap_asprintf("%zu", QUEUED_KB / shares + 1);
+    KAP_AUTO_FREE char *queued_messages = kap_asprintf("%zu", QUEUED_MESSAGES / shares + 1);
+    KAP_AUTO_FREE char *fetch_bytes = kap_asprintf("%d", FETCH_BYTES);
+    KAP_AUTO_FREE char *partition_bytes = kap_asprintf("%zu", share_bytes);
+    /* A single partition with a backlog must be able to end the broker's delay. */
+    KAP_AUTO_FREE char *gathered_bytes = kap_asprintf("%zu", KAP_MIN(share_bytes / 2 + 1, (size_t)GATHERED_BYTES));
     const char *const options[][2] = {
         { "group.id", c->opts.config->group.p },
         { "enable.auto.commit", "false" },
@@ -561,12 +630,14 @@ static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err
         { "topic.auto.commit.enable", "false" },
         { "auto.offset.reset", "error" },
         { "enable.partition.eof", "true" },
-        { "queued.max.messages.kbytes", queued_kb }, /* This limit applies to each partition. */
-        { "fetch.max.bytes", "16777216" },           /* The default would be as small as one queue. */
+        /* These three limits apply to each partition. */
+        { "queued.max.messages.kbytes", queued_kb },
+        { "queued.min.messages", queued_messages },
+        { "max.partition.fetch.bytes", partition_bytes },
+        { "fetch.max.bytes", fetch_bytes },
         /* librdkafka triples its buffer until a zstd batch fits, and gives up when that would exceed this size. */
         { "receive.message.max.bytes", "268435456" },
-        /* A separate fetch for each host's message would cost more than processing its points. */
-        { "fetch.min.bytes", "65536" },
+        { "fetch.min.bytes", gathered_bytes },
         { "fetch.wait.max.ms", "250" },
         { "reconnect.backoff.max.ms",
           "1000" }, /* Brokers that come back together must all be read within KAP_PARTITION_WAIT_NS. */

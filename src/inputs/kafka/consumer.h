@@ -13,6 +13,18 @@
 
 struct kap_consumer;
 
+/* Why a partition does not continue at its offset. */
+enum kap_kafka_jump {
+    /* The brokers have deleted the next messages. */
+    KAP_JUMP_EXPIRED,
+    /* The offset is that of the consumer group, and the next messages are older than an hour. */
+    KAP_JUMP_TOO_OLD,
+    /* The partition ends before the offset. */
+    KAP_JUMP_SHORTER,
+    /* The message before the offset is not the one that was read. */
+    KAP_JUMP_REPLACED,
+};
+
 /* The consumer borrows what these fields point to. */
 struct kap_consumer_options {
     const struct kap_kafka_input_config *config;
@@ -20,9 +32,8 @@ struct kap_consumer_options {
     const void *section;
     /* Number of partitions of the whole topic, or 0 if it is not known yet. */
     int partitions;
-    /* Called when a partition does not have the offset `from`, as after messages have expired, and reading continues at
-     * `to`. */
-    void (*on_jump)(void *ctx, int32_t partition, int64_t from, int64_t to);
+    /* Called when a partition continues at the offset `to` instead of `from`. */
+    void (*on_jump)(void *ctx, enum kap_kafka_jump why, int32_t partition, int64_t from, int64_t to);
     /* Called when `count` messages from `offset` on are skipped, because they are damaged or too large. */
     void (*on_skip)(void *ctx, int32_t partition, int64_t offset, int64_t count, const char *why);
     void *ctx;

@@ -40,6 +40,16 @@ static bool expects_message(const struct kap_partition *p, int64_t now_ns)
     return !p->has_head && (p->next < KAP_MAX(p->fetched_end, p->latest.end) || !kap_partition_is_reachable(p, now_ns));
 }
 
+/* Returns whether the other partitions still have to wait for this one. Probes queue behind fetches on a busy
+ * connection, so a single late probe does not end the wait. */
+static bool is_awaited(const struct kap_partition *p, int64_t now_ns)
+{
+    const bool is_healthy = !p->is_stuck && p->latest.time_ns &&
+                            now_ns - p->latest.time_ns < KAP_PARTITION_SILENT_NS + KAP_PARTITION_WAIT_NS;
+    return p->blocking_since_ns &&
+           now_ns - p->blocking_since_ns < (is_healthy ? KAP_PARTITION_STALL_NS : KAP_PARTITION_WAIT_NS);
+}
+
 struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t n, int64_t now_ns)
 {
     struct kap_partition *oldest = NULL;
@@ -52,7 +62,7 @@ struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t
             p->blocking_since_ns = 0;
         else if (oldest && !p->blocking_since_ns)
             p->blocking_since_ns = now_ns;
-        must_wait |= p->blocking_since_ns && now_ns - p->blocking_since_ns < KAP_PARTITION_WAIT_NS;
+        must_wait |= is_awaited(p, now_ns);
     }
     return must_wait ? NULL : oldest;
 }

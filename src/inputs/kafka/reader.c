@@ -120,26 +120,33 @@ static void announce_settings(struct kap_kafka_reader *r)
         r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_INPUT_SET, kap_str(settings) });
 }
 
-/* Reports that a partition continues at the offset `to` instead of `from`, because messages have expired or it was
- * truncated. */
-static void report_jump(void *reader, int32_t partition, int64_t from, int64_t to)
+/* Reports that a partition continues at the offset `to` instead of `from`. */
+static void report_jump(void *reader, enum kap_kafka_jump why, int32_t partition, int64_t from, int64_t to)
 {
+    static const struct {
+        const char *logged, *predicate;
+    } texts[] = {
+        [KAP_JUMP_EXPIRED] = { "messages have expired unread", "have expired unread" },
+        [KAP_JUMP_TOO_OLD] = { "skipping old messages",
+                               "were skipped because they are older than an hour and the input log has no offsets" },
+        [KAP_JUMP_SHORTER] = { "a partition has become shorter", "has become shorter" },
+        [KAP_JUMP_REPLACED] = { "a partition has been replaced", "has been replaced" },
+    };
     struct kap_kafka_reader *r = reader;
     if (r->is_on_trial)
         return;
     r->lost += KAP_MAX(to - from, 0);
-    kap_log(KAP_LOG_ERROR, "kafka", to > from ? "messages have expired unread" : "a partition has become shorter",
-            kap_kv_s("input", r->name), kap_kv_i("partition", partition), kap_kv_i("offset", from),
-            kap_kv_i("continues_at", to));
+    kap_log(KAP_LOG_ERROR, "kafka", texts[why].logged, kap_kv_s("input", r->name), kap_kv_i("partition", partition),
+            kap_kv_i("offset", from), kap_kv_i("continues_at", to));
     if (to > from)
         kap_problem_raise(KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
-                          "%lld messages of the Kafka input %s have expired unread, the latest %lld in partition %d",
-                          (long long)r->lost, r->name, (long long)(to - from), partition);
+                          "%lld messages of the Kafka input %s %s, the latest %lld in partition %d", (long long)r->lost,
+                          r->name, texts[why].predicate, (long long)(to - from), partition);
     else
-        kap_problem_raise(KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
-                          "the Kafka input %s may lack messages: partition %d was read up to offset %lld, has become "
-                          "shorter, and continues at %lld",
-                          r->name, partition, (long long)from, (long long)to);
+        kap_problem_raise(
+            KAP_PROBLEM_MESSAGES_LOST, kap_str(r->name),
+            "the Kafka input %s may lack messages: partition %d was read up to offset %lld, %s, and continues at %lld",
+            r->name, partition, (long long)from, texts[why].predicate, (long long)to);
 }
 
 /* Counts and reports skipped messages. The bad line appears only in the server's log, because all users can read the

@@ -45,6 +45,31 @@ TEST(an_unreachable_partition_holds_up_the_others_only_for_a_while)
     assert_false(kap_partition_is_current(&v[1], silent_ns));
 }
 
+TEST(a_reachable_partition_with_unread_messages_is_awaited_unless_it_is_stuck_or_stalls)
+{
+    for (int is_stuck = 0; is_stuck < 2; is_stuck++) {
+        struct kap_partition v[2] = { [1].is_stuck = is_stuck };
+        const int64_t until_ns = NOW_NS + (is_stuck ? KAP_PARTITION_WAIT_NS : KAP_PARTITION_STALL_NS);
+        kap_partition_set_head(v, 1, NOW_NS);
+        for (int64_t now_ns = NOW_NS; now_ns <= until_ns; now_ns += KAP_S) {
+            kap_partition_note_probe(&v[1], (struct kap_probe){ 1, now_ns });
+            assert_ptr_equal(kap_partitions_choose_next(v, 2, now_ns), now_ns < until_ns ? NULL : v);
+        }
+    }
+}
+
+TEST(notes_do_not_change_the_offsets)
+{
+    KAP_AUTO_BUF struct kap_buf offsets = { 0 };
+    kap_offsets_add(&offsets, 0, 5);
+    assert_int_equal(kap_offsets_find_note(kap_buf_str(&offsets), KAP_NOTE_LAST_MESSAGE_MS, 0), 0);
+    kap_offsets_add_note(&offsets, KAP_NOTE_LAST_MESSAGE_MS, 0, 70);
+    kap_offsets_add_note(&offsets, KAP_NOTE_LAST_MESSAGE_MS, 1, 80);
+    assert_int_equal(kap_offsets_find_note(kap_buf_str(&offsets), KAP_NOTE_LAST_MESSAGE_MS, 0), 70);
+    assert_int_equal(kap_offsets_find(kap_buf_str(&offsets), 0), 5);
+    assert_true(kap_offsets_find(kap_buf_str(&offsets), 1) == -1);
+}
+
 TEST(a_message_from_the_future_does_not_hold_up_its_partition)
 {
     struct kap_partition v[2] = { 0 };
