@@ -7,6 +7,7 @@ sources += files(
     'containers/sym.c',
     'containers/table.c',
     'daemon/actor.c',
+    'daemon/cell_identity.c',
     'daemon/author.c',
     'daemon/liveness.c',
     'daemon/problem_texts.c',

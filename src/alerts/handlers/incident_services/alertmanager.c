@@ -8,6 +8,9 @@
  * The descriptor at the end of the file (struct kap_handler_type, lang/pipeline/handler.h) ties the parts together. For
  * each event the dispatcher calls build_request(), which does no I/O. The dispatcher then sends the request, and
  * retries it if needed. */
+#include "alerts/handlers/incident_services/alertmanager.h"
+
+#include "base/daemon/cell_identity.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "alerts/handlers/handlers.h"
@@ -24,6 +27,7 @@ struct options {
     struct kap_str url, alert_name;
     struct kap_pairs labels, annotations;
     int64_t timeout_ns;
+    bool has_cell_label;
 };
 
 /* The [alertmanager] section of the configuration. The table `config_props` describes its keys. */
@@ -39,6 +43,8 @@ static const struct kap_prop props[] = {
     KAP_TEMPLATE_PAIRS(labels, "label", "labels", "Sets a label; texts are templates."),
     KAP_TEMPLATE_PAIRS(annotations, "annotation", "annotations", "Sets an annotation; texts are templates."),
     KAP_OPTION(DURATION, timeout_ns, "timeout", "timeout", "Time after its latest event when an alert ends."),
+    KAP_OPTION(FLAG, has_cell_label, "cellLabel", "cell-label",
+               "Sets the label cell to the number of this cell, so that equal alerts of two cells stay apart."),
     KAP_PROPS_END,
 };
 
@@ -128,7 +134,14 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     for (uint32_t i = 0; i < ev.tags->n; i++)
         set_label(&labels, r->arena, kap_sym_str(ev.tags->v[i].key), ev.tags->v[i].val);
     set_label(&labels, r->arena, KAP_STR("alertname"), kap_or(o->alert_name, kap_or(ev.task, ev.id)));
-    set_label(&labels, r->arena, KAP_STR("alert_id"), ev.id);
+    set_label(&labels, r->arena, KAP_STR(KAP_ALERT_ID_LABEL), ev.id);
+    /* By default the cell is only an annotation, so that an alert stays the same when its host moves to another cell.
+     */
+    const struct kap_cell_identity *cell = kap_cell_identity_get();
+    if (cell->has_other_cells)
+        set_label(&annotations, r->arena, KAP_STR(KAP_CELL_KEY), kap_str(cell->number));
+    if (o->has_cell_label)
+        set_label(&labels, r->arena, KAP_STR(KAP_CELL_KEY), kap_str(cell->number));
     KAP_TRY(add_rendered(&at_level, &o->labels, &labels));
     set_label(&labels, r->arena, KAP_STR("severity"), kap_str(severities[level]));
     set_label(&annotations, r->arena, KAP_STR("summary"), ev.message);
@@ -143,6 +156,23 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
         kap_json_member_str(r->j, "generatorURL", links.page);
     kap_json_object_end(r->j);
     return KAP_OK;
+}
+
+static void set_login(const struct config *c, struct kap_arena *arena, struct kap_http_out *ret)
+{
+    ret->headers = kap_json_headers(arena, c->token.n ? kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p)
+                                                      : NULL);
+    ret->username = c->token.n ? NULL : c->username.p;
+    ret->password = c->password.p;
+    ret->skip_verify = c->insecure_skip_verify;
+}
+
+bool kap_alertmanager_get_server(const void *section, struct kap_arena *arena, struct kap_http_out *ret)
+{
+    const struct config *c = section;
+    ret->url = kap_url_join(arena, c->url, KAP_STR("kapacitor/v1"));
+    set_login(c, arena, ret);
+    return c->enabled;
 }
 
 /* Builds a request that ends the alerts of previously sent levels and, unless the event is a recovery, raises the one
@@ -170,11 +200,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_array_end(&j);
     ret->url = kap_url_join(arena, url, KAP_STR("api/v2/alerts"));
     ret->body = kap_arena_str(arena, kap_buf_str(&text));
-    ret->headers = kap_json_headers(arena, c->token.n ? kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p)
-                                                      : NULL);
-    ret->username = c->token.n ? NULL : c->username.p;
-    ret->password = c->password.p;
-    ret->skip_verify = c->insecure_skip_verify;
+    set_login(c, arena, ret);
     return KAP_OK;
 }
 

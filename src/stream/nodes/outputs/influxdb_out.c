@@ -5,6 +5,7 @@
  * A request is complete when it has buffer() points or flushInterval() has passed. If the writer stores what it gets
  * safely (`influxdb_keeps` of the services), the node submits the lines of a request in earlier parts too, so that a
  * crash does not lose them. */
+#include "base/daemon/cell_identity.h"
 #include "base/memory/mem.h"
 #include "base/threads/completion.h"
 #include "base/data/line.h"
@@ -18,7 +19,7 @@ struct config {
     struct kap_str cluster, database, retention_policy, measurement, precision, consistency;
     struct kap_keyed_values tags;
     int64_t buffer, flush_interval_ns;
-    bool create;
+    bool create, has_cell_tags;
 };
 
 /* Indexes into `counters`. */
@@ -285,15 +286,20 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
     struct kap_point q = kap_point_with(p, &s->fields);
     struct target *t = get_target(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
     q.name = s->name ? s->name : p->name;
-    if (s->cfg->tags.n) {
+    const bool adds_tags = s->cfg->tags.n || s->cfg->has_cell_tags;
+    if (adds_tags) {
         kap_tag_buf_copy(&s->tags, p->tags);
+        if (s->cfg->has_cell_tags) {
+            kap_tag_buf_set(&s->tags, kap_sym_c(KAP_CELL_KEY), kap_str(kap_cell_identity_get()->number));
+            kap_tag_buf_set(&s->tags, kap_sym_c(KAP_CELLS_KEY), kap_str(kap_cell_identity_get()->count));
+        }
         for (size_t i = 0; i < s->cfg->tags.n; i++)
             kap_tag_buf_set(&s->tags, s->cfg->tags.v[i].key, s->cfg->tags.v[i].v.s);
         q.tags = kap_tag_buf_tags(&s->tags);
     }
     const size_t before = t->lines.n;
     kap_line_write(&t->lines, &q, s->unit_ns);
-    if (s->cfg->tags.n)
+    if (adds_tags)
         kap_tags_unref(q.tags);
     kap_node_charge(n, (int64_t)(t->lines.n - before));
     if (t->lines.n > before) { /* A point that has only null fields gives no line. */
@@ -384,6 +390,8 @@ static const struct kap_prop props[] = {
       .signature = "(key string, value string)",
       .set = set_tag,
       .doc = "A tag to add to each point; it replaces a tag of the same name. May be given for several tags." },
+    KAP_PROP_AT(FLAG, struct config, has_cell_tags, "cellTags", NULL,
+                "Adds the tags cell and cells, with the values of these keys in [[kafka-input]]."),
     { 0 },
 };
 
