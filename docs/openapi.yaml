@@ -1820,6 +1820,37 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/retire:
+    get:
+      operationId: listRetirements
+      tags: [alerts]
+      summary: List the retirements, which are kept for at least a week.
+      parameters:
+      - {name: from, in: query, schema: {type: string, format: date-time}, description: Only those that start at this time or later.}
+      responses:
+        '200':
+          description: The retirements.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [retirements]
+                properties:
+                  retirements:
+                    type: array
+                    items:
+                      type: object
+                      required: [tags, task, by, start, until]
+                      properties:
+                        tags: {type: object, additionalProperties: {type: string}}
+                        task: {type: string, description: The only task that is affected. It is empty for all tasks.}
+                        by: {type: string}
+                        start: {type: string, format: date-time}
+                        until: {type: string, format: date-time, description: Points up to this time do not bring a group back.}
+                        covers-host: {type: boolean, description: A group of the host may lack the other tags.}
+                        covers-old-rows: {type: boolean, description: Old rows of a query do not bring a group back.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: retireHosts
       tags: [alerts]

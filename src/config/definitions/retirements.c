@@ -32,6 +32,8 @@ static struct kap_retirement *read_retirement(struct kap_str text)
     struct kap_retirement_terms terms = { .by = kap_sym(kap_json_get_str(body, "by")),
                                           .covers_old_rows = json_is_true(json_object_get(body, "covers-old-rows")) };
     struct kap_retirement *r = NULL;
+    if (!read_time(body, "moved-since", &terms.moved_since_ns))
+        terms.moved_since_ns = 0;
     if (json_object_size(tags) && read_time(body, "start", &terms.start_ns) &&
         read_time(body, "until", &terms.until_ns)) {
         r = KAP_NEW(struct kap_retirement);
@@ -74,6 +76,14 @@ static void delete_expired(struct kap_stored_retirements *st, int64_t now_ns)
     st->next_expiry_ns = e.n < EXPIRED_MAX ? now_ns + KAP_HOUR : now_ns;
 }
 
+static void write_id(const struct kap_retirement *r, struct kap_buf *id)
+{
+    if (r->task->n)
+        kap_buf_addf(id, "%s/", r->task->s);
+    for (uint32_t i = 0; i < r->tags->n; i++)
+        kap_buf_addf(id, "%s%s=%.*s", i ? "," : "", r->tags->v[i].key->s, KAP_STR_ARG(r->tags->v[i].val));
+}
+
 enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, const struct kap_retirement *r,
                                            struct kap_error *err)
 {
@@ -81,24 +91,73 @@ enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, co
     struct kap_json j;
     if (r->terms.start_ns >= st->next_expiry_ns)
         delete_expired(st, r->terms.start_ns);
-    if (r->task->n)
-        kap_buf_addf(&id, "%s/", r->task->s);
+    write_id(r, &id);
     kap_json_init(&j, &text, false);
     kap_json_object(&j);
     kap_json_member_object(&j, "tags");
-    for (uint32_t i = 0; i < r->tags->n; i++) {
-        kap_buf_addf(&id, "%s%s=%.*s", i ? "," : "", r->tags->v[i].key->s, KAP_STR_ARG(r->tags->v[i].val));
+    for (uint32_t i = 0; i < r->tags->n; i++)
         kap_json_member_str(&j, r->tags->v[i].key->s, r->tags->v[i].val);
-    }
     kap_json_object_end(&j);
     kap_json_member_str(&j, "task", kap_sym_str(r->task));
     kap_json_member_str(&j, "by", kap_sym_str(r->terms.by));
     kap_json_member_time(&j, "start", r->terms.start_ns);
     kap_json_member_time(&j, "until", r->terms.until_ns);
+    if (r->terms.moved_since_ns)
+        kap_json_member_time(&j, "moved-since", r->terms.moved_since_ns);
     kap_json_member_bool(&j, "covers-host", r->covers_host);
     kap_json_member_bool(&j, "covers-old-rows", r->terms.covers_old_rows);
     kap_json_object_end(&j);
     return kap_definitions_put(st->definitions, KAP_DEFINITION_RETIREMENT, kap_buf_str(&id), kap_buf_str(&text), err);
+}
+
+/* The arguments of kap_stored_retirements_write(). */
+struct selection {
+    int64_t from_ns;
+    struct kap_json *j;
+};
+
+static bool write_if_selected(void *ctx, struct kap_str id, struct kap_str text)
+{
+    const struct selection *s = ctx;
+    struct kap_retirement *r = read_retirement(text);
+    if (r && r->terms.start_ns >= s->from_ns && !r->terms.moved_since_ns)
+        kap_json_raw(s->j, text);
+    kap_retirement_free(r);
+    return true;
+}
+
+enum kap_status kap_stored_retirements_write(struct kap_stored_retirements *st, int64_t from_ns, struct kap_json *j,
+                                             struct kap_error *err)
+{
+    return kap_definitions_each(st->definitions, KAP_DEFINITION_RETIREMENT, write_if_selected,
+                                &(struct selection){ from_ns, j }, err);
+}
+
+/* Returns whether `r` should replace the stored retirement with its ID, if there is one. */
+static bool is_newer_than_stored(struct kap_stored_retirements *st, const struct kap_retirement *r)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 }, text = { 0 };
+    struct kap_error ignored;
+    write_id(r, &id);
+    if (kap_definitions_get(st->definitions, KAP_DEFINITION_RETIREMENT, kap_buf_str(&id), &text, &ignored) != KAP_OK)
+        return true;
+    struct kap_retirement *stored = read_retirement(kap_buf_str(&text));
+    const bool is_newer = !stored || r->terms.start_ns > stored->terms.start_ns ||
+                          (r->terms.start_ns == stored->terms.start_ns && r->terms.until_ns != stored->terms.until_ns);
+    kap_retirement_free(stored);
+    return is_newer;
+}
+
+enum kap_status kap_stored_retirements_merge(struct kap_stored_retirements *st, const json_t *retirement,
+                                             struct kap_error *err)
+{
+    KAP_AUTO_FREE char *text = json_dumps(retirement, JSON_COMPACT | JSON_ENCODE_ANY);
+    struct kap_retirement *r = read_retirement(kap_str(text));
+    if (!r)
+        return kap_fail(err, KAP_EINVAL, "a retirement needs tags, start and until");
+    const enum kap_status status = is_newer_than_stored(st, r) ? kap_stored_retirements_put(st, r, err) : KAP_OK;
+    kap_retirement_free(r);
+    return status;
 }
 
 static enum kap_status parse_retirement(void *ctx, struct kap_str id, struct kap_str text, void **ret,

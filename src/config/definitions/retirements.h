@@ -8,7 +8,10 @@
 #define KAP_CONFIG_DEFINITIONS_RETIREMENTS_H
 
 #include "alerts/state/lifecycle/retirements.h"
+#include "base/encoding/json.h"
 #include "config/definitions/definitions.h"
+
+#include <jansson.h>
 
 #include <jansson.h>
 
@@ -32,5 +35,12 @@ enum kap_status kap_stored_retirements_register(struct kap_stored_retirements *s
  * are older than a week, which all tasks have applied. */
 enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, const struct kap_retirement *r,
                                            struct kap_error *err);
+/* Appends the stored form of each retirement that starts at `from_ns` or later to the open JSON array. Those of moved
+ * hosts, which have the member "moved-since", are left out. */
+enum kap_status kap_stored_retirements_write(struct kap_stored_retirements *st, int64_t from_ns, struct kap_json *j,
+                                             struct kap_error *err);
+/* Stores a retirement that another cluster has written, unless this cluster has the same or a later one. */
+enum kap_status kap_stored_retirements_merge(struct kap_stored_retirements *st, const json_t *retirement,
+                                             struct kap_error *err);
 
 #endif

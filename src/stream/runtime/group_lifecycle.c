@@ -61,6 +61,26 @@ bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group
     return false;
 }
 
+/* Returns whether the node gets its input from a `stats` node, as the alert node of a deadman does. */
+static bool is_below_stats(const struct kap_graph_node *node)
+{
+    while (node->nparents > 0)
+        node = node->parents[0];
+    return node->watched != NULL;
+}
+
+/* Returns whether the group is silent and has an open alert. If its host moves, the new cell may never learn of such a
+ * group, so it stays until the alert is ended (server/top_sync.h). */
+static bool stays_after_move(const struct kap_instance *s, const struct kap_group *g, int64_t moved_since_ns)
+{
+    const bool is_unread = kap_lifecycle_get_arrival(s, g) < moved_since_ns;
+    for (const struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
+        if (n->run->has_open_alert && kap_node_has_group(n, g) && (is_unread || is_below_stats(n->gn)) &&
+            n->run->has_open_alert(n->state, kap_node_find_state(n, g), (struct kap_group *)(uintptr_t)g))
+            return true;
+    return false;
+}
+
 /* Finds the retirement that covers all data of the group. Prometheus rules are exempt: their query says what exists. */
 static bool find_retirement(const struct kap_instance *s, const struct kap_group *g, struct kap_retirement_terms *ret)
 {
@@ -70,7 +90,8 @@ static bool find_retirement(const struct kap_instance *s, const struct kap_group
         if (s->nodes[i].gn->type->survives_edits)
             return false;
     const int64_t arrival_ns = kap_lifecycle_get_arrival(s, g);
-    return arrival_ns && arrival_ns <= ret->until_ns;
+    return arrival_ns && arrival_ns <= ret->until_ns &&
+           !(ret->moved_since_ns && stays_after_move(s, g, ret->moved_since_ns));
 }
 
 bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_group *g)
@@ -206,10 +227,10 @@ static void forget_group(struct kap_instance *s, struct kap_group *g)
     kap_arena_reset(s->scratch);
 }
 
-static void retire_group(struct kap_instance *s, struct kap_group *g, const struct kap_sym *by)
+static void retire_group(struct kap_instance *s, struct kap_group *g, struct kap_retirement_terms terms)
 {
-    KAP_AUTO_FREE char *reason = kap_asprintf("retired by %s", by->n ? by->s : "a user");
-    kap_lifecycle_end_group(s, g, reason);
+    KAP_AUTO_FREE char *reason = kap_asprintf("retired by %s", terms.by->n ? terms.by->s : "a user");
+    kap_lifecycle_end_group(s, g, terms.moved_since_ns ? KAP_MOVED_REASON : reason);
     kap_arena_reset(s->scratch);
 }
 
@@ -294,7 +315,7 @@ void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns)
     for (size_t i = 0; i < list.n; i++) {
         struct kap_retirement_terms terms;
         if (find_retirement(s, list.v[i], &terms) && terms.start_ns <= now_ns)
-            retire_group(s, list.v[i], terms.by);
+            retire_group(s, list.v[i], terms);
         if (forgets && is_abandoned(s, list.v[i], silent_ns, options->follow_hosts))
             forget_group(s, list.v[i]);
         const int64_t due_ns = s->tracker && now_ns < TIME_MAX_NS

@@ -2,6 +2,7 @@
  * the functions. */
 #include "alerts/state/events/labels.h"
 
+#include "base/daemon/cell_identity.h"
 #include "base/memory/mem.h"
 
 enum kap_level kap_labels_get_level(const struct kap_tags *tags)
@@ -65,4 +66,19 @@ void kap_labels_set_texts(struct kap_event *ev)
         title = find_annotation(ev, titles[i]);
     ev->message = title.n ? title : ev->id;
     ev->details = find_annotation(ev, "description");
+}
+
+bool kap_labels_are_from_cell(const struct kap_tags *tags, const struct kap_field *fields, size_t nfields)
+{
+    for (size_t i = 0; i < nfields; i++)
+        if (kap_str_is(kap_sym_str(fields[i].key), KAP_CELL_KEY))
+            return kap_tags_get(tags, kap_sym_c(KAP_ALERT_ID_LABEL)) != NULL;
+    return false;
+}
+
+struct kap_str kap_labels_find_ending_user(struct kap_str id, struct kap_str message)
+{
+    KAP_AUTO_FREE char *prefix = kap_asprintf("%.*s: ended by ", KAP_STR_ARG(id));
+    const size_t n = strlen(prefix);
+    return kap_str_has_prefix(message, kap_str(prefix)) ? kap_strn(message.p + n, message.n - n) : KAP_STR("");
 }

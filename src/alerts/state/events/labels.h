@@ -19,5 +19,9 @@ void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struc
 /* Sets the event's message and details from its annotations. Its ID, level, name, tags and fields must be set
  * already. */
 void kap_labels_set_texts(struct kap_event *ev);
+/* Returns whether the fields of a posted alert show that a cell has forwarded it (base/daemon/cell_identity.h). */
+bool kap_labels_are_from_cell(const struct kap_tags *tags, const struct kap_field *fields, size_t nfields);
+/* Returns the user who has ended the alert `id` according to the message of its recovery, or an empty string. */
+struct kap_str kap_labels_find_ending_user(struct kap_str id, struct kap_str message);
 
 #endif

@@ -14,6 +14,8 @@
 
 /* The tag that names a host. */
 #define KAP_HOST_TAG "host"
+/* The reason with which the alerts of a host end when it has moved. Handlers are not sent such a recovery. */
+#define KAP_MOVED_REASON "its host has moved to another cell"
 
 struct kap_retirements;
 
@@ -26,6 +28,9 @@ struct kap_retirement_terms {
     const struct kap_sym *by;
     /* Rows of a later query do not bring a group back if they may stem from points up to `until_ns`. */
     bool covers_old_rows;
+    /* If the host has moved to another cell (inputs/kafka/moves.h), the time from which that reads its data. Otherwise
+     * 0. */
+    int64_t moved_since_ns;
 };
 
 struct kap_retirement {

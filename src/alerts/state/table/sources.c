@@ -7,6 +7,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/lifecycle/evaluators.h"
+#include "alerts/state/lifecycle/retirements.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -238,6 +239,7 @@ static void raise_recovery(struct kap_topics *ts, const struct kap_active_alert 
         ev->duration_ns = INT64_MAX;
     ev->sequence = ev->nth = 0;
     ev->is_forced = true;
+    ev->recoverable &= strcmp(reason, KAP_MOVED_REASON) != 0;
     ev->is_quiet = !ev->recoverable && ev->task.n;
     ev->reports_all_changes = ev->is_replayed = false;
     if (*reason)

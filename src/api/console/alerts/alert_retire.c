@@ -2,6 +2,7 @@
  * subject is a host, or anything else that tags name. */
 #include "api/console/alerts/alert_retire.h"
 
+#include "alerts/state/events/labels.h"
 #include "alerts/state/table/table.h"
 #include "api/console/routes.h"
 #include "api/v1/resource.h"
@@ -174,22 +175,24 @@ static void skip_task(struct kap_instance *s, void *ctx)
 }
 
 /* Counts an open alert for the subjects that it belongs to. It also ends the alert if its task cannot, because that has
- * lost the groups, as by an edit while the host was down. */
+ * lost the groups, as by an edit while the host was down, or runs in a cell. */
 static void visit_alert(void *ctx, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct retire_request *r = ctx;
     bool is_stateless = false;
-    if (a->ended_ns || kap_str_is(a->node, KAP_POSTED_RUN))
+    const bool is_posted = kap_str_is(a->node, KAP_POSTED_RUN);
+    if (a->ended_ns || (is_posted && !kap_labels_are_from_cell(a->tags, a->fields, a->nfields)))
         return;
     for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
         if (!kap_retirement_has_all_tags(a->tags, s->tags))
             continue;
         s->nalerts++;
-        is_stateless |= !json_object_getn(s->tasks, a->task.p, a->task.n);
+        s->ngroups += is_posted; /* The cell has a group for the alert. */
+        is_stateless |= is_posted || !json_object_getn(s->tasks, a->task.p, a->task.n);
     }
     if (r->is_dry_run || !is_stateless ||
-        kap_engine_with_task(r->api->engine, a->task, skip_task, NULL, NULL) != KAP_OK)
+        (!is_posted && kap_engine_with_task(r->api->engine, a->task, skip_task, NULL, NULL) != KAP_OK))
         return;
     kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, r->by, &command);
     kap_alerts_send_command(r->api->alerts, kap_buf_str(&command));
@@ -272,7 +275,31 @@ static void handle_retire(void *ctx, struct kap_request *rq)
     }
 }
 
+/* Handles GET /alerts/retire, from which cells copy the retirements of their top. */
+static void list_retirements(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    int64_t from_ns = 0;
+    struct kap_error err;
+    struct kap_json j;
+    if (!kap_query_time(rq, "from", &from_ns))
+        return;
+    kap_json_init(&j, &text, false);
+    kap_json_object(&j);
+    kap_json_member_array(&j, "retirements");
+    if (kap_stored_retirements_write(api->retirements, from_ns, &j, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_buf_add(kap_request_out(rq), kap_buf_str(&text));
+    kap_reply_body(rq, 200, NULL);
+}
+
 const struct kap_route kap_routes_alert_retire[] = {
+    { "GET", "/alerts/retire", list_retirements, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "from" },
     { "POST", "/alerts/retire", handle_retire, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL, "hosts tags for by dry-run" },
     { 0 },
 };
