@@ -519,6 +519,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
                                                 .hostname = d->root->hostname,
                                                 .default_rp = d->root->default_retention_policy,
                                                 .log = d->input_log,
+                                                .api = &d->api,
                                                 .has_set_up = &d->has_set_up,
                                                 .replog_driver = d->replog_driver,
                                                 .http_port = kap_httpd_port(d->httpd) };

@@ -36,6 +36,8 @@ struct kap_inputs_options {
     int http_port;
     /* The input log, in which Kafka readers store their offsets, or NULL if there is none. */
     struct kap_input_log *log;
+    /* Has the tasks, silences, retirements and alerts, which a Kafka input of a cell needs. */
+    const struct kap_api *api;
     /* Becomes true when the tasks of the [load] directory have been defined. Kafka is not read before that. */
     const _Atomic bool *has_set_up;
     /* Shows whether the leader is impaired. The Kafka readers then test whether this member could take over. */

@@ -3,6 +3,8 @@
  * end of the file. */
 #include "server/kafka_inputs.h"
 
+#include "base/containers/map.h"
+#include "base/daemon/cell_identity.h"
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "cluster/input/writes.h"
@@ -11,8 +13,10 @@
 #include "cluster/membership/cluster_api.h"
 #include "config/section_input.h"
 #include "inputs/kafka/reader.h"
+#include "server/top_sync.h"
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
+#include "tasks/task.h"
 
 /* Checks section `i` of `all`. It needs the input log, and no earlier section may read the same topic of the same Kafka
  * cluster. */
@@ -44,6 +48,8 @@ enum kap_status kap_kafka_inputs_prepare(const struct kap_config *config, struct
         KAP_AUTO_FREE char *name = kap_kafka_input_make_name(&sections[i]);
         KAP_AUTO_FREE char *settings = kap_kafka_input_describe_settings(&sections[i]);
         kap_engine_expect_input(engine, sections[i].database, kap_str(name), kap_str(settings));
+        if (sections[i].cells > 1 && !kap_cell_identity_get()->has_other_cells)
+            kap_cell_identity_set(sections[i].cell, sections[i].cells);
     }
     return KAP_OK;
 }
@@ -54,6 +60,7 @@ struct kap_kafka_inputs {
     const struct kap_inputs_options *opt;
     struct kap_kafka_reader **readers;
     size_t n;
+    struct kap_top_sync *top_sync;
 };
 
 /* Returns true if this member should read from Kafka: it has loaded its tasks, is ready, and is the leader. */
@@ -67,6 +74,53 @@ static bool is_leading(void *inputs)
 static bool is_leader_impaired(void *inputs)
 {
     return kap_replog_driver_is_leader_impaired(((const struct kap_kafka_inputs *)inputs)->opt->replog_driver);
+}
+
+/* The search for the tasks that read a database. Their IDs become the keys of `ids`. */
+struct task_search {
+    struct kap_str database;
+    struct kap_map *ids;
+};
+
+static void collect_task(void *ctx, const struct kap_task_input *task)
+{
+    struct task_search *search = ctx;
+    for (size_t i = 0; i < task->ndbrps; i++)
+        if (kap_str_eq(task->dbrps[i].db, search->database))
+            kap_map_put(search->ids, task->id, search);
+}
+
+static void list_tasks(void *inputs, struct kap_str database, struct kap_moving_tasks *ret)
+{
+    struct kap_tasks *tasks = ((const struct kap_kafka_inputs *)inputs)->opt->api->tasks;
+    struct task_search search = { database, kap_map_new() };
+    struct kap_str id;
+    void *unused;
+    kap_tasks_each_enabled(tasks, collect_task, &search);
+    for (size_t i = 0; kap_map_next(search.ids, &i, &id, &unused);) {
+        struct kap_task_copy copy;
+        struct kap_error ignored; /* The task was deleted, or cannot run. */
+        if (kap_task_copy(tasks, id, &copy, &ignored) != KAP_OK)
+            continue;
+        kap_moving_tasks_add(ret, id, copy.graph);
+        kap_task_copy_done(&copy);
+    }
+    kap_map_free(search.ids);
+}
+
+/* Gets the latest move of all inputs. Returns false if this member does not lead, or while a move is in progress. */
+static bool find_latest_move(void *inputs, struct kap_kafka_move *ret)
+{
+    const struct kap_kafka_inputs *all = inputs;
+    *ret = (struct kap_kafka_move){ 0 };
+    for (size_t i = 0; i < all->n; i++) {
+        const struct kap_kafka_move move = kap_kafka_reader_find_move(all->readers[i]);
+        if (kap_kafka_move_is_in_progress(move))
+            return false;
+        if (move.ended_ns > ret->ended_ns)
+            *ret = move;
+    }
+    return is_leading(inputs);
 }
 
 /* The outcome of a write to the cluster, for which a reader's thread waits. */
@@ -123,7 +177,10 @@ enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, s
                                                     .overrides = options->overrides,
                                                     .engine = options->engine,
                                                     .log = options->log,
+                                                    .retirements = options->api->retirements,
+                                                    .silences = options->api->silences,
                                                     .ctx = all,
+                                                    .list_tasks = list_tasks,
                                                     .is_leading = is_leading,
                                                     .is_leader_impaired = is_leader_impaired,
                                                     .send = send_points };
@@ -132,6 +189,7 @@ enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, s
         KAP_TRY(kap_kafka_reader_new(&o, &all->readers[all->n], err));
         all->n++;
     }
+    all->top_sync = kap_top_sync_new(options->api, find_latest_move, all);
     return KAP_OK;
 }
 
@@ -139,6 +197,7 @@ void kap_kafka_inputs_stop(struct kap_kafka_inputs *all)
 {
     for (size_t i = 0; i < all->n; i++)
         kap_kafka_reader_begin_stop(all->readers[i]);
+    kap_top_sync_free(KAP_STEAL(all->top_sync));
     for (size_t i = 0; i < all->n; i++)
         kap_kafka_reader_stop(all->readers[i]);
 }
@@ -147,6 +206,7 @@ void kap_kafka_inputs_free(struct kap_kafka_inputs *all)
 {
     if (!all)
         return;
+    kap_top_sync_free(all->top_sync);
     for (size_t i = 0; i < all->n; i++)
         kap_kafka_reader_free(all->readers[i]);
     kap_free((void *)all->readers);

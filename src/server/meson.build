@@ -17,6 +17,7 @@ sources += files(
     'site_origin.c',
     'stats.c',
     'systemd_notify.c',
+    'top_sync.c',
     'udf.c',
 )
 subdir('audit')

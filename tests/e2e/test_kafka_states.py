@@ -87,7 +87,7 @@ class States(unittest.TestCase):
         wait_for('the log has the reason', lambda: 'invalid credentials' in self.server.log.read_text(), 30)
         self.assertEqual('needs librdkafka 2.6.1' in self.server.log.read_text(), call('version') < 0x02060100)
 
-    def check_backlog(self, lines_per_batch, random_bits):
+    def check_backlog(self, lines_per_batch, random_bits, compress=compress_zstd):
         """600 hosts have sent 20 lines every 10 s for 20 minutes. All 120 partitions have the same messages."""
         self.broker = Broker(120)
         self.addCleanup(self.broker.close)
@@ -98,7 +98,7 @@ class States(unittest.TestCase):
                 lines += [f'disk,host=h{host},path=/mnt/{i} ' + ','.join(f'field_{k}={numbers.getrandbits(random_bits)}i' for k in range(16))
                           for i in range(19)]
                 if len(lines) == lines_per_batch:
-                    self.broker.send(*lines, age=age, compress=compress_zstd)
+                    self.broker.send(*lines, age=age, compress=compress)
                     lines = []
         self.broker.send(f'm v=0 {now + 60}')  # This point releases those that wait for late ones.
         for partition in self.broker.partitions:
@@ -118,6 +118,11 @@ class States(unittest.TestCase):
     @soak_only
     def test_a_backlog_that_compresses_very_well_takes_little_memory_too(self):
         self.check_backlog(100, 0)
+
+    @soak_only
+    def test_an_uncompressed_backlog_gets_larger_fetches(self):
+        self.check_backlog(100, 16, None)
+        self.assertRegex(self.server.log.read_text(), r'fetch_bytes=\d{8}')
 
     def test_only_the_messages_of_damaged_batches_are_skipped(self):
         self.start()

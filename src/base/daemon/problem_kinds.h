@@ -93,7 +93,7 @@ KIND(MESSAGES_SKIPPED, "MessagesSkipped", "input", CLUSTER, WARNING, 0, 60, 60,
 KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300,
      "The Kafka input {subject} [has/had] lost messages",
      "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has [become "
-     "shorter](../internals/cluster.md#kafka).",
+     "shorter or was replaced](../internals/cluster.md#kafka), or a server without its input log has skipped old messages.",
      "Check whether alerts were missed in that time. Keep messages in Kafka for longer than an outage can last.")
 KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
      "The task {subject} [does/did] not report silent hosts",

@@ -12,8 +12,11 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "base/time/clock.h"
+#include "inputs/kafka/fetch_size.h"
 #include "inputs/kafka/offsets.h"
 #include "inputs/kafka/partitions.h"
+
+#include <stdlib.h>
 
 /* Interval between probes. */
 #define PROBE_NS KAP_S
@@ -32,13 +35,11 @@ enum {
     QUEUED_KB = 64 << 10,
     /* The same limit as a number, because librdkafka needs some hundred bytes even for the shortest message. */
     QUEUED_MESSAGES = 200000,
-    /* Limit on one response of a broker. librdkafka decompresses all of it at once, whatever the limits of the queues
-       are. Each partition gets an equal share, so that one response serves them all. Brokers still send a batch that is
-       larger than a share. */
-    FETCH_BYTES = 2 << 20,
     /* A broker delays a response until it has this many bytes, because a separate fetch for each host's message would
        cost more than processing its points. */
     GATHERED_BYTES = 64 << 10,
+    /* If the brokers find no message by its time, a move searches this many of the last ones itself. */
+    SEARCHED_MESSAGES = 10000,
     /* Larger messages are skipped. Brokers accept 1 MB by default. */
     MESSAGE_BYTES_MAX = 64 << 20,
 };
@@ -76,6 +77,8 @@ struct fetch {
     int64_t last_ms, last_end;
     /* The fetch has begun at that message, to verify that the topic was not created again since it was read. */
     bool is_verifying;
+    /* During a move, the offset up to which the partition is read back, or 0. */
+    int64_t read_back_end;
     struct search search;
     /* The latest successful probe. Protected by the consumer's lock. */
     struct kap_probe probe;
@@ -95,6 +98,7 @@ struct kap_consumer {
     /* One element for each of the `n` partitions. */
     struct fetch *fetches;
     size_t n;
+    struct kap_kafka_move move;
     /* The message that was returned last. It is kept so that its text stays valid. */
     rd_kafka_message_t *taken;
     /* Monotonic times of the start and of the latest poll, and the wall clock time of that poll. */
@@ -105,9 +109,10 @@ struct kap_consumer {
     /* Round-robin counter that selects the next suspect to probe. */
     size_t next_suspect;
     _Atomic bool has_suspects, is_closing;
-    /* Protects `probe_failure` and the `probe` of each fetch. */
+    /* Protects the following fields, and the `probe` of each fetch. */
     kap_mutex lock;
     struct kap_error probe_failure;
+    struct kap_fetch_meter meter;
 };
 
 static void free_list(rd_kafka_topic_partition_list_t **list)
@@ -125,11 +130,22 @@ static rd_kafka_topic_partition_list_t *list_partitions(const struct kap_consume
     return list;
 }
 
-/* Returns the index in `partitions` of a list element. It is computed from the partition number, since librdkafka may
- * reorder a list. */
+static int compare_ids(const void *id, const void *partition)
+{
+    const int32_t a = *(const int32_t *)id, b = ((const struct kap_partition *)partition)->id;
+    return (a > b) - (a < b);
+}
+
+/* Returns NULL if the consumer does not read the partition. */
+static const struct kap_partition *find_partition(const struct kap_consumer *c, int32_t id)
+{
+    return bsearch(&id, c->partitions, c->n, sizeof *c->partitions, compare_ids);
+}
+
+/* Returns the index in `partitions` of an element of list_partitions(), which librdkafka may have reordered. */
 static size_t find_index(const struct kap_consumer *c, const rd_kafka_topic_partition_t *listed)
 {
-    return (size_t)(listed->partition / c->opts.config->cells);
+    return (size_t)(find_partition(c, listed->partition) - c->partitions);
 }
 
 /* Returns the status of a request: `error`, or else the first error in the optional `list`. */
@@ -151,9 +167,9 @@ static void note_brokers(struct kap_consumer *c, const struct rd_kafka_metadata_
 {
     c->reported_partitions = topic->partition_cnt;
     for (int k = 0; k < topic->partition_cnt; k++) {
-        const size_t i = (size_t)(topic->partitions[k].id / c->opts.config->cells);
-        if (i < c->n && c->partitions[i].id == topic->partitions[k].id)
-            c->fetches[i].broker = topic->partitions[k].leader;
+        const struct kap_partition *p = find_partition(c, topic->partitions[k].id);
+        if (p)
+            c->fetches[p - c->partitions].broker = topic->partitions[k].leader;
     }
 }
 
@@ -242,15 +258,66 @@ static size_t count_without_offset(const struct kap_consumer *c)
     return n;
 }
 
-/* Gives the group's committed offset to each partition that has no offset yet. */
-static enum kap_status start_at_committed(struct kap_consumer *c, struct kap_error *err)
+/* Returns the time of the newest message that `offsets` has a note of, in milliseconds, or 0 if there is none. */
+static int64_t find_newest_time(const struct kap_consumer *c, struct kap_str offsets)
+{
+    const int64_t now_ms = kap_clock_wall(&kap_clock_system) / KAP_MS;
+    int64_t newest_ms = 0;
+    for (size_t i = 0; i < c->n; i++) {
+        const int64_t ms = kap_offsets_find_note(offsets, KAP_NOTE_LAST_MESSAGE_MS, c->partitions[i].id);
+        newest_ms = KAP_MAX(newest_ms, ms);
+    }
+    return KAP_MIN(newest_ms, now_ms);
+}
+
+/* Returns the beginning of the metadata that this cell commits with its offsets. The result of find_newest_time()
+ * follows it. The caller frees the text. */
+static char *make_commit_prefix(const struct kap_consumer *c)
+{
+    return kap_asprintf("cell=%lld newest=", (long long)c->opts.config->cell);
+}
+
+/* Returns the time of the last messages that another cell has read in the partition, or 0 if no other cell has
+ * committed its offset. Release 0.5.0 commits no metadata. Its offset may be one of cell 0 itself, which is never new,
+ * after the loss of its input log. */
+static int64_t find_handover_time(const struct kap_consumer *c, const rd_kafka_topic_partition_t *committed,
+                                  bool has_offsets)
+{
+    KAP_AUTO_FREE char *own = make_commit_prefix(c);
+    KAP_AUTO_FREE char *metadata = kap_strndup(committed->metadata ? committed->metadata : "",
+                                               committed->metadata_size);
+    const char *last_sign = strrchr(metadata, '=');
+    const int64_t now_ns = kap_clock_wall(&kap_clock_system);
+    int64_t ms = 0;
+    if (committed->offset <= 0 || kap_str_has_prefix(kap_str(metadata), kap_str(own)) ||
+        (!last_sign && !has_offsets && c->opts.config->cell == 0))
+        return 0;
+    if (!last_sign || !kap_str_to_i64(kap_str(last_sign + 1), &ms) || ms <= 0 || ms > now_ns / KAP_MS)
+        return now_ns;
+    return has_offsets || now_ns - ms * KAP_MS < FIRST_BACKLOG_NS ? ms * KAP_MS : 0;
+}
+
+/* Gives the group's committed offset to each partition that is not in `offsets`, unless it is further already. Those
+ * that come from another cell are marked for reading back, and *handover_ns is lowered to the time at which that cell
+ * has stopped. */
+static enum kap_status start_at_committed(struct kap_consumer *c, struct kap_str offsets, bool has_offsets,
+                                          int64_t *handover_ns, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
     if (check_list(c, rd_kafka_committed(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
         return kap_wrap(err, "the offsets of group %s", c->opts.config->group.p);
-    for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
-        if (c->partitions[find_index(c, p)].next < 0)
-            c->partitions[find_index(c, p)].next = p->offset;
+    for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++) {
+        const size_t i = find_index(c, p);
+        if (kap_offsets_find(offsets, p->partition) >= 0 || p->offset <= c->partitions[i].next)
+            continue;
+        c->fetches[i].is_verifying = false;
+        c->partitions[i].next = p->offset;
+        const int64_t stopped_ns = find_handover_time(c, p, has_offsets);
+        if (stopped_ns) {
+            c->fetches[i].read_back_end = p->offset;
+            *handover_ns = KAP_MIN(*handover_ns, stopped_ns);
+        }
+    }
     return KAP_OK;
 }
 
@@ -264,29 +331,103 @@ static enum kap_status start_at_ends(struct kap_consumer *c, struct kap_error *e
     return KAP_OK;
 }
 
+/* Begins a move, by setting each partition that is at its `read_back_end` back to the lookback before `handover_ns`. */
+static enum kap_status begin_move(struct kap_consumer *c, int64_t handover_ns, struct kap_error *err)
+{
+    const int64_t since_ns = handover_ns - c->opts.find_lookback(c->opts.ctx);
+    c->move = (struct kap_kafka_move){ .since_ns = KAP_MAX(since_ns, KAP_MS) };
+    if (c->n == 0)
+        return KAP_OK;
+    AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, c->move.since_ns / KAP_MS);
+    if (check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
+        return kap_wrap(err, "the recent messages of the moved partitions");
+    for (const rd_kafka_topic_partition_t *found = list->elems; found < list->elems + list->cnt; found++) {
+        struct kap_partition *p = &c->partitions[find_index(c, found)];
+        struct fetch *f = &c->fetches[find_index(c, found)];
+        if (!f->read_back_end || p->next != f->read_back_end)
+            continue;
+        p->next = found->offset >= 0 ? KAP_MIN(found->offset, p->next) : KAP_MAX(p->next - SEARCHED_MESSAGES, 0);
+        *f = (struct fetch){ .broker = f->broker,
+                             .read_back_end = f->read_back_end,
+                             .skips_before_ns = found->offset >= 0 ? 0 : c->move.since_ns,
+                             .has_sought = true,
+                             .skipped_from = -1 };
+    }
+    return KAP_OK;
+}
+
+/* Selects the messages of the lost partitions, from the lookback before the end of `offsets` up to the present. */
+static enum kap_status choose_released_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_error *err)
+{
+    const int64_t newest_ms = find_newest_time(c, offsets);
+    if (c->n > 0)
+        KAP_TRY(start_at_ends(c, err));
+    for (size_t i = 0; i < c->n; i++)
+        c->fetches[i].read_back_end = c->partitions[i].next;
+    return begin_move(c, newest_ms ? newest_ms * KAP_MS : kap_clock_wall(&kap_clock_system), err);
+}
+
+/* Restores the offset and the notes of partition `i` from the list that is further ahead. */
+static void restore_partition(struct kap_consumer *c, size_t i, struct kap_str offsets, struct kap_str floor)
+{
+    struct kap_partition *p = &c->partitions[i];
+    struct fetch *f = &c->fetches[i];
+    const struct kap_str list = kap_offsets_find(floor, p->id) > kap_offsets_find(offsets, p->id) ? floor : offsets;
+    p->next = f->last_end = kap_offsets_find(list, p->id);
+    f->last_ms = kap_offsets_find_note(list, KAP_NOTE_LAST_MESSAGE_MS, p->id);
+    f->is_verifying = f->last_ms && p->next > 0;
+    f->read_back_end = kap_offsets_find_note(list, KAP_NOTE_READ_BACK_END, p->id);
+}
+
 /* Sets the first offset to read in each partition, as described at kap_consumer_start(). */
 static enum kap_status choose_start_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                             struct kap_error *err)
 {
+    const bool has_offsets = offsets.n || floor.n;
+    int64_t handover_ns = INT64_MAX;
+    if (c->n == 0)
+        return kap_fail(err, KAP_EINVAL, "the topic has %d partitions, so cell %lld gets none", c->opts.partitions,
+                        (long long)c->opts.config->cell);
+    c->move = kap_offsets_find_move(offsets.n ? offsets : floor);
     for (size_t i = 0; i < c->n; i++)
-        c->partitions[i].next = kap_offsets_find(offsets, c->partitions[i].id);
-    if (count_without_offset(c) > 0)
-        KAP_TRY(start_at_committed(c, err));
+        restore_partition(c, i, offsets, floor);
+    if (offsets.n == 0 || count_without_offset(c) > 0)
+        KAP_TRY(start_at_committed(c, offsets, has_offsets, &handover_ns, err));
     if (count_without_offset(c) == c->n && floor.n == 0)
         KAP_TRY(start_at_ends(c, err));
     for (size_t i = 0; i < c->n; i++) { /* A partition that still has no offset was added later, and begins at 0. */
-        const int64_t least = kap_offsets_find(floor, c->partitions[i].id);
-        const int64_t next = KAP_MAX(c->partitions[i].next, least);
-        c->partitions[i].next = KAP_MAX(next, 0);
-        struct fetch *f = &c->fetches[i];
-        f->skips_before_ns = offsets.n || floor.n ? 0 : kap_clock_wall(&kap_clock_system) - FIRST_BACKLOG_NS;
-        f->skipped_from = f->skips_before_ns ? c->partitions[i].next : -1;
-        f->last_ms = kap_offsets_find_note(next == least ? floor : offsets, KAP_NOTE_LAST_MESSAGE_MS,
-                                           c->partitions[i].id);
-        f->last_end = next;
-        f->is_verifying = f->last_ms && next > 0;
+        c->partitions[i].next = KAP_MAX(c->partitions[i].next, 0);
+        c->fetches[i].skips_before_ns = has_offsets ? 0 : kap_clock_wall(&kap_clock_system) - FIRST_BACKLOG_NS;
+        c->fetches[i].skipped_from = has_offsets ? -1 : c->partitions[i].next;
     }
-    return KAP_OK;
+    return handover_ns == INT64_MAX ? KAP_OK : begin_move(c, handover_ns, err);
+}
+
+struct kap_kafka_move kap_consumer_get_move(const struct kap_consumer *c)
+{
+    return c->move;
+}
+
+/* Returns whether partition `i` has no further message to read back. */
+static bool has_read_back(const struct kap_consumer *c, size_t i)
+{
+    const struct fetch *f = &c->fetches[i];
+    return f->is_at_end || (f->head ? f->head->offset : c->partitions[i].next) >= f->read_back_end;
+}
+
+bool kap_consumer_has_read_back(const struct kap_consumer *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        if (!has_read_back(c, i))
+            return false;
+    return true;
+}
+
+void kap_consumer_end_move(struct kap_consumer *c, int64_t now_ns)
+{
+    c->move.ended_ns = now_ns;
+    for (size_t i = 0; i < c->n; i++)
+        c->fetches[i].read_back_end = 0;
 }
 
 void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out)
@@ -296,15 +437,24 @@ void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *ou
         kap_offsets_add(out, p->id, p->next);
         if (c->fetches[i].last_end == p->next)
             kap_offsets_add_note(out, KAP_NOTE_LAST_MESSAGE_MS, p->id, c->fetches[i].last_ms);
+        if (p->next < c->fetches[i].read_back_end)
+            kap_offsets_add_note(out, KAP_NOTE_READ_BACK_END, p->id, c->fetches[i].read_back_end);
     }
+    kap_offsets_add_note(out, KAP_NOTE_MOVE_SINCE_NS, 0, c->move.since_ns);
+    kap_offsets_add_note(out, KAP_NOTE_MOVE_ENDED_NS, 0, c->move.ended_ns);
 }
 
 enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_str offsets, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
-    for (rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++)
+    KAP_AUTO_FREE char *prefix = make_commit_prefix(c);
+    KAP_AUTO_FREE char *metadata = kap_asprintf("%s%lld", prefix, (long long)find_newest_time(c, offsets));
+    for (rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++) {
         /* A partition without an offset gets -1, which librdkafka does not commit. */
         p->offset = kap_offsets_find(offsets, p->partition);
+        p->metadata_size = strlen(metadata);
+        p->metadata = memcpy(rd_kafka_mem_malloc(NULL, p->metadata_size + 1), metadata, p->metadata_size + 1);
+    }
     rd_kafka_queue_t *queue = rd_kafka_queue_new(c->client.rk);
     rd_kafka_resp_err_t error = rd_kafka_commit_queue(c->client.rk, list, queue, NULL, NULL);
     rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, REQUEST_MS);
@@ -376,7 +526,8 @@ static void jump_into_range(struct kap_consumer *c, size_t i)
     if (!rd_kafka_query_watermark_offsets(c->client.rk, c->opts.config->topic.p, p->id, &low, &high, REQUEST_MS) &&
         (p->next < low || p->next > high)) {
         const int64_t to = p->next < low || low == 0 ? low : high;
-        if (!f->skips_before_ns) /* Otherwise end_skipping() reports the loss, if there is any. */
+        /* Messages that another cell has read are not lost, and end_skipping() reports old ones. */
+        if (f->read_back_end ? to > f->read_back_end : !f->skips_before_ns)
             c->opts.on_jump(c->opts.ctx, to > p->next ? KAP_JUMP_EXPIRED : KAP_JUMP_SHORTER, p->id, p->next, to);
         if (to == 0)
             rewind_partition(c, i);
@@ -490,6 +641,8 @@ static enum action examine_message(struct kap_consumer *c, size_t i, const rd_ka
     }
     if (m->err)
         return DISCARD;
+    if (f->read_back_end && m->offset >= f->read_back_end) /* No cell has read this message yet. */
+        end_skipping(c, i);
     if (f->skips_before_ns && get_message_time(c, m) < f->skips_before_ns) {
         p->next = m->offset + 1;
         return !f->has_sought && seek_past_old_messages(c, i) ? RESTART : DISCARD;
@@ -536,6 +689,11 @@ static void release_message(struct kap_consumer *c)
         rd_kafka_message_destroy(KAP_STEAL(c->taken));
 }
 
+static void update_pause(struct kap_consumer *c, size_t i)
+{
+    c->partitions[i].is_paused = kap_kafka_move_is_in_progress(c->move) && has_read_back(c, i);
+}
+
 void kap_consumer_poll_partitions(struct kap_consumer *c)
 {
     c->polled_wall_ns = kap_clock_wall(&kap_clock_system);
@@ -544,6 +702,7 @@ void kap_consumer_poll_partitions(struct kap_consumer *c)
             load_head(c, i);
         if (c->fetches[i].error == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET)
             jump_into_range(c, i);
+        update_pause(c, i);
     }
     kap_lock(&c->lock);
     for (size_t i = 0; i < c->n; i++)
@@ -567,6 +726,7 @@ bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message 
     p->next = c->fetches[i].last_end = m->offset + 1;
     p->has_head = false;
     load_head(c, i);
+    update_pause(c, i);
     return true;
 }
 
@@ -606,20 +766,59 @@ enum kap_status kap_consumer_check_lag(struct kap_consumer *c, struct kap_kafka_
             return kap_fail(err, KAP_ELIMIT,
                             "the messages of partition %d wait for a producer to end its transaction at offset %lld",
                             c->partitions[i].id, (long long)c->partitions[i].next);
+    if (kap_kafka_move_is_in_progress(c->move))
+        return kap_fail(err, KAP_ELIMIT, "it is reading back in partitions that have moved between cells");
     if (kap_partition_is_current(slowest, now_ns))
         return KAP_OK;
     return kap_fail(err, KAP_ELIMIT, "%lld messages wait, those of partition %d for %lld s", (long long)ret->messages,
                     slowest->id, (long long)(ret->ns / KAP_S));
 }
 
+/* --- The fetch size --- */
+
+/* Returns the number after the first occurrence of `key`, or 0. */
+static int64_t find_number(const char *json, const char *key)
+{
+    const char *found = strstr(json, key);
+    return found ? strtoll(found + strlen(key), NULL, 10) : 0;
+}
+
+/* The statistics callback of librdkafka. Its JSON has a kilobyte for each partition, and is not parsed because only the
+ * totals at its end are needed. */
+static int on_statistics(rd_kafka_t *rk, char *json, size_t bytes, void *client)
+{
+    struct kap_consumer *c = (void *)((char *)client - offsetof(struct kap_consumer, client));
+    const char *end = strstr(json, "\"rx_bytes\":");
+    if (!end)
+        return 0;
+    const struct kap_fetch_totals totals = { find_number(end, "\"rx_bytes\":"), find_number(end, "\"rxmsgs\":"),
+                                             find_number(end, "\"rxmsg_bytes\":") };
+    kap_lock(&c->lock);
+    kap_fetch_meter_update(&c->meter, totals);
+    kap_unlock(&c->lock);
+    return 0;
+}
+
+int64_t kap_consumer_choose_fetch_size(struct kap_consumer *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        if (c->fetches[i].skips_before_ns) /* A new consumer would not continue to skip. */
+            return c->opts.fetch_bytes;
+    kap_lock(&c->lock);
+    const int64_t bytes = c->meter.best_bytes;
+    kap_unlock(&c->lock);
+    return bytes;
+}
+
 /* --- Setup and shutdown --- */
 
 static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err)
 {
-    const size_t shares = KAP_MAX(c->n, (size_t)1), share_bytes = FETCH_BYTES / shares + 1;
+    /* Each partition gets an equal share of the limits, so that one response serves them all. */
+    const size_t shares = KAP_MAX(c->n, (size_t)1), share_bytes = (size_t)c->opts.fetch_bytes / shares + 1;
     KAP_AUTO_FREE char *queued_kb = kap_asprintf("%zu", QUEUED_KB / shares + 1);
     KAP_AUTO_FREE char *queued_messages = kap_asprintf("%zu", QUEUED_MESSAGES / shares + 1);
-    KAP_AUTO_FREE char *fetch_bytes = kap_asprintf("%d", FETCH_BYTES);
+    KAP_AUTO_FREE char *fetch_bytes = kap_asprintf("%lld", (long long)c->opts.fetch_bytes);
     KAP_AUTO_FREE char *partition_bytes = kap_asprintf("%zu", share_bytes);
     /* A single partition with a backlog must be able to end the broker's delay. */
     KAP_AUTO_FREE char *gathered_bytes = kap_asprintf("%zu", KAP_MIN(share_bytes / 2 + 1, (size_t)GATHERED_BYTES));
@@ -642,8 +841,10 @@ static enum kap_status open_client(struct kap_consumer *c, struct kap_error *err
         { "reconnect.backoff.max.ms",
           "1000" }, /* Brokers that come back together must all be read within KAP_PARTITION_WAIT_NS. */
         { "socket.timeout.ms", "10000" },
+        { "statistics.interval.ms", "2000" },
     };
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    rd_kafka_conf_set_stats_cb(conf, on_statistics);
     for (size_t i = 0; i < KAP_COUNT(options); i++) {
         if (kap_kafka_set_option(conf, options[i][0], options[i][1], err) != KAP_OK) {
             rd_kafka_conf_destroy(conf);
@@ -659,14 +860,17 @@ enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct
                                  struct kap_error *err)
 {
     struct kap_consumer *c = KAP_NEW(struct kap_consumer);
-    const size_t most = (size_t)(opts->partitions / opts->config->cells) + 1;
+    const size_t most = (size_t)opts->partitions + 1;
     c->opts = *opts;
+    c->meter.present_bytes = c->meter.best_bytes = opts->fetch_bytes;
     c->reported_partitions = opts->partitions;
     c->partitions = KAP_ARRAY(struct kap_partition, most);
     c->fetches = KAP_ARRAY(struct fetch, most);
-    for (int32_t id = 0; id < opts->partitions; id++)
-        if (id % opts->config->cells == opts->config->cell)
+    for (int32_t id = 0; id < opts->partitions; id++) {
+        const bool is_own = id % opts->config->cells == opts->config->cell;
+        if (opts->released.n ? !is_own && kap_offsets_find(opts->released, id) >= 0 : is_own)
             c->partitions[c->n++].id = id;
+    }
     kap_mutex_init(&c->lock, "kafka/consumer");
     const enum kap_status st = open_client(c, err);
     if (st == KAP_OK)
@@ -682,10 +886,8 @@ enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offset
     KAP_TRY(refresh_metadata(c, err));
     if (c->reported_partitions != c->opts.partitions)
         return kap_fail(err, KAP_ESTATE, "the partitions are being assigned");
-    if (c->n == 0)
-        return kap_fail(err, KAP_EINVAL, "the topic has %d partitions, so cell %lld gets none", c->opts.partitions,
-                        (long long)c->opts.config->cell);
-    KAP_TRY(choose_start_offsets(c, offsets, floor, err));
+    KAP_TRY(c->opts.released.n ? choose_released_offsets(c, offsets, err)
+                               : choose_start_offsets(c, offsets, floor, err));
     for (size_t i = 0; i < c->n; i++)
         start_fetch(c, i);
     c->started_ns = kap_clock_mono(&kap_clock_system);

@@ -9,6 +9,7 @@
 #ifndef KAP_INPUTS_KAFKA_CONSUMER_H
 #define KAP_INPUTS_KAFKA_CONSUMER_H
 
+#include "inputs/kafka/offsets.h"
 #include "inputs/kafka/section.h"
 
 struct kap_consumer;
@@ -32,11 +33,18 @@ struct kap_consumer_options {
     const void *section;
     /* Number of partitions of the whole topic, or 0 if it is not known yet. */
     int partitions;
+    /* The fetch size (fetch_size.h). */
+    int64_t fetch_bytes;
     /* Called when a partition continues at the offset `to` instead of `from`. */
     void (*on_jump)(void *ctx, enum kap_kafka_jump why, int32_t partition, int64_t from, int64_t to);
     /* Called when `count` messages from `offset` on are skipped, because they are damaged or too large. */
     void (*on_skip)(void *ctx, int32_t partition, int64_t offset, int64_t count, const char *why);
     void *ctx;
+    /* Returns how far back a move has to read. */
+    int64_t (*find_lookback)(void *ctx);
+    /* If this list of offsets is not empty, the consumer does not read the cell's partitions. It only reads back in
+     * those of the list that the cell has lost (moves.h). The list is needed only in kap_consumer_new(). */
+    struct kap_str released;
 };
 
 /* Creates a consumer for this cell's partitions. It fetches no messages until kap_consumer_start() is called. */
@@ -46,8 +54,8 @@ enum kap_status kap_consumer_new(const struct kap_consumer_options *opts, struct
 void kap_consumer_free(struct kap_consumer *c);
 /* Starts fetching. Each partition begins at its entry in `offsets`, or else at the group's committed offset, but not
  * before its entry in `floor`. Both lists have the format of offsets.h. If no partition has any offset, all begin at
- * their ends. If both lists are empty, a backlog that is older than an hour is skipped. May be called again after a
- * failure. */
+ * their ends. If both lists are empty, a backlog that is older than an hour is skipped. If another cell has committed
+ * the offset of a partition, a move begins. May be called again after a failure. */
 enum kap_status kap_consumer_start(struct kap_consumer *c, struct kap_str offsets, struct kap_str floor,
                                    struct kap_error *err);
 /* Returns the number of partitions that the brokers last reported. If it differs from the options, a new consumer must
@@ -68,6 +76,16 @@ void kap_consumer_poll_partitions(struct kap_consumer *c);
 bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message *ret);
 /* Appends the offsets that follow the messages taken so far, in the format of offsets.h. */
 void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out);
+
+/* Returns the fetch size that suits the latest data. If it differs from the options, a new consumer can use it. */
+int64_t kap_consumer_choose_fetch_size(struct kap_consumer *c);
+
+/* Returns the latest move. While it is in progress, only the messages are taken that have to be read back. */
+struct kap_kafka_move kap_consumer_get_move(const struct kap_consumer *c);
+/* Returns whether all these messages have been taken. */
+bool kap_consumer_has_read_back(const struct kap_consumer *c);
+/* Ends the move at this wall-clock time, so that all partitions continue. */
+void kap_consumer_end_move(struct kap_consumer *c, int64_t now_ns);
 
 /* The number of unread messages, and the time since the slowest partition was last known to be read completely. */
 struct kap_kafka_lag {

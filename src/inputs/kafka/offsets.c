@@ -48,3 +48,20 @@ int64_t kap_offsets_find_note(struct kap_str offsets, enum kap_offsets_note kind
     const int64_t value = find_value(offsets, make_note_number(kind, partition));
     return KAP_MAX(value, 0);
 }
+
+struct kap_kafka_move kap_offsets_find_move(struct kap_str offsets)
+{
+    return (struct kap_kafka_move){ kap_offsets_find_note(offsets, KAP_NOTE_MOVE_SINCE_NS, 0),
+                                    kap_offsets_find_note(offsets, KAP_NOTE_MOVE_ENDED_NS, 0) };
+}
+
+bool kap_offsets_have_other_cells(struct kap_str offsets, int64_t cell, int64_t cells)
+{
+    for (struct kap_reader in = { .in = offsets }; in.in.n && !in.bad;) {
+        const int64_t id = kap_get_i64(&in, "partition");
+        (void)kap_get_i64(&in, "offset");
+        if (!in.bad && id >= 0 && id % cells != cell)
+            return true;
+    }
+    return false;
+}

@@ -19,11 +19,34 @@ int64_t kap_offsets_find(struct kap_str offsets, int32_t partition);
 enum kap_offsets_note {
     /* The timestamp of the message just before the partition's offset, in milliseconds. */
     KAP_NOTE_LAST_MESSAGE_MS = 1,
+    /* While the partition is being read back (moves.h), the offset at which its old cell has stopped. */
+    KAP_NOTE_READ_BACK_END,
+    /* The fields of struct kap_kafka_move, which are stored for partition 0. */
+    KAP_NOTE_MOVE_SINCE_NS,
+    KAP_NOTE_MOVE_ENDED_NS,
 };
 
 /* Appends a note about a partition, unless its value is 0. */
 void kap_offsets_add_note(struct kap_buf *offsets, enum kap_offsets_note kind, int32_t partition, int64_t value);
 /* Returns the value of a note, or 0 if the list has none. */
 int64_t kap_offsets_find_note(struct kap_str offsets, enum kap_offsets_note kind, int32_t partition);
+
+/* The latest move of partitions to a cell (moves.h). Both fields are 0 if there was none. */
+struct kap_kafka_move {
+    /* The cell has read back the messages from this time on. */
+    int64_t since_ns;
+    /* The wall-clock time at which that was finished, or 0 while it is in progress. */
+    int64_t ended_ns;
+};
+
+static inline bool kap_kafka_move_is_in_progress(struct kap_kafka_move move)
+{
+    return move.since_ns && !move.ended_ns;
+}
+
+/* Returns the move in the notes of the list. */
+struct kap_kafka_move kap_offsets_find_move(struct kap_str offsets);
+/* Returns whether the list has the offset of a partition that does not belong to this cell. */
+bool kap_offsets_have_other_cells(struct kap_str offsets, int64_t cell, int64_t cells);
 
 #endif

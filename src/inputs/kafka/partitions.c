@@ -37,7 +37,8 @@ bool kap_partition_is_current(const struct kap_partition *p, int64_t now_ns)
 /* Returns whether the partition has no head yet, but has unread messages or is unreachable and so may have some. */
 static bool expects_message(const struct kap_partition *p, int64_t now_ns)
 {
-    return !p->has_head && (p->next < KAP_MAX(p->fetched_end, p->latest.end) || !kap_partition_is_reachable(p, now_ns));
+    return !p->has_head && !p->is_paused &&
+           (p->next < KAP_MAX(p->fetched_end, p->latest.end) || !kap_partition_is_reachable(p, now_ns));
 }
 
 /* Returns whether the other partitions still have to wait for this one. Probes queue behind fetches on a busy
@@ -55,7 +56,7 @@ struct kap_partition *kap_partitions_choose_next(struct kap_partition *v, size_t
     struct kap_partition *oldest = NULL;
     bool must_wait = false;
     for (struct kap_partition *p = v; p < v + n; p++)
-        if (p->has_head && (!oldest || p->head_ns < oldest->head_ns))
+        if (p->has_head && !p->is_paused && (!oldest || p->head_ns < oldest->head_ns))
             oldest = p;
     for (struct kap_partition *p = v; p < v + n; p++) {
         if (!expects_message(p, now_ns))

@@ -35,6 +35,8 @@ struct kap_partition {
     int64_t next;
     /* End offset according to the latest fetch. */
     int64_t fetched_end;
+    /* The partition is neither read nor waited for, because others are being read back (moves.h). */
+    bool is_paused;
     /* An error or an open transaction holds back the next message. */
     bool is_stuck;
     /* The next message has arrived. */

@@ -19,7 +19,9 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "inputs/kafka/consumer.h"
+#include "inputs/kafka/fetch_size.h"
 #include "inputs/log/bookmarks.h"
+#include "stream/engine/recovery.h"
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
 
@@ -29,6 +31,13 @@
 #define COMMIT_NS (5 * KAP_S)
 #define UNREADABLE_NS (5 * KAP_S) /* After failing for this long, the leader counts as unable to read. */
 #define ANNOUNCE_NS (5 * KAP_S)
+/* The least time between two changes of the fetch size. */
+#define RESIZE_NS KAP_MINUTE
+/* The pause between the steps of a move. Events need it to reach the alert table, and tasks need it to tell the points
+ * of two steps apart, since they store arrivals in whole seconds. */
+#define SETTLE_NS KAP_S
+/* The longest wait of a move for tasks that are still catching up after their start. */
+#define CATCH_UP_NS (10 * KAP_S)
 /* How long a member remembers the points that it has received, in order to count equal ones
  * (cluster/input/arrivals.h). */
 #define COUNTED_NS (15 * KAP_MINUTE)
@@ -54,6 +63,8 @@ struct kap_kafka_reader {
     const void *section;
     /* Number of partitions for which the consumer is opened, or 0 if unknown. */
     int partitions;
+    /* The fetch size of the consumer, and the monotonic time from which it may change. */
+    int64_t fetch_bytes, resize_at_ns;
     struct kap_timer committer;
     /* The offsets after this member's latest batch. It must not read earlier messages again within COUNTED_NS, because
      * equal points from the same member count as new points and are not deduplicated. */
@@ -65,6 +76,13 @@ struct kap_kafka_reader {
     bool has_logged_failure;
     /* `was_leading`: this member led in the previous round. `is_on_trial`: the consumer was started for a trial. */
     bool was_leading, is_on_trial;
+    /* The hosts that were found so far, while the consumer is started for the partitions that the cell has lost.
+     * Otherwise NULL. */
+    struct kap_moved_hosts *moved_hosts;
+    /* This member has checked for lost partitions since it became the leader, and has released them. */
+    bool has_released;
+    /* Monotonic time at which the silence of a move has to be stored again. */
+    int64_t mute_at_ns;
 };
 
 /* --- Problems and statistics --- */
@@ -133,7 +151,7 @@ static void report_jump(void *reader, enum kap_kafka_jump why, int32_t partition
         [KAP_JUMP_REPLACED] = { "a partition has been replaced", "has been replaced" },
     };
     struct kap_kafka_reader *r = reader;
-    if (r->is_on_trial)
+    if (r->is_on_trial || r->moved_hosts)
         return;
     r->lost += KAP_MAX(to - from, 0);
     kap_log(KAP_LOG_ERROR, "kafka", texts[why].logged, kap_kv_s("input", r->name), kap_kv_i("partition", partition),
@@ -193,6 +211,12 @@ static struct kap_str find_logged_offsets(const struct kap_kafka_reader *r, stru
     return kap_bookmarks_find(kap_buf_str(list), kap_str(r->bookmark_name));
 }
 
+struct kap_kafka_move kap_kafka_reader_find_move(const struct kap_kafka_reader *r)
+{
+    KAP_AUTO_BUF struct kap_buf list = { 0 };
+    return kap_offsets_find_move(find_logged_offsets(r, &list));
+}
+
 /* Records the consumer's offsets in `counted_offsets` and in the input log, once the tasks have received all messages
  * taken so far. This is needed because offsets also advance without points: at the start, and past bad or expired
  * messages. */
@@ -209,14 +233,14 @@ static void record_offsets(struct kap_kafka_reader *r)
 }
 
 /* Syncs the input log, and commits the offsets of its bookmark to the consumer group. A server in shadow mode does not
- * commit. */
+ * commit, and neither does a cell that is reading back, whose offsets are behind those of the group. */
 static enum kap_status commit_synced_offsets(struct kap_kafka_reader *r, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf list = { 0 };
     const struct kap_str offsets = find_logged_offsets(r, &list);
     if (!r->opts.log || !kap_input_log_sync_bookmarks(r->opts.log))
         return kap_fail(err, KAP_EIO, "the input log cannot be written");
-    if (kap_is_shadow())
+    if (kap_is_shadow() || kap_kafka_move_is_in_progress(kap_offsets_find_move(offsets)))
         return KAP_OK;
     KAP_TRY(kap_consumer_commit_offsets(r->consumer, offsets, err));
     r->committed_ns = kap_clock_wall(&kap_clock_system);
@@ -383,37 +407,142 @@ static void close_consumer(struct kap_kafka_reader *r)
     r->is_on_trial = false;
     r->lag_messages = r->lag_ns = 0;
     r->partitions = kap_consumer_count_partitions(r->consumer);
+    kap_moved_hosts_free(KAP_STEAL(r->moved_hosts));
     kap_consumer_free(KAP_STEAL(r->consumer));
 }
 
-static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_error *err)
+/* Closes the consumer if another fetch size suits its data better. An input that keeps up is not interrupted. */
+static void adjust_fetch_size(struct kap_kafka_reader *r)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (!r->consumer || now_ns < r->resize_at_ns || !kap_problem_is_open(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name)))
+        return;
+    const int64_t bytes = kap_consumer_choose_fetch_size(r->consumer);
+    if (bytes == r->fetch_bytes)
+        return;
+    r->fetch_bytes = bytes;
+    r->resize_at_ns = now_ns + RESIZE_NS;
+    close_consumer(r);
+}
+
+static int64_t find_lookback(void *reader)
+{
+    const struct kap_kafka_reader *r = reader;
+    struct kap_moving_tasks tasks = { 0 };
+    r->opts.list_tasks(r->opts.ctx, r->opts.config->database, &tasks);
+    kap_buf_done(&tasks.ids);
+    return KAP_MAX(tasks.lookback_ns, KAP_READ_BACK_MIN_NS);
+}
+
+/* Opens the consumer for the cell's partitions, or for the lost ones in `released` if that is not empty. */
+static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_str released, struct kap_error *err)
 {
     r->section = find_section(r);
     if (!r->section)
         return kap_fail(err, KAP_EINVAL, "no enabled [[kafka]] section has the id \"%s\"", r->opts.config->cluster.p);
-    const struct kap_consumer_options opts = { r->opts.config, r->section,        r->partitions,
-                                               report_jump,    report_unreadable, r };
+    const struct kap_consumer_options opts = { .config = r->opts.config,
+                                               .section = r->section,
+                                               .partitions = r->partitions,
+                                               .fetch_bytes = r->fetch_bytes,
+                                               .on_jump = report_jump,
+                                               .on_skip = report_unreadable,
+                                               .ctx = r,
+                                               .find_lookback = find_lookback,
+                                               .released = released };
     return kap_consumer_new(&opts, &r->consumer, err);
 }
 
-/* Opens the consumer if necessary, and starts reading at the bookmark. */
+/* Opens the consumer if necessary, and starts reading at the bookmark. Partitions that the cell has lost are released
+ * first. The bookmark keeps them until then, so that a restart repeats this. */
 static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf list = { 0 };
-    if (!r->consumer)
-        KAP_TRY(open_consumer(r, err));
+    const struct kap_str offsets = find_logged_offsets(r, &list);
+    if (!r->consumer) {
+        r->has_released |= !kap_offsets_have_other_cells(offsets, r->opts.config->cell, r->opts.config->cells);
+        KAP_TRY(open_consumer(r, r->has_released ? KAP_STR("") : offsets, err));
+    }
     if (kap_clock_mono(&kap_clock_system) - r->counted_ns > COUNTED_NS)
         kap_buf_reset(&r->counted_offsets);
-    KAP_TRY(kap_consumer_start(r->consumer, find_logged_offsets(r, &list), kap_buf_str(&r->counted_offsets), err));
+    KAP_TRY(kap_consumer_start(r->consumer, offsets, kap_buf_str(&r->counted_offsets), err));
+    if (!r->has_released) {
+        r->moved_hosts = kap_moved_hosts_new();
+        return KAP_OK;
+    }
+    r->mute_at_ns = 0;
     record_offsets(r);
     kap_timer_start(&r->committer, "kafka commit", commit_offsets, r, 0);
     r->is_reading = true;
     r->has_logged_failure = false;
     kap_log(KAP_LOG_INFO, "kafka", "reading", kap_kv_s("input", r->name),
             kap_kv_n("database", r->opts.config->database), kap_kv_i("partitions", r->partitions),
-            kap_kv_i("cell", r->opts.config->cell), kap_kv_i("cells", r->opts.config->cells));
+            kap_kv_i("cell", r->opts.config->cell), kap_kv_i("cells", r->opts.config->cells),
+            kap_kv_i("fetch_bytes", r->fetch_bytes));
     return KAP_OK;
 }
+
+/* --- Moves of partitions between cells (moves.h) --- */
+
+static void do_nothing(struct kap_instance *s, void *ctx)
+{
+}
+
+/* Waits until the tasks have processed what was sent so far. kap_engine_drain() might never return while other inputs
+ * write. */
+static void await_tasks(const struct kap_kafka_reader *r)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    size_t n;
+    (void)kap_engine_await_tasks(r->opts.engine, CATCH_UP_NS);
+    const struct kap_str *ids = kap_engine_ids(r->opts.engine, arena, &n);
+    for (size_t i = 0; i < n; i++)
+        (void)kap_engine_with_task(r->opts.engine, ids[i], do_nothing, NULL, NULL);
+}
+
+/* Searches one batch of the lost partitions for hosts, or retires some of them once all are known. Returns the pause
+ * until the next call. */
+static int64_t release_partitions(struct kap_kafka_reader *r)
+{
+    struct kap_kafka_message m;
+    if (!kap_consumer_has_read_back(r->consumer)) {
+        int count = 0;
+        for (; count < BATCH_MESSAGES && kap_consumer_take_message(r->consumer, &m); count++)
+            kap_moved_hosts_add_message(r->moved_hosts, m.text);
+        return count ? 0 : GATHER_NS;
+    }
+    if (!kap_moved_hosts_retire_next(r->moved_hosts, r->opts.retirements, kap_consumer_get_move(r->consumer).since_ns,
+                                     kap_clock_wall(&kap_clock_system)))
+        return 0;
+    kap_log(KAP_LOG_INFO, "kafka", "released the partitions that other cells read now", kap_kv_s("input", r->name));
+    close_consumer(r);
+    r->has_released = true;
+    return SETTLE_NS;
+}
+
+static void keep_tasks_muted(struct kap_kafka_reader *r)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    struct kap_moving_tasks tasks = { 0 };
+    if (now_ns < r->mute_at_ns)
+        return;
+    r->mute_at_ns = now_ns + KAP_MOVES_RENEW_NS;
+    r->opts.list_tasks(r->opts.ctx, r->opts.config->database, &tasks);
+    kap_moves_mute_tasks(r->opts.silences, r->name, &tasks, kap_clock_wall(&kap_clock_system));
+    kap_buf_done(&tasks.ids);
+}
+
+/* Ends the move once the tasks have processed what was read back. */
+static void end_move(struct kap_kafka_reader *r)
+{
+    await_tasks(r);
+    kap_sleep(SETTLE_NS);
+    kap_moves_unmute_tasks(r->opts.silences, r->name);
+    kap_consumer_end_move(r->consumer, kap_clock_wall(&kap_clock_system));
+    record_offsets(r);
+    kap_log(KAP_LOG_INFO, "kafka", "took over partitions from other cells", kap_kv_s("input", r->name));
+}
+
+/* --- The thread --- */
 
 /* Reads and sends one batch, after (re)starting the consumer if necessary. Returns the pause until the next call. */
 static int64_t read_as_leader(struct kap_kafka_reader *r)
@@ -422,7 +551,8 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     struct kap_error err;
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
-    if (!r->is_reading && start_consumer(r, &err) != KAP_OK) {
+    adjust_fetch_size(r);
+    if (!r->is_reading && !r->moved_hosts && start_consumer(r, &err) != KAP_OK) {
         note_readable(r, false);
         raise_lag_problem(r, err.msg);
         if (have_partitions_changed(r))
@@ -434,6 +564,15 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
     }
     kap_consumer_poll_partitions(r->consumer);
     report_lag(r);
+    if (r->moved_hosts)
+        return release_partitions(r);
+    if (kap_kafka_move_is_in_progress(kap_consumer_get_move(r->consumer))) {
+        if (kap_consumer_has_read_back(r->consumer)) {
+            end_move(r);
+            return SETTLE_NS;
+        }
+        keep_tasks_muted(r);
+    }
     if (read_batch(&b, &err) != KAP_OK || (b.points && send_batch(&b, &err) != KAP_OK)) {
         raise_lag_problem(r, err.msg);
         /* The next consumer continues at the bookmark, which is right whether or not the cluster has accepted this
@@ -454,7 +593,7 @@ static bool run_trial(struct kap_kafka_reader *r)
     struct kap_error err;
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
-    if (!r->consumer && open_consumer(r, &err) != KAP_OK)
+    if (!r->consumer && open_consumer(r, KAP_STR(""), &err) != KAP_OK)
         return false;
     if (!r->is_on_trial && kap_consumer_start(r->consumer, find_logged_offsets(r, &list), KAP_STR(""), &err) != KAP_OK)
         return false;
@@ -482,6 +621,7 @@ static void *read_topic(void *reader)
         const bool is_leading = r->opts.is_leading(r->opts.ctx);
         if (is_leading != r->was_leading) {
             r->was_leading = is_leading;
+            r->has_released = false;
             r->readable_until_ns = is_leading ? INT64_MAX : 0;
             close_consumer(r);
         }
@@ -500,6 +640,7 @@ enum kap_status kap_kafka_reader_new(const struct kap_kafka_reader_options *opts
 {
     struct kap_kafka_reader *r = KAP_NEW(struct kap_kafka_reader);
     r->opts = *opts;
+    r->fetch_bytes = KAP_FETCH_BYTES_MIN;
     r->name = kap_kafka_input_make_name(opts->config);
     r->name_hash = kap_str_hash(kap_str(r->name));
     r->bookmark_name = kap_asprintf("%s %s", r->name, opts->config->group.p);

@@ -14,6 +14,8 @@
 
 #include "base/daemon/stats.h"
 #include "config/definitions/overrides.h"
+#include "inputs/kafka/moves.h"
+#include "inputs/kafka/offsets.h"
 #include "inputs/kafka/section.h"
 #include "inputs/log/log.h"
 #include "stream/engine/engine.h"
@@ -29,7 +31,12 @@ struct kap_kafka_reader_options {
     struct kap_engine *engine;
     /* The input log, or NULL if it could not be opened. */
     struct kap_input_log *log;
+    /* A move of partitions stores its retirements and its silence here. */
+    struct kap_stored_retirements *retirements;
+    struct kap_stored_silences *silences;
     void *ctx;
+    /* Adds the enabled tasks that read the database to `ret`. */
+    void (*list_tasks)(void *ctx, struct kap_str database, struct kap_moving_tasks *ret);
     /* Returns whether this member is the leader, and so has to read. */
     bool (*is_leading)(void *ctx);
     /* Returns whether another member leads and is impaired. The reader then tests whether it could take over. */
@@ -51,6 +58,8 @@ void kap_kafka_reader_free(struct kap_kafka_reader *r);
 /* On the leader, returns false if the brokers or a partition have been failing for some seconds. On another member,
  * returns true only while a test shows that they work. It does not wait, so the control loop may call it. */
 bool kap_kafka_reader_can_read(const struct kap_kafka_reader *r);
+/* Returns the latest move of partitions to this cell, according to the input log. */
+struct kap_kafka_move kap_kafka_reader_find_move(const struct kap_kafka_reader *r);
 void kap_kafka_reader_write_stats(const struct kap_kafka_reader *r, struct kap_stat_writer *w);
 
 #endif

@@ -1,6 +1,7 @@
 /* The order and the lag of Kafka's partitions, with a given clock. */
 #include "seeded.h"
 
+#include "inputs/kafka/fetch_size.h"
 #include "inputs/kafka/offsets.h"
 #include "inputs/kafka/partitions.h"
 
@@ -58,6 +59,28 @@ TEST(a_reachable_partition_with_unread_messages_is_awaited_unless_it_is_stuck_or
     }
 }
 
+/* Returns the best size after some updates, each with that many messages of 400 bytes. */
+static int64_t measure_fetches(int64_t present_bytes, int64_t updates, int64_t network_bytes, int64_t messages)
+{
+    struct kap_fetch_meter m = { .present_bytes = present_bytes, .best_bytes = present_bytes };
+    for (int64_t i = 1; i <= updates; i++)
+        kap_fetch_meter_update(&m, (struct kap_fetch_totals){ i * network_bytes, i * messages, i * messages * 400 });
+    return m.best_bytes;
+}
+
+TEST(the_fetch_size_falls_as_the_compression_rises)
+{
+    assert_in_range(measure_fetches(KAP_FETCH_BYTES_MIN, 2, 4000000, 10000), 8 << 20, KAP_FETCH_BYTES_MAX);
+    assert_int_equal(measure_fetches(KAP_FETCH_BYTES_MAX, 2000, 40000, 10000), KAP_FETCH_BYTES_MIN);
+    assert_int_equal(measure_fetches(KAP_FETCH_BYTES_MAX, 100, 4000000, 10000), KAP_FETCH_BYTES_MAX);
+}
+
+TEST(neither_an_idle_topic_nor_a_half_decompressed_response_changes_the_fetch_size)
+{
+    assert_int_equal(measure_fetches(KAP_FETCH_BYTES_MIN, 2000, 40000, 10), KAP_FETCH_BYTES_MIN);
+    assert_int_equal(measure_fetches(KAP_FETCH_BYTES_MIN, 1, KAP_FETCH_BYTES_MIN, 5000), KAP_FETCH_BYTES_MIN);
+}
+
 TEST(notes_do_not_change_the_offsets)
 {
     KAP_AUTO_BUF struct kap_buf offsets = { 0 };
@@ -68,6 +91,8 @@ TEST(notes_do_not_change_the_offsets)
     assert_int_equal(kap_offsets_find_note(kap_buf_str(&offsets), KAP_NOTE_LAST_MESSAGE_MS, 0), 70);
     assert_int_equal(kap_offsets_find(kap_buf_str(&offsets), 0), 5);
     assert_true(kap_offsets_find(kap_buf_str(&offsets), 1) == -1);
+    assert_false(kap_offsets_have_other_cells(kap_buf_str(&offsets), 0, 2));
+    assert_true(kap_offsets_have_other_cells(kap_buf_str(&offsets), 1, 2));
 }
 
 TEST(a_message_from_the_future_does_not_hold_up_its_partition)
