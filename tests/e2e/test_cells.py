@@ -1,55 +1,69 @@
 #!/usr/bin/env python3
-"""The files of docs/examples/cells, with one cell and its top. bench/cells runs them with several cells and Kafka.
+"""The files of docs/examples/cells, with cells that are added under data, and a person who works at the top.
 
 usage: test_cells.py BUILD
 """
+import json
 import pathlib
 import shutil
 import sys
+import threading
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, soak_only, wait_for  # noqa: E402
+from cells_example import install_cell, start_top  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_equal, wait_for  # noqa: E402
 from kafka_broker import Broker  # noqa: E402
 from problem_scene import Scene, edit_config  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
 
-def install_example(name, member, changes):
-    folder = shutil.copytree(ROOT / 'docs/examples/cells' / name, member.folder / 'load')
-    for file in folder.rglob('*.*'):
-        for old, new in (changes | {'/etc/kapacitor/load': str(folder)}).items():
-            file.write_text(file.read_text().replace(old, new))
-    member.write_config((folder / 'kapacitor.conf').read_text())
-    edit_config(member, '[load]\n  enabled = false', '')
-
-
 class Example(unittest.TestCase):
     def setUp(self):
         self.scene = self.enterContext(Scene(BUILD, 2))
         self.top, self.cell = self.scene.members
-        install_example('top', self.top, {'http://pager/alerts': self.scene.sink.url})
-        self.top.start()
-        wait_for('the rules of the top run', lambda: len(self.top.running()) == 3)
+        start_top(self.top, {'http://pager/alerts': self.scene.sink.url})
+        wait_for('the rules of the top run', lambda: len(self.top.running()) == 4)
 
     def list_levels(self, task):
         return [delivery.event['level'] for delivery in self.scene.sink.all() if delivery.event['id'].startswith(task)]
 
     def test_a_cell_that_has_never_started_is_reported(self):
         begin = int(time.time()) - 600
-        self.top.write('\n'.join(f'cpu_sums,dc=a,cell={cell} hosts.count=1i,usage.sum=1 {begin + second}'
+        self.top.write('\n'.join(f'cpu_sums,dc=a,cell={cell},cells=4 hosts.count=1i,usage.sum=1 {begin + second}'
                                  for second in range(0, 600, 10) for cell in range(3 if second < 300 else 4)), db='cells', precision='s')
         wait_for('the alert and its recovery', lambda: self.list_levels('cells_missing') == ['CRITICAL', 'OK'])
         wait_for('the top has a handler for its own problems', lambda: not self.scene.list_problems('NotMonitored'))
+
+    def test_cells_that_disagree_about_their_count_are_reported_but_a_change_of_all_is_not(self):
+        begin = int(time.time()) - 1200
+        counts = [(2, 2)] * 20 + [(3, 3, 3)] * 30 + [(3, 4, 3)] * 40 + [(3, 3, 3)] * 30
+        self.top.write('\n'.join(f'cpu_sums,dc=a,cell={cell},cells={count} hosts.count=1i,usage.sum=1 {begin + 10 * i}'
+                                 for i, of_cells in enumerate(counts) for cell, count in enumerate(of_cells)), db='cells', precision='s')
+        wait_equal('the alert and its recovery', lambda: self.list_levels('cells_disagree'), ['CRITICAL', 'OK'])
+        self.assertEqual(self.list_levels('cells_missing'), [])
+
+    def test_rules_that_do_not_suit_a_cell_are_named(self):
+        self.cell.write_config('[[kafka-input]]\ncells = 2')
+        self.cell.start()
+        unsuited = {'dc': "stream|from().groupBy('dc')|window().period(1m)|mean('v')|alert()",
+                    'regrouped': "stream|from().groupBy('host')|groupBy(*).exclude('host')|deadman(0.0, 1m)",
+                    'late': "stream|from().groupBy('host').lateness(5s)|alert()",
+                    'long': "stream|from().groupBy('host')|window().period(1d).every(1h)|mean('v')|alert()",
+                    'batch': "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).groupBy('host')|alert()"}
+        suited = {'host': "stream|from().groupBy(*)|deadman(0.0, 1m)", 'other': 'dbrp "other"."autogen"\nstream|from()|alert()',
+                  'sums': "stream|from().groupBy('dc')|influxDBOut().database('cells').cellTags()"}
+        result = self.cell.post('/definitions/check', {'tasks': {name: {'script': script} for name, script in (unsuited | suited).items()}})
+        self.assertEqual({hint['id'] for hint in result['hints'] if hint['check'] == 'cells'}, set(unsuited))
 
     @soak_only
     def test_an_alert_lasts_while_its_cell_has_it_and_ends_when_the_cell_is_rebuilt(self):
         broker = Broker()
         self.addCleanup(broker.close)
-        install_example('cell', self.cell, {'kafka:9092': f'127.0.0.1:{broker.server_address[1]}', 'http://top:9092': self.top.url,
-                                            'repeat: 3m': 'repeat: 1m', 'timeout: 10m': 'timeout: 70s'})
+        install_cell(self.cell, 0, {'kafka:9092': f'127.0.0.1:{broker.server_address[1]}', 'http://top:9092': self.top.url,
+                                    'repeat: 3m': 'repeat: 1m', 'timeout: 10m': 'timeout: 70s'})
         self.cell.start()
         wait_for('the cell reads', lambda: len(self.cell.running()) == 2 and self.cell.stats('kapacitor_kafka_input')['reading'])
         broker.send(*(f'cpu,cpu=cpu-total,dc=a,host=web1 usage_user=95 {int(time.time()) - age}' for age in (660, 0)))
@@ -60,6 +74,161 @@ class Example(unittest.TestCase):
         self.cell.start()
         wait_for('the recovery', lambda: self.list_levels('host_busy') == ['CRITICAL', 'OK'], 120)
         self.assertEqual(len(self.cell.running()), 2)
+
+
+DEAD = """dbrp "telegraf"."autogen"
+stream|from().measurement('cpu').groupBy('host')|deadman(0.0, 8s).id('dead/{{ .Tags.host }}').stateChangesOnly().topic('site')"""
+
+
+class Site(unittest.TestCase):
+    """Host N writes to partition N % 6 twice a second, with its value in `usage`."""
+    tests_per_part = 1
+
+    def start(self, cells, members_of_first=1):
+        self.broker, self.pager, self.usage, self.expected = Broker(6), Sink(), {}, {}
+        self.addCleanup(self.broker.close)
+        self.addCleanup(self.pager.close)
+        self.top = self.enterContext(Cluster(BUILD, ('top',))).members[0]
+        start_top(self.top, {'http://pager/alerts': self.pager.url})
+        self.cells = []
+        self.add_cell(cells, members_of_first)
+        self.cells[0].start()
+        self.wait_for_commits()
+        stops = threading.Event()
+
+        def feed():
+            while not stops.wait(0.5):
+                self.send(self.usage)
+        threading.Thread(target=feed).start()
+        self.addCleanup(stops.set)
+
+    def add_cell(self, cells, members=1):
+        number = len(self.cells)
+        self.cells.append(self.enterContext(Cluster(BUILD, [f'cell{number}-{i}' for i in range(members)], edition='0.6')))
+        if members > 1:  # They join before they have an admin, who would have to consent.
+            for member in self.cells[number].start().join().members:
+                member.stop()
+        for member in self.cells[number].members:
+            folder = install_cell(member, number, {'kafka:9092': f'127.0.0.1:{self.broker.server_address[1]}', 'http://top:9092': self.top.url,
+                                                   'cells = 4': f'cells = {cells}', '.unit(1m)': '.unit(200ms)'})
+            (folder / 'tasks/dead.tick').write_text(DEAD)
+
+    def wait_for_commits(self):
+        for cell in self.cells:
+            wait_for('the cell has committed', lambda c=cell: any(m.stats('kapacitor_kafka_input')['commit_timestamp_seconds'] for m in c.members), 90)
+
+    def send(self, usage, age=0):
+        for host, value in dict(usage).items():
+            self.broker.partitions[host % 6].send(f'cpu,cpu=cpu-total,dc=a,host=h{host} usage_user={value}', age=age)
+
+    def expect_later(self, level, task, *hosts):
+        for host in hosts:
+            self.expected.setdefault(f'{task}/h{host}', []).append(level)
+
+    def expect(self, level, task, *hosts):
+        """Waits until the pager has got exactly the notifications about hosts that were expected so far."""
+        def list_levels():
+            levels = {}
+            for event in (delivery.event for delivery in self.pager.all()):
+                tags = event['data']['series'][0].get('tags', {})
+                if tags.get('host', '').startswith('h'):
+                    levels.setdefault(tags['alert_id'], []).append(event['level'])
+            return levels
+        self.expect_later(level, task, *hosts)
+        wait_equal('the notifications', list_levels, self.expected, 90)
+
+    def list_open(self, server):
+        return {alert['tags'].get('alert_id', alert['id']): alert
+                for alert in server.get('/alerts/events?state=free,taken,silenced&filter=host%3Dh*')['events']}
+
+    def act_at_top(self, action, name):
+        self.top.post(f'/alerts/{action}', {'alerts': [{'topic': 'site', 'id': self.list_open(self.top)[name]['id']}]})
+
+    def kill_hosts(self, *hosts):
+        for host in hosts:
+            del self.usage[host]
+
+
+class Top(Site):
+    def test_ending_and_retiring_at_the_top_reach_the_cell_and_hide_no_later_failure(self):
+        self.start(cells=2)
+        cell = self.cells[0].members[0]
+        wait_for('the rules run', lambda: len(cell.running()) == 3)
+        cell.request('DELETE', '/kapacitor/v1/tasks/dead')
+        self.usage |= {0: 95, 2: 95}
+        self.expect('CRITICAL', 'host_busy', 0, 2)
+        self.kill_hosts(0)
+        fields = self.list_open(self.top)['host_busy/h0']['fields']
+        self.assertEqual((fields['cell'], fields['generatorURL'].partition('/alerts/')[0]), ('0', cell.url))
+        repetition = [alert | {'labels': alert['labels'] | {'topic': 'site'}} for alert in json.loads(self.top.request('GET', '/api/v2/alerts')[1])]
+        self.act_at_top('end', 'host_busy/h0')
+        self.assertEqual(self.top.post('/alerts/retire', {'hosts': ['h2']})['unknown'], [])
+        self.expect('OK', 'host_busy', 0, 2)
+        self.assertEqual(self.top.request('POST', '/api/v2/alerts', repetition)[0], 200)
+        wait_for('the cell has followed', lambda: cell.get('/alerts/retire')['retirements'] and not self.list_open(cell), 30)
+        self.usage[0] = 95
+        self.expect('CRITICAL', 'host_busy', 0)
+
+
+@soak_only
+class Growth(Site):
+    def grow(self, while_stopped):
+        count = len(self.cells)
+        for cell in self.cells:
+            wait_delivered(cell.members)
+            for member in cell.members:
+                self.assertEqual(member.stop(), 0)
+                edit_config(member, f'cells = {count}', f'cells = {count + 1}')
+        while_stopped()
+        self.add_cell(count + 1)
+        for cell in self.cells:
+            cell.start()
+        self.wait_for_commits()
+
+    def check_growth(self, members_of_first):
+        """The partitions 0 to 5 belong to the cells 0 1 0 1 0 1, and then to 0 1 2 0 1 2. So partition 3 moves twice."""
+        self.start(1, members_of_first)
+        for age in 9005, 9000:  # No cell reads back as far as this host, which was busy when it died.
+            self.send({41: 95}, age)
+        self.usage |= dict.fromkeys(range(36), 5) | dict.fromkeys(range(12), 95)
+        self.expect_later('CRITICAL', 'dead', 41)
+        self.expect('CRITICAL', 'host_busy', 41, *range(12))
+        self.usage |= {7: 5, 8: 5}  # These episodes are read back, and must not be sent again.
+        self.kill_hosts(15, 16)
+        self.expect_later('OK', 'host_busy', 7, 8)
+        self.expect('CRITICAL', 'dead', 15, 16)
+        for name in 'host_busy/h3', 'dead/h15':
+            self.act_at_top('take', name)
+
+        self.grow(lambda: (self.kill_hosts(18, 19), self.usage.update({9: 5, 21: 95})))
+        self.expect_later('OK', 'host_busy', 9)
+        self.expect_later('CRITICAL', 'host_busy', 21)
+        self.expect('CRITICAL', 'dead', 18, 19)
+        self.top.post('/alerts/retire', {'hosts': ['h35'], 'for': '5s'})
+        self.kill_hosts(35)
+
+        self.grow(lambda: self.kill_hosts(27, 28, 29))
+        self.expect('CRITICAL', 'dead', 27, 28, 29)
+        alerts = self.list_open(self.top)
+        self.assertEqual({name for name, alert in alerts.items() if alert['state'] == 'taken'}, {'host_busy/h3', 'dead/h15'})
+        self.assertEqual([alerts[f'host_busy/h{host}']['fields']['cell'] for host in range(1, 6)], list('12012'))
+        self.assertLessEqual({'dead/h41', 'host_busy/h41'}, set(self.list_open(self.cells[0].members[0])))
+
+        self.usage |= dict.fromkeys([*range(35), 41], 5)
+        self.expect_later('OK', 'dead', 15, 16, 18, 19, 27, 28, 29, 41)
+        self.expect('OK', 'host_busy', *range(7), 10, 11, 21, 41)
+        for server in self.top, *(cell.members[0] for cell in self.cells):
+            wait_equal(f'the open alerts of {server.hostname}', lambda s=server: list(self.list_open(s)), [], 30)
+        self.usage |= dict.fromkeys(range(6), 95)
+        self.kill_hosts(15, 41)
+        self.expect_later('CRITICAL', 'host_busy', *range(6))
+        self.expect('CRITICAL', 'dead', 15, 41)
+
+    def test_one_server_becomes_two_cells_and_then_three(self):
+        self.check_growth(1)
+
+    def test_one_cluster_becomes_two_cells_and_then_three(self):
+        self.check_growth(3)
 
 
 if __name__ == '__main__':

@@ -10,4 +10,4 @@ topic: kapacitor
 id: top
 kind: alertmanager
 repeat: 3m
-options: {timeout: 10m, labels: {topic: site, cell: '0'}}
+options: {timeout: 10m, labels: {topic: site}, cell-label: true}

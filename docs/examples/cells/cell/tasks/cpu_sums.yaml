@@ -1,3 +1,0 @@
-template-id: cpu_sums
-vars:
-  cell: {type: string, value: '0'}
