@@ -56,7 +56,7 @@ class Example(unittest.TestCase):
         suited = {'host': "stream|from().groupBy(*)|deadman(0.0, 1m)", 'other': 'dbrp "other"."autogen"\nstream|from()|alert()',
                   'sums': "stream|from().groupBy('dc')|influxDBOut().database('cells').cellTags()"}
         result = self.cell.post('/definitions/check', {'tasks': {name: {'script': script} for name, script in (unsuited | suited).items()}})
-        self.assertEqual({hint['id'] for hint in result['hints'] if hint['check'] == 'cells'}, set(unsuited))
+        self.assertEqual({hint['id'] for found in result.values() for hint in found if hint['check'] == 'cells'}, set(unsuited))
 
     @soak_only
     def test_an_alert_lasts_while_its_cell_has_it_and_ends_when_the_cell_is_rebuilt(self):

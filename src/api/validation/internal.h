@@ -91,6 +91,8 @@ void validation_check_handler(struct validation *v, const json_t *body);
 void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
+/* Adds hints if the server is a cell, and the current task does not suit one (cells.c). */
+void validation_check_cells(struct validation *v, struct kap_graph *g);
 
 /* Returns true if handlers can be checked against this section: the configuration is available, and the section is not
  * about to be changed. */

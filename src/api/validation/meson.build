@@ -1,4 +1,5 @@
 sources += files(
+    'cells.c',
     'destinations.c',
     'fields.c',
     'handlers.c',

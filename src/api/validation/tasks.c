@@ -80,6 +80,8 @@ static void check_script(struct validation *v, const json_t *definition, const j
             check_node(v, graph->nodes[i]);
         validation_add_alerts(v, graph);
     }
+    if (graph && !is_template)
+        validation_check_cells(v, graph);
     kap_graph_unref(graph);
     kap_tick_script_free(script);
     kap_tick_vars_done(&vars);
