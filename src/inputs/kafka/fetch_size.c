@@ -8,7 +8,7 @@
 enum {
     /* The memory that the decompressed messages of one fetch should take. */
     EXPANDED_BYTES = 40 << 20,
-    /* What librdkafka allocates for each message besides its payload, roughly. */
+    /* The approximate memory that librdkafka needs for a message besides its payload. */
     MESSAGE_OVERHEAD_BYTES = 400,
     /* With fewer bytes of messages between two updates, the headers of responses would distort the measurement. */
     BUSY_BYTES = 512 << 10,

@@ -13,7 +13,7 @@
 
 enum { KAP_FETCH_BYTES_MIN = 1 << 20, KAP_FETCH_BYTES_MAX = 16 << 20 };
 
-/* What a consumer has received since it was opened. */
+/* Counts of the data that a consumer has received since it was opened. */
 struct kap_fetch_totals {
     int64_t network_bytes, messages, message_bytes;
 };

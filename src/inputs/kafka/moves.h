@@ -23,7 +23,7 @@
 /* Returns how far back a move has to read for this task, regardless of the limits. */
 int64_t kap_moves_find_lookback(struct kap_graph *g);
 
-/* What a move needs to know about the stream tasks of a database. It starts zeroed, and its owner frees the buffer. */
+/* A summary of the stream tasks of a database. It starts zeroed, and its owner frees the buffer. */
 struct kap_moving_tasks {
     /* The longest lookback, but at most KAP_READ_BACK_MAX_NS. */
     int64_t lookback_ns;
