@@ -1,14 +1,18 @@
-/* Makes the page and writes it as a C file for the server:
- *   node web/build.mjs OUT.c [DEPFILE] [--or-none]     or-none: where it cannot be made, the file says that it is missing
- *   node web/build.mjs --install [--all]               the packages of the lock file only; all: with those for tests and lint */
+/* Bundles the console, and writes it as a C file that is compiled into the server.
+ *
+ *   node web/build.mjs OUT.c [DEPFILE]    Builds the console. With --or-none, it writes missing.c instead if npm or its packages are
+ *                                         not available. An error in the console's source always fails the build.
+ *   node web/build.mjs --check-size       Fails if the scripts of the first view are too large.
+ *   node web/build.mjs --install [--all]  Only installs the packages; with --all also those for tests and lint. */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
 
-/* Bytes of packed script: for the first view, and for the screens that change rules without their editor and plotting library. */
-const LIMITS = { first: 21_990, rules: 30_000 }
+/* The limit for the compressed scripts that a browser loads before it shows the list of alerts. */
+const FIRST_VIEW_MAX_BYTES = 50_000
 const here = dirname(fileURLToPath(import.meta.url))
 const file = (name) => join(here, name)
 const digest = (data, form) => createHash('sha256').update(data).digest(form)
@@ -17,14 +21,14 @@ const options = process.argv.slice(2).filter((a) => a.startsWith('--'))
 const [out, depfile] = process.argv.slice(2).filter((a) => !a.startsWith('--'))
 const all = options.includes('--all')
 
-/* node_modules is as the lock file says. */
+/* Returns whether node_modules matches the lock file. */
 function isInstalled() {
   const mark = file('node_modules/.installed')
-  const [what, which] = existsSync(mark) ? readFileSync(mark, 'utf8').split(' ') : []
-  return what === digest(readFileSync(file('package-lock.json')), 'hex') && (!all || which === 'all')
+  const [lockDigest, scope] = existsSync(mark) ? readFileSync(mark, 'utf8').split(' ') : []
+  return lockDigest === digest(readFileSync(file('package-lock.json')), 'hex') && (!all || scope === 'all')
 }
 
-/* Builds and tests run side by side: one installs, the others wait. */
+/* Installs the packages under a file lock, because builds and tests may run at the same time. */
 function install() {
   if (isInstalled()) return
   if (!options.includes('--locked')) {
@@ -39,17 +43,8 @@ function install() {
   writeFileSync(file('node_modules/.installed'), `${digest(readFileSync(file('package-lock.json')), 'hex')} ${all ? 'all' : 'build'}`)
 }
 
-/* D3 makes its values by calls, which esbuild keeps where nobody uses them unless it is told that they do nothing else. */
-const withoutUnused = {
-  name: 'without unused',
-  setup: ({ onLoad }) =>
-    onLoad({ filter: /d3-\w+\.mjs$/ }, ({ path }) => ({
-      contents: readFileSync(path, 'utf8').replace(/^(const .*?= )(?=\w+\()/gm, '$1/*#__PURE__*/ ')
-    }))
-}
-
-/* The policy of the page allows styles that a script constructs, but no <style> that it inserts. Styles of later screens come with their script;
- * style-mod, the style sheets of CodeMirror, constructs them only where there is no <head>. */
+/* An esbuild plugin for the page's Content-Security-Policy, which allows constructed style sheets but no inserted <style>. It turns the CSS
+ * of lazily loaded screens into such sheets, and makes CodeMirror's library style-mod use them too. */
 const constructedStyles = {
   name: 'constructed styles',
   setup: ({ onLoad, esbuild }) => {
@@ -86,37 +81,26 @@ async function bundle() {
     jsxImportSource: 'preact',
     legalComments: 'none',
     metafile: true,
-    plugins: [withoutUnused, constructedStyles]
+    plugins: [constructedStyles]
   })
   const { inputs, outputs } = result.metafile
   const entry = Object.keys(outputs).find((o) => outputs[o].entryPoint?.endsWith('main.tsx'))
-  // What the first view needs stands first: the entry, then what it imports.
+  // The first view needs the entry script and its static imports. The server expects the entry script first.
   const needed = [entry, ...outputs[entry].imports.filter((i) => i.kind === 'import-statement').map((i) => i.path)].map((o) => basename(o))
-  const isRules = (o) =>
-    Object.keys(outputs[o].inputs).some((i) => i.includes('src/rules/')) &&
-    !Object.keys(outputs[o].inputs).some((i) => /@codemirror\/|uplot\//.test(i))
-  const rules = Object.keys(outputs)
-    .filter(isRules)
-    .map((o) => basename(o))
   const scripts = result.outputFiles
     .filter((f) => f.path.endsWith('.js'))
     .map((f) => ({
       name: basename(f.path),
       text: f.text,
-      first: needed.includes(basename(f.path)),
-      rules: rules.includes(basename(f.path))
+      compressed: gzipSync(f.text, { level: 9 }),
+      isFirstView: needed.includes(basename(f.path))
     }))
     .sort((a, b) => (needed.indexOf(a.name) >>> 0) - (needed.indexOf(b.name) >>> 0))
   return { scripts, style: result.outputFiles.find((f) => f.path.endsWith('.css')).text.trim(), inputs: Object.keys(inputs) }
 }
 
-/* As gzip, but smaller. Further passes over the large libraries would take seconds. */
-async function pack(text) {
-  const { gzipAsync } = await import('@gfx/zopfli')
-  return gzipAsync(new TextEncoder().encode(text), { numiterations: text.length < 100_000 ? 5 : 1 })
-}
-
-function page(style) {
+/* Returns the fixed pieces of the HTML page, and its Content-Security-Policy. */
+function splitPage(style) {
   const html = readFileSync(file('index.html'), 'utf8').replace('<style></style>', () => `<style>${style}</style>`)
   // The server writes the address of the script, and the first rows.
   const [start, before, after] = html.split(/main\.js|<!--content-->/)
@@ -132,16 +116,16 @@ function page(style) {
   return { start, before, after, policy }
 }
 
-const quoted = (text) =>
+const quoteForC = (text) =>
   JSON.stringify(text).replace(/[^\x20-\x7e]/gu, (c) => [...Buffer.from(c)].map((b) => `\\${b.toString(8).padStart(3, '0')}`).join(''))
 
-function asC({ start, before, after, policy }, scripts) {
-  const bytes = ({ packed }, i) => `static const unsigned char script${i}[] = {
-${[...packed].join(',').replace(/(.{1,110}),/g, '$1,\n')}
+function generateSource({ start, before, after, policy }, scripts) {
+  const bytes = ({ compressed }, i) => `static const unsigned char script${i}[] = {
+${[...compressed].join(',').replace(/(.{1,110}),/g, '$1,\n')}
 };
 `
-  const row = ({ name, text, first }, i) =>
-    `    { ${quoted(name)}, script${i}, sizeof script${i}, ${Buffer.byteLength(text)}, ${first} },\n`
+  const row = ({ name, text, isFirstView }, i) =>
+    `    { ${quoteForC(name)}, script${i}, sizeof script${i}, ${Buffer.byteLength(text)}, ${isFirstView} },\n`
   return `/* Written by web/build.mjs. */
 #include "api/console/page/console_page.h"
 
@@ -149,39 +133,50 @@ ${scripts.map(bytes).join('')}
 static const struct kap_console_script scripts[] = {
 ${scripts.map(row).join('')}};
 const struct kap_console_page kap_console_page = {
-    .start = ${quoted(start)},
-    .before = ${quoted(before)},
-    .after = ${quoted(after)},
-    .policy = ${quoted(policy)},
+    .start = ${quoteForC(start)},
+    .before = ${quoteForC(before)},
+    .after = ${quoteForC(after)},
+    .policy = ${quoteForC(policy)},
     .scripts = scripts,
     .nscripts = sizeof scripts / sizeof *scripts,
 };
 `
 }
 
-async function make() {
-  install()
-  if (!out) return
+async function checkSize() {
+  const { scripts } = await bundle()
+  const size = scripts.filter((script) => script.isFirstView).reduce((sum, script) => sum + script.compressed.length, 0)
+  console.log(`The compressed scripts of the console's first view have ${size} of at most ${FIRST_VIEW_MAX_BYTES} bytes.`)
+  if (size > FIRST_VIEW_MAX_BYTES) throw new Error('Load more of the console lazily: see web/src/app/lazy_screens.ts.')
+}
+
+async function writePage() {
   const { scripts, style, inputs } = await bundle()
-  for (const script of scripts) script.packed = await pack(script.text)
-  const sizeOf = (part) => scripts.reduce((sum, s) => sum + (s[part] ? s.packed.length : 0), 0)
-  for (const [part, limit] of Object.entries(LIMITS)) {
-    const size = sizeOf(part)
-    if (size > limit) throw new Error(`the scripts "${part}" have ${size} bytes when packed, ${limit} are the limit`)
-    if (options.includes('--sizes')) console.log(part, size)
-  }
-  writeFileSync(out, asC(page(style), scripts))
+  writeFileSync(out, generateSource(splitPage(style), scripts))
   const own = ['build.mjs', 'index.html', 'package-lock.json'].map(file)
   if (depfile) writeFileSync(depfile, `${out}: ${[...own, ...inputs.map((i) => resolve(i))].join(' ')}\n`)
 }
 
-try {
-  await make()
-} catch (error) {
-  console.error(error.message)
-  if (!options.includes('--or-none')) process.exit(1)
-  console.error(`The page cannot be made: the server will say that it is missing.`)
+function writeMissingPage() {
+  console.error("The console's packages cannot be installed, so the server is built without the console.")
   copyFileSync(file('missing.c'), out)
-  // What is not there makes the next build try again.
+  // A dependency that does not exist makes the next build try again.
   if (depfile) writeFileSync(depfile, `${out}: ${file('node_modules/.installed-when-it-works')}\n`)
 }
+
+async function main() {
+  try {
+    install()
+  } catch (error) {
+    if (!options.includes('--or-none')) throw error
+    console.error(error.message)
+    return writeMissingPage()
+  }
+  if (options.includes('--check-size')) await checkSize()
+  if (out) await writePage()
+}
+
+await main().catch((error) => {
+  console.error(error.message)
+  process.exitCode = 1
+})

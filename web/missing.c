@@ -1,4 +1,4 @@
-/* Instead of the page, where the server was built without Node. */
+/* The page that replaces the console in a server that was built without Node.js. */
 #include "api/console/page/console_page.h"
 
 const struct kap_console_page kap_console_page = {

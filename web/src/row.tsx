@@ -1,11 +1,12 @@
 /* A list of alerts and incidents. src/api/console/page/console_list.c writes the same markup for the first response. */
+
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import { clock, count, since, span, word } from './format'
-import { more } from './lazy'
 import { listDistinctions, nameRow, summarize, taskOf } from './names'
 import { addressOf, bringIntoView, keyOf, Mark, moveFocus } from './parts'
 import { Avatar } from './person'
+import { Spark } from './spark'
 import { type AlertRow, isMany } from './types'
 import { describeShare } from './verdict'
 
@@ -45,7 +46,7 @@ function Row({ e, values, search, selected, marked, plot }: ListOptions & { e: A
   const { begun = e['open-since'], times = 1, 'open-level': level = e.level } = e.incident ?? {}
   const [isSelected, isMarked] = [e === selected, marked?.has(keyOf(e))]
   const incident = isMany(e) && e.incident
-  const Spark = plot && !incident && taskOf(e) && more.value?.Spark
+  const hasSpark = plot && !incident && !!taskOf(e)
   useEffect(() => {
     if (!isSelected) return
     bringIntoView(ref.current)
@@ -79,7 +80,7 @@ function Row({ e, values, search, selected, marked, plot }: ListOptions & { e: A
           summarize(e)
         )}
       </span>
-      <span class="spark">{Spark && <Spark e={e} />}</span>
+      <span class="spark">{hasSpark && <Spark e={e} />}</span>
       <span class="num">{e.state === 'ended' ? clock(e.ended) : since(begun)}</span>
       <span class="who">{describeStatus(e)}</span>
     </li>

@@ -1,7 +1,7 @@
 /* One alert, or many that are one row: what is wrong, and who has acknowledged it. All else is in more_alert.tsx. */
+
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { cell } from '../cell'
 import { clock, number, since, title } from '../format'
 import { alertName, summarize } from '../names'
 import { Button, copyLink, Mark, Refusal, State, useAction } from '../parts'
@@ -10,13 +10,8 @@ import { mayRespond, useAnswer } from '../server'
 import { ownName, release, take } from '../take'
 import { silenceFrom } from '../terms'
 import type { AlertRow } from '../types'
-
-/* A script of its own, which the first view does not wait for. Loaded in advance: the member may be away when an alert is opened. */
-const loaded = cell<typeof import('./more_alert') | undefined>(undefined)
-const load = (): Promise<void> => import('./more_alert').then(loaded.set, () => void setTimeout(load, 10_000))
-setTimeout(load)
-const useMore = () => loaded.use()
-
+import { End } from './end'
+import { Now, OfAlert, Pointers } from './more_alert'
 export const Name = ({ text }: { text: string }) => (
   <h1 class={text.length > 80 ? 'long' : ''}>
     <bdi>{text}</bdi>
@@ -41,7 +36,7 @@ export const Back = () => (
 function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
   const [act, error] = useAction()
   const [note, setNote] = useState('')
-  const more = useMore()
+
   const open = e.level !== 'OK'
   const who = e.by ? `acknowledged by ${e.by.name}` : e['silenced-by']?.length ? 'silenced' : 'not acknowledged'
   const from = open ? e['level-since'] : e.ended
@@ -57,9 +52,9 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
       </p>
       <Name text={name} />
       <p class="details">
-        {linked(text)} {open && !e.fold && more && <more.Now e={e} />}
+        {linked(text)} {open && !e.fold && <Now e={e} />}
       </p>
-      {more && <more.Pointers e={e} />}
+      <Pointers e={e} />
       {open && mayRespond() && (
         <div class="acts do">
           {e.by?.name === ownName() ? (
@@ -68,7 +63,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
             <Button main hint="a" label={e.by ? 'Take over' : 'Acknowledge'} act={() => act(() => take([e]))} />
           )}
           <Button hint="s" label={e.fold ? `Silence ${number(e.count)}…` : 'Silence…'} act={() => go(silenceFrom([e]))} />
-          {more && <more.End e={e} act={act} />}
+          <End e={e} act={act} />
           <Button hint="y" label="Copy link" act={copyLink} />
         </div>
       )}
@@ -110,7 +105,7 @@ export const Away = ({ href, children }: { href: string; children: ComponentChil
 
 export function Alert({ topic, id, row }: { topic: string; id: string; row: AlertRow | undefined }) {
   const answer = useAnswer<AlertRow>(`/alerts/events${path(topic, id)}`, 'alerts silences deliveries')
-  const more = useMore()
+
   const e = answer.value ?? row
   const unknown = !e && answer.error?.status === 404
   return (
@@ -124,7 +119,7 @@ export function Alert({ topic, id, row }: { topic: string; id: string; row: Aler
         </div>
       )}
       {e && <Head e={e} name={alertName(e)} text={summarize(e)} />}
-      {more && (e || unknown) && <more.OfAlert topic={topic} id={id} e={e} />}
+      {(e || unknown) && <OfAlert topic={topic} id={id} e={e} />}
     </article>
   )
 }

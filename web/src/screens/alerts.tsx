@@ -1,8 +1,9 @@
 /* What is wrong now, since when, who has taken it, who was notified? */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { Disagreement } from '../disagree'
 import { count, LEVELS, now, number, since, title } from '../format'
 import { useKeys } from '../keys'
-import { more } from '../lazy'
 import { alertName } from '../names'
 import {
   addressOf,
@@ -28,6 +29,9 @@ import { type AlertList, isMany, type State as Kind } from '../types'
 import { countOpen, verdict } from '../verdict'
 import { useViews } from '../views'
 import { Alert } from './alert'
+import { Failing, Proof, SilencedBy } from './alert_notes'
+import { Incident } from './incident'
+import { NextStep } from './next_step'
 
 const CALM_MS = 3000
 const SILENT_MS = 180_000 // without a point for so long, alerts cannot come
@@ -147,10 +151,9 @@ export function Alerts({ wide }: { wide: boolean }) {
   const opened = path[2] && (selected ? alertName(selected) : path.slice(2).join('/'))
   useTitle((away.use() ? 'Disconnected: ' : urgent ? `(${urgent}) ` : '') + (opened || 'Alerts'))
 
-  const { Disagreement, Failing, Incident, NextStep, Proof, SilencedBy } = more.use() ?? {}
   const incident = selected ? isMany(selected) && keyOf(selected) : fold
   const detail = incident ? (
-    Incident && <Incident key={incident} id={incident} row={selected} />
+    <Incident key={incident} id={incident} row={selected} />
   ) : named ? (
     <Alert key={named} topic={path[1] ?? ''} id={path.slice(2).join('/')} row={selected} />
   ) : selected ? (
@@ -162,8 +165,8 @@ export function Alerts({ wide }: { wide: boolean }) {
     <main class={detail || rows.length ? 'split' : 'split alone'}>
       <section class={`pane${answer.old || answer.error ? ' old' : ''}`} aria-label="Alerts">
         <State of={answer} />
-        {!wide && Failing && <Failing />}
-        {views && Disagreement && <Disagreement views={views} />}
+        {!wide && <Failing />}
+        {views && <Disagreement views={views} />}
         <div class="verdict">
           {views ? (
             <h2 class="big">{head}</h2>
@@ -188,8 +191,8 @@ export function Alerts({ wide }: { wide: boolean }) {
           <Narrow value={filter} hint=": text, host=db-*, team=shop" />
         </div>
         <Refusal error={error} />
-        {list && !rows.some((e) => e.state !== 'ended' && e.state !== 'silenced') && Proof && <Proof filter={filter || level} />}
-        {list && !rows.length && !filter && !level && mayChange() && NextStep && <NextStep />}
+        {list && !rows.some((e) => e.state !== 'ended' && e.state !== 'silenced') && <Proof filter={filter || level} />}
+        {list && !rows.length && !filter && !level && mayChange() && <NextStep />}
         {SECTIONS.map(([kind, name, cols]) => {
           const here = rows.filter((e) => e.state === kind)
           const all = countState(kind)
@@ -197,7 +200,7 @@ export function Alerts({ wide }: { wide: boolean }) {
           const isHidden = kind === 'silenced' && query.get('state') !== kind
           const note = isHidden ? (
             <>
-              {SilencedBy && <SilencedBy />}{' '}
+              <SilencedBy />{' '}
               <button type="button" class="text" onClick={() => go(withQuery({ state: kind }, '/'), true)}>
                 Show them
               </button>

@@ -1,16 +1,11 @@
 /* The screens that are not needed for the first view: one script of their own, loaded behind it. */
+
 export { Account } from '../account/account'
-export { Disagreement } from '../disagree'
 export { OnCall } from '../oncall/oncall'
-export { Spark } from '../spark'
-export { Failing, Proof, SilencedBy } from './alert_notes'
 export { Cluster } from './cluster'
 export { Deliveries } from './deliveries'
 export { Find } from './find'
-export { Incident } from './incident'
 export { KeyList } from './keys'
-export { NextStep } from './next_step'
 export { NewSilence, Silences } from './silence'
-export { OneTask } from './task'
 export { Tasks } from './tasks'
 export { Timeline } from './timeline'

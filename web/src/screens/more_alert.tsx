@@ -18,8 +18,6 @@ import { Away, linked } from './alert'
 import { Escalation } from './escalation'
 import { isReceipt } from './receipt'
 
-export { End } from './end'
-
 const DAYS = 86_400_000
 
 /* Details are HTML for mail. Here they are lines of text, with links. */
