@@ -67,7 +67,7 @@ document.adoptedStyleSheets.push(sheet)`
 async function bundle() {
   const { build } = await import('esbuild')
   const result = await build({
-    entryPoints: [file('src/main.tsx'), file('src/style.css')],
+    entryPoints: [file('src/main.tsx'), file('src/styles/index.css')],
     outdir: here,
     bundle: true,
     minify: true,

@@ -1,18 +1,33 @@
 /* The frame: the bar, the screen of the address, and what stands above all screens. */
 import { render } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { Ask } from './ask'
-import { cell, keep, kept } from './cell'
-import { clock, number, serverTime, span, wallClock } from './format'
-import { listenToKeys, useKeys } from './keys'
-import { loadMore, more } from './lazy'
-import { Button, done, heard, Mark, say, wide } from './parts'
-import { ignoreRepeatedTaps } from './repeat'
-import { at, follow, go, place, withQuery } from './route'
-import { Alerts, listOf } from './screens/alerts'
-import { Login } from './screens/login'
-import { API, away, call, connect, forget, lastSign, load, mayRespond, me, refused, signIn, useAnswer, useMembers, whoAmI } from './server'
-import { type AlertList, type Handler, SILENCES, type SilenceList } from './types'
+import { Login } from './account/login_form'
+import { Alerts, listOf } from './alerts/list/alerts_screen'
+import {
+  API,
+  away,
+  call,
+  connect,
+  forget,
+  lastSign,
+  load,
+  mayRespond,
+  me,
+  refused,
+  signIn,
+  useAnswer,
+  useMembers,
+  whoAmI
+} from './api/client'
+import { type AlertList, type Handler, SILENCES, type SilenceList } from './api/types'
+import { loadMore, more } from './app/load_screens'
+import { Button, done, heard, Mark, say, wide } from './components/button'
+import { Ask } from './components/prompt'
+import { ignoreRepeatedTaps } from './lib/double_press'
+import { clock, number, serverTime, span, wallClock } from './lib/format'
+import { at, follow, go, place, withQuery } from './lib/router'
+import { listenToKeys, useKeys } from './lib/shortcuts'
+import { cell, keep, kept } from './lib/store'
 
 const open = cell<'' | 'find' | 'keys' | 'more'>('')
 

@@ -4,8 +4,16 @@ import { test } from 'node:test'
 import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
-const modules = ['rules/rule', 'rules/forms', 'rules/filter', 'rules/proposal', 'handlers/options', 'oncall/zone', 'oncall/definition']
-const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { merge } from './src/rules/diff'`
+const modules = [
+  'rules/values/rule_values',
+  'rules/forms/forms',
+  'rules/forms/tag_filters',
+  'rules/forms/fit_to_data',
+  'handlers/options',
+  'oncall/time_zone',
+  'oncall/schedule_draft'
+]
+const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { merge } from './src/rules/versions/diff'`
 const { outputFiles } = await build({
   stdin: { contents, resolveDir: here },
   bundle: true,

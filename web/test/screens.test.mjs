@@ -3,7 +3,15 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { build } from 'esbuild'
 
-const modules = ['axis', 'cluster_events', 'field_errors', 'handlers/match', 'history_texts', 'members', 'names']
+const modules = [
+  'charts/axis_labels',
+  'cluster/cluster_events',
+  'components/field_errors',
+  'handlers/match',
+  'alerts/history_texts',
+  'cluster/member_names',
+  'alerts/alert_names'
+]
 const stdin = {
   contents: modules.map((name) => `export * from './src/${name}'`).join('\n'),
   resolveDir: new URL('..', import.meta.url).pathname

@@ -5,7 +5,7 @@ import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
 const contents =
-  "export * from './src/terms'; export * from './src/silence_terms'; export * from './src/format'; export { verdict } from './src/verdict'; export * from './src/script'; export { difference } from './src/difference'"
+  "export * from './src/silences/terms'; export * from './src/silences/conditions'; export * from './src/lib/format'; export { verdict } from './src/alerts/list/headline'; export * from './src/tasks/node_arguments'; export { difference } from './src/cluster/compare_members'"
 const { outputFiles } = await build({ stdin: { contents, resolveDir: here }, bundle: true, write: false, format: 'esm' })
 const {
   addTo,

@@ -1,10 +1,10 @@
 /* Lists, creates and revokes named tokens. The secret of a new one is only in the state of this component. */
 import { useState } from 'preact/hooks'
-import { confirm } from '../ask'
-import { Button, copy, Refusal, Section, useAction } from '../parts'
-import { path } from '../route'
-import { call, drop, useAnswer } from '../server'
-import type { Me, Responses, Schemas } from '../types'
+import { call, drop, useAnswer } from '../api/client'
+import type { Me, Responses, Schemas } from '../api/types'
+import { Button, copy, Refusal, Section, useAction } from '../components/button'
+import { confirm } from '../components/prompt'
+import { path } from '../lib/router'
 
 type Token = Schemas['Token']
 

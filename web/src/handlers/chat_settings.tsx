@@ -1,6 +1,6 @@
 /* The settings that only chats have. They are on in a new handler. */
 import { useState } from 'preact/hooks'
-import { FlagField } from '../form'
+import { FlagField } from '../components/form'
 import type { Options } from './options'
 
 const CHATS = ['discord', 'googlechat', 'mattermost', 'rocketchat', 'slack', 'teams', 'telegram']

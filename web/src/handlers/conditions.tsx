@@ -1,7 +1,7 @@
 /* The fields that say which alerts a handler or a contact gets, and when. */
 import { useState } from 'preact/hooks'
-import { FlagField, TextField } from '../form'
-import { findOwnZone } from '../oncall/zone'
+import { FlagField, TextField } from '../components/form'
+import { findOwnZone } from '../oncall/time_zone'
 import { convertFilter } from './match'
 import { formatDuration, joinTexts, type Options, type Typed } from './options'
 

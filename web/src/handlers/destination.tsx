@@ -1,11 +1,11 @@
 /* The fields that say where a handler or a contact sends to: its kind, its options and its service. */
 import { useRef, useState } from 'preact/hooks'
-import { TextField } from '../form'
-import type { HandlerKind } from '../types'
-import { Folded, KindField, OptionFields } from './fields'
+import type { HandlerKind } from '../api/types'
+import { TextField } from '../components/form'
+import { Folded, KindField, OptionFields } from './option_fields'
 import { changesOf, type Options, type Typed } from './options'
 import type { Named } from './receivers'
-import { useService } from './service'
+import { useService } from './service_settings'
 
 function readJson(text: string): Options {
   try {

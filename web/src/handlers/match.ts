@@ -1,6 +1,6 @@
 /* Lets people write the `match` of a handler like the other filters. The server stores the lambda expression that this makes of it. */
-import { asRegex } from '../silence_terms'
-import { TAG } from '../terms'
+import { asRegex } from '../silences/conditions'
+import { TAG } from '../silences/terms'
 
 const TERM =
   /([\p{L}_][\p{L}\d_.-]*)\s*(=~|!~|!=|>=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s"'=,~][^\s"=]*?))(?:\s*,\s*(?=[^\s,]+\s*[=!>])|\s+(?:AND\s+)?|$)/giuy

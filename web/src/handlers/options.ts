@@ -1,6 +1,7 @@
 /* The options of handlers and of their services, between their JSON and the text of a field. */
-import { duration } from '../format'
-import type { HandlerOption } from '../types'
+
+import type { HandlerOption } from '../api/types'
+import { duration } from '../lib/format'
 
 export type Options = Record<string, unknown>
 /* What was typed, by the name of the option. */

@@ -1,6 +1,7 @@
 /* The names by which people know the kinds of handlers and their options. A kind or option that is not listed gets a name from its key. */
-import { capitalize } from '../format'
-import type { HandlerOption } from '../types'
+
+import type { HandlerOption } from '../api/types'
+import { capitalize } from '../lib/format'
 
 export const COMMON_KINDS = ['slack', 'smtp', 'pagerduty2', 'teams', 'oncall', 'post']
 

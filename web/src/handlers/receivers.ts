@@ -1,6 +1,6 @@
 /* Handlers and contacts as the server lists them: which alerts each gets, and where it sends them. */
-import { call, useAnswer } from '../server'
-import type { Receiver, Responses } from '../types'
+import { call, useAnswer } from '../api/client'
+import type { Receiver, Responses } from '../api/types'
 import { formatDuration } from './options'
 import { nameProduct } from './products'
 

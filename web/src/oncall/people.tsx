@@ -1,15 +1,15 @@
 /* The list of people with their contacts, and a test of each. */
 import { useState } from 'preact/hooks'
-import { confirm } from '../ask'
+import { call, drop, mayChange } from '../api/client'
+import type { Person, Receiver, Responses } from '../api/types'
+import { Avatar } from '../components/avatar'
+import { Button, Refusal, Section, say, useAction } from '../components/button'
+import { confirm } from '../components/prompt'
 import { nameProduct } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
-import { changeReceivers } from '../handlers/service'
-import { Button, Refusal, Section, say, useAction } from '../parts'
-import { Avatar } from '../person'
-import { path } from '../route'
-import { call, drop, mayChange } from '../server'
-import type { Person, Receiver, Responses } from '../types'
-import { ContactDialog, type ContactPlace } from './contact'
+import { changeReceivers } from '../handlers/service_settings'
+import { path } from '../lib/router'
+import { ContactDialog, type ContactPlace } from './contact_dialog'
 
 function OnePerson({ p, contacts, edit }: { p: Person; contacts: Receiver[]; edit: (contact: ContactPlace) => void }) {
   const [tested, setTested] = useState<Responses['testPerson']['contacts']>()

@@ -10,7 +10,7 @@
 #include <openssl/sha.h>
 #include <pthread.h>
 
-/* The style sheet, with the colours of web/src/style.css. Controls are large enough for a thumb. */
+/* The style sheet, with the colours of web/src/styles. Controls are large enough for a thumb. */
 static const char style[] =
     ":root{color-scheme:light dark;--paper:#fff;--line:#7d8590;--ink:#14171b;--ink-2:#545c67;--CRITICAL:#b3261e;"
     "--WARNING:#7a5100;--INFO:#1f559f;--OK:#545c67}"

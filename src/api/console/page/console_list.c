@@ -1,5 +1,5 @@
 /* Renders the alert list as HTML, for browsers that have not run the console's script (console_list.h). The markup and
- * the class names follow those of web/src/row.tsx. */
+ * the class names follow those of web/src/alerts/list/alert_rows.tsx. */
 #include "api/console/page/console_list.h"
 
 #include "base/time/duration.h"
@@ -79,7 +79,7 @@ static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const 
 }
 
 /* Appends the headline, which is about the highest open level: "3 critical alerts, 2 not acknowledged". The wording is
- * that of web/src/verdict.ts. */
+ * that of web/src/alerts/list/headline.ts. */
 static void write_headline(struct kap_buf *out, const struct kap_alert_list *list, const char *empty_text)
 {
     static const char *const names[] = { "", "notice", "warning", "critical alert" };

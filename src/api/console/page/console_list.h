@@ -1,5 +1,6 @@
 /* Renders the alert list as HTML on the server, for the page that console.c serves. A browser shows it until the page's
- * script has run, and permanently if it runs no scripts. web/src/parts.tsx draws the same rows in the browser.
+ * script has run, and permanently if it runs no scripts. web/src/alerts/list/alert_rows.tsx draws the same rows in the
+ * browser.
  *
  * Threads: no shared state. */
 #ifndef KAP_API_CONSOLE_CONSOLE_LIST_H

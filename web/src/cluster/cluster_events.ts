@@ -1,0 +1,65 @@
+/* Turns the log entries of all members into the history of the cluster. What several members have logged is one event. */
+
+import type { Level, LogEntry, Member } from '../api/types'
+import { capitalize } from '../lib/format'
+import { nameOf } from './member_names'
+
+const SAME_EVENT_MS = 30_000
+const SUBJECT_FIELDS = ['problem', 'member', 'task', 'topic', 'handler', 'template', 'id']
+
+/* The log messages about a member, each with its level and the words that follow the member's name. */
+const MEMBER_EVENTS: [RegExp, Level, string][] = [
+  [/^started$/, 'INFO', 'started'],
+  [/^member is listed$/, 'INFO', 'joined the cluster'],
+  [/^member is not listed any more$/, 'INFO', 'left the cluster'],
+  [/^member is alive$|^suspected member answers again$/, 'OK', 'came online'],
+  [/^member is suspected$/, 'WARNING', 'stopped responding'],
+  [/^member has failed$/, 'CRITICAL', 'went down'],
+  [/^member has left$/, 'INFO', 'shut down'],
+  [/^this member delivers the cluster's alerts$/, 'INFO', 'took over sending notifications']
+]
+
+export interface ClusterEvent {
+  time: string
+  level: Level
+  text: string
+  /* The members that have logged it. It is empty if the text names its member. */
+  reporters: string[]
+}
+
+export const replaceMemberIds = (text: string, members: Member[]): string => members.reduce((t, m) => t.replaceAll(m.id, nameOf(m)), text)
+
+function describeEntry({ text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
+  const read = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
+  if (text.startsWith('this member was added to a cluster')) return { level: 'INFO' as Level, subject: name, words: 'joined the cluster' }
+  const known = MEMBER_EVENTS.find(([pattern]) => pattern.test(text))
+  const subject = read('member').replace(/^([\da-f]{8})-[\da-f-]{27}$/, 'Former member $1') || name
+  if (known) return { level: known[1], subject, words: known[2] }
+  const about = SUBJECT_FIELDS.map(read).filter(Boolean).join(', ')
+  const words = text === 'a problem has begun' ? `Problem: ${read('text') || about}` : capitalize(text) + (about && `: ${about}`)
+  return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', words }
+}
+
+/* The entries and the events have the latest first. */
+export function listEvents(entries: LogEntry[], members: Member[]): ClusterEvent[] {
+  const merged: (ReturnType<typeof describeEntry> & { time: string; names: Set<string> })[] = []
+  for (const entry of entries) {
+    if (entry.fields?.problem === 'MemberDown') continue // The failure is an event already.
+    const event = describeEntry(entry, members)
+    const name = event.subject || entry.name || ''
+    const same = merged.findLast(
+      (e) => e.words === event.words && Date.parse(e.time) - Date.parse(entry.time) < SAME_EVENT_MS && e.subject === event.subject
+    )
+    // A member that went down, returned and went down again has three events.
+    const isInterrupted =
+      same?.subject && merged.slice(merged.indexOf(same) + 1).some((e) => e.subject === name && [e.level, same.level].includes('CRITICAL'))
+    if (same && !isInterrupted) same.names.add(name)
+    else merged.push({ ...event, time: entry.time, names: new Set([name]) })
+  }
+  return merged.map(({ time, level, subject, words, names }) => ({
+    time,
+    level,
+    text: `${subject} ${words}`.trim(),
+    reporters: subject ? [] : [...names]
+  }))
+}

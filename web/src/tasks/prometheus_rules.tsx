@@ -1,0 +1,166 @@
+/* The alerting rules of a task that queries Prometheus: expression, curve, pending alerts and the latest error. */
+import { useEffect, useState } from 'preact/hooks'
+import { call, type Refused, useAnswer } from '../api/client'
+import type { Why } from '../api/types'
+import { Plot } from '../charts/plot'
+import { Refusal } from '../components/button'
+import { clock, now, number, span } from '../lib/format'
+
+/* These responses have the forms of Prometheus' API. */
+type Labels = Record<string, string>
+interface Rule {
+  name: string
+  query: string
+  duration: number
+  lastError?: string
+  alerts: { labels: Labels; state: 'pending' | 'firing'; activeAt: string; value: string }[]
+}
+interface Series {
+  metric: Labels
+  values?: [number, string][]
+}
+interface Range {
+  times: number[] // in seconds
+  series: Series[]
+}
+
+const PROMETHEUS = '/../../api/v1' // relative to Kapacitor's API
+const HOURS = [1, 6, 24, 168]
+const STEPS = 240
+const LISTED = 100
+
+const formatLabels = ({ __name__ = '', alertname: _, ...labels }: Labels): string =>
+  `${__name__}{${Object.entries(labels)
+    .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+    .join(', ')}}`
+
+async function fetchRange(task: string, hours: number): Promise<Range> {
+  const step = (hours * 3600) / STEPS
+  const end = Math.floor(now() / 1000)
+  const start = end - STEPS * step
+  const query = new URLSearchParams({ task, start: `${start}`, end: `${end}`, step: `${step}` })
+  const { data } = await call<{ data: { result: Series[] } }>('GET', `${PROMETHEUS}/query_range?${query}`)
+  return { times: Array.from({ length: STEPS + 1 }, (_, i) => start + i * step), series: data.result }
+}
+
+/* A store may shift the samples to multiples of the step. Missing samples, NaN and Inf are gaps. */
+function makePlot(times: number[], series: Series): Why {
+  const [start = 0, second = 1] = times
+  const samples = new Map(series.values?.map(([time, value]) => [Math.round((time - start) / (second - start)), Number(value)]))
+  const values = times.map((_, i) => (Number.isFinite(samples.get(i)) ? samples.get(i) : null))
+  return { series: { field: 'value', times: times.map((t) => t * 1000), values } } as Why
+}
+
+function Curve({ task }: { task: string }) {
+  const [hours, setHours] = useState(1)
+  const [chosen, choose] = useState('')
+  const [{ range, error }, setResult] = useState<{ range?: Range; error?: Refused }>({})
+  useEffect(() => {
+    let isCurrent = true
+    const update = () =>
+      fetchRange(task, hours).then(
+        (range) => isCurrent && setResult({ range }),
+        (error: Refused) => isCurrent && setResult({ error })
+      )
+    update()
+    const timer = setInterval(() => document.hidden || update(), (hours * 3_600_000) / STEPS)
+    return () => {
+      isCurrent = false
+      clearInterval(timer)
+    }
+  }, [task, hours])
+  const names = range?.series.map((s) => formatLabels(s.metric)) ?? []
+  const index = Math.max(0, names.indexOf(chosen))
+  const series = range?.series[index]
+  const why = range && series && makePlot(range.times, series)
+  return (
+    <>
+      <p>
+        <select class="field" aria-label="Range" value={hours} onChange={(e) => setHours(Number(e.currentTarget.value))}>
+          {HOURS.map((h) => (
+            <option key={h} value={h}>
+              {span(h * 3_600_000)}
+            </option>
+          ))}
+        </select>{' '}
+        {series && (
+          <select class="field" aria-label="Series" value={names[index]} onChange={(e) => choose(e.currentTarget.value)}>
+            {names.map((name) => (
+              <option key={name} value={name}>
+                {name}
+              </option>
+            ))}
+          </select>
+        )}
+      </p>
+      <Refusal error={error} />
+      {why?.series?.values?.some((v) => v !== null) ? (
+        <Plot why={why} />
+      ) : (
+        range && <p class="muted">The expression has no values in this range.</p>
+      )}
+    </>
+  )
+}
+
+function Pending({ rule }: { rule: Rule }) {
+  const pending = rule.alerts.filter((a) => a.state === 'pending')
+  return (
+    <>
+      <p>
+        {number(rule.alerts.length - pending.length)} firing, {number(pending.length)} pending
+        {pending.length > LISTED && `, of which ${LISTED} are listed`}
+      </p>
+      {pending.length > 0 && (
+        <table class="wide-rows">
+          <thead>
+            <tr>
+              <th>Pending</th>
+              <th>Value</th>
+              <th>Since</th>
+              <th>Fires at</th>
+            </tr>
+          </thead>
+          <tbody>
+            {pending.slice(0, LISTED).map((a) => (
+              <tr key={formatLabels(a.labels)}>
+                <td class="mono">{formatLabels(a.labels)}</td>
+                <td>{Number.isFinite(Number(a.value)) ? number(Number(a.value)) : a.value}</td>
+                <td>{clock(a.activeAt, true)}</td>
+                <td>{clock(Date.parse(a.activeAt) + rule.duration * 1000, true)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+    </>
+  )
+}
+
+/* The server has the curve of a task's first expression only. */
+export function AlertingRules({ task }: { task: string }) {
+  const path = `${PROMETHEUS}/rules?${new URLSearchParams({ task })}`
+  const { value, error } = useAnswer<{ data: { groups: { rules: Rule[] }[] } }>(path, 'alerts', 5000)
+  const rules = value?.data.groups.flatMap((g) => g.rules).filter((r) => r.query)
+  return (
+    <>
+      <Refusal error={error} />
+      {rules?.map((rule, i) => (
+        <section
+          key={rule.name}
+          class="part"
+          style={{ display: 'grid', gap: '0.5rem', gridTemplateColumns: '100%' }}
+          aria-label={`Rule ${rule.name}`}
+        >
+          <h2>
+            {rule.name} {rule.duration > 0 && <span class="muted">for {span(rule.duration * 1000)}</span>}
+          </h2>
+          <pre>{rule.query}</pre>
+          {rule.lastError && <p class="bad">The latest evaluation has failed: {rule.lastError}</p>}
+          {i === 0 && <Curve key={task + rule.query} task={task} />}
+          <Pending rule={rule} />
+        </section>
+      ))}
+    </>
+  )
+}
