@@ -7,6 +7,6 @@ const { build } = createRequire(web)('esbuild')
 
 const contents = "export * from './src/rules/forms/forms'; export * from './src/rules/forms/fit_to_data'"
 const { outputFiles } = await build({ stdin: { contents, resolveDir: web.pathname }, bundle: true, write: false, format: 'esm' })
-const { FORMS, measurementsOf, propose, write } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
-const all = measurementsOf(JSON.parse(readFileSync(0, 'utf8')))
-console.log(JSON.stringify(Object.fromEntries(FORMS.map((form) => [form.id, write(form, propose(form, all))]))))
+const { FORMS, listMeasurements, proposeEntries, generateScript } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+const all = listMeasurements(JSON.parse(readFileSync(0, 'utf8')))
+console.log(JSON.stringify(Object.fromEntries(FORMS.map((form) => [form.id, generateScript(form, proposeEntries(form, all))]))))

@@ -1,56 +1,57 @@
-/* The frame: the bar, the screen of the address, and what stands above all screens. */
+/* The entry point of the console. It renders the navigation, the screen that the URL selects, and the dialogs above it. */
 import { render } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { Login } from './account/login_form'
-import { Alerts, listOf } from './alerts/list/alerts_screen'
+import { LoginForm } from './account/login_form'
+import { AlertsScreen, getAlertListPath } from './alerts/list/alerts_screen'
 import {
-  API,
-  away,
-  call,
-  connect,
-  forget,
-  lastSign,
-  load,
+  API_PATH,
+  clearResponseCache,
+  currentUser,
+  disconnected,
+  getLastContact,
+  loadCurrentUser,
+  loginError,
+  loginRequired,
   mayRespond,
-  me,
-  refused,
-  signIn,
-  useAnswer,
+  prefetch,
+  request,
+  startLiveUpdates,
   useMembers,
-  whoAmI
+  useResponse
 } from './api/client'
-import { type AlertList, type Handler, SILENCES, type SilenceList } from './api/types'
-import { loadMore, more } from './app/load_screens'
-import { Button, done, heard, Mark, say, wide } from './components/button'
-import { Ask } from './components/prompt'
-import { ignoreRepeatedTaps } from './lib/double_press'
-import { clock, number, serverTime, span, wallClock } from './lib/format'
-import { at, follow, go, place, withQuery } from './lib/router'
-import { listenToKeys, useKeys } from './lib/shortcuts'
-import { cell, keep, kept } from './lib/store'
+import { type AlertList, type Handler, SILENCES_PATH, type SilenceList } from './api/types'
+import { lazyScreens, loadLazyScreens } from './app/load_screens'
+import { announcement, Button, LevelIcon, showMessage, toast, wideScreenQuery } from './components/button'
+import { PromptDialog } from './components/prompt'
+import { ignoreDoubleTaps } from './lib/double_press'
+import { formatCurrentTime, formatDuration, formatNumber, formatTime, toServerTime } from './lib/format'
+import { getUrlOnMember, navigate, route, startRouter, withQuery } from './lib/router'
+import { listenForShortcuts, useShortcuts } from './lib/shortcuts'
+import { createStore, readStorage, writeStorage } from './lib/store'
 
-const open = cell<'' | 'find' | 'keys' | 'more'>('')
+const overlay = createStore<'' | 'find' | 'keys' | 'more'>('')
 
-function Counts({ of }: { of: string }) {
-  const alerts = useAnswer<AlertList>(of === 'Alerts' ? '/alerts/events?level=CRITICAL&limit=1' : '', 'alerts silences').value
-  const quiet = useAnswer<SilenceList>(of === 'Silences' ? SILENCES : '', 'silences').value?.total
-  const members = useMembers(of === 'Tasks' || of === 'Cluster' ? 10_000 : 0)
-  const handlers = useAnswer<{ handlers: Handler[] }>(of === 'Deliveries' ? '/alerts/handlers' : '', 'handlers deliveries').value?.handlers
-  const failing = handlers?.filter((h) => h.state === 'failing').length
-  const away = of === 'Cluster' && members?.filter((m) => !m.answers).length
-  const tasks = of === 'Tasks' && members?.find((m) => m.asked)?.figures?.tasks
+function NavBadge({ screen }: { screen: string }) {
+  const alerts = useResponse<AlertList>(screen === 'Alerts' ? '/alerts/events?level=CRITICAL&limit=1' : '', 'alerts silences').value
+  const silenceCount = useResponse<SilenceList>(screen === 'Silences' ? SILENCES_PATH : '', 'silences').value?.total
+  const members = useMembers(screen === 'Tasks' || screen === 'Cluster' ? 10_000 : 0)
+  const handlers = useResponse<{ handlers: Handler[] }>(screen === 'Deliveries' ? '/alerts/handlers' : '', 'handlers deliveries').value
+    ?.handlers
+  const failing = handlers?.filter((handler) => handler.state === 'failing').length
+  const membersDown = screen === 'Cluster' && members?.filter((member) => !member.answers).length
+  const tasks = screen === 'Tasks' && members?.find((member) => member.asked)?.figures?.tasks
   return (
     <span>
       {alerts && alerts.total > 0 && (
         <>
-          <Mark level="CRITICAL" size={12} />
-          {number(alerts.total)}
+          <LevelIcon level="CRITICAL" size={12} />
+          {formatNumber(alerts.total)}
         </>
       )}
-      {!!quiet && number(quiet)}
-      {tasks !== false && tasks !== undefined && number(tasks)}
+      {!!silenceCount && formatNumber(silenceCount)}
+      {tasks !== false && tasks !== undefined && formatNumber(tasks)}
       {failing ? <b class="bad">{failing} failing</b> : null}
-      {away ? <b class="bad">{away} down</b> : null}
+      {membersDown ? <b class="bad">{membersDown} down</b> : null}
     </span>
   )
 }
@@ -65,53 +66,53 @@ const SCREENS: [string, string][] = [
   ['Cluster', 'cluster']
 ]
 
-const isAt = (where: string): boolean => {
-  const first = place.value.path[0] ?? ''
-  return first === where || (first === 'alerts' && !where) || (first === 'new' && where === 'tasks')
+const isCurrentScreen = (segment: string): boolean => {
+  const first = route.value.path[0] ?? ''
+  return first === segment || (first === 'alerts' && !segment) || (first === 'new' && segment === 'tasks')
 }
 
 async function signOut(): Promise<void> {
-  await call('POST', '/logout')
-  forget()
-  location.reload() // nothing of what was seen stays
+  await request('POST', '/logout')
+  clearResponseCache()
+  location.reload() // Reloading removes the user's data from memory.
 }
 
-function Bar({ wide }: { wide: boolean }) {
-  place.use()
-  const gone = away.use()
-  const who = me.use()
-  const [time, setTime] = useState(wallClock())
+function NavBar({ isWide }: { isWide: boolean }) {
+  route.use()
+  const isDisconnected = disconnected.use()
+  const user = currentUser.use()
+  const [time, setTime] = useState(formatCurrentTime())
   useEffect(() => {
-    const timer = setInterval(() => setTime(wallClock()), 1000)
+    const timer = setInterval(() => setTime(formatCurrentTime()), 1000)
     return () => clearInterval(timer)
   }, [])
-  useKeys({ '/': () => open.set('find'), '?': () => open.set('keys') })
-  const name = who?.server?.name ?? location.host
+  useShortcuts({ '/': () => overlay.set('find'), '?': () => overlay.set('keys') })
+  const name = user?.server?.name ?? location.host
   return (
     <header class="top">
       <a class="home" href="/">
         Kapacitor
       </a>
-      {wide && (
+      {isWide && (
         <nav aria-label="Screens">
-          {SCREENS.map(([title, where]) => (
-            <a key={title} data-icon={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
+          {SCREENS.map(([title, segment]) => (
+            <a key={title} data-icon={title} href={`/${segment}`} aria-current={isCurrentScreen(segment) ? 'page' : undefined}>
               {title}
-              <Counts of={title} />
+              <NavBadge screen={title} />
             </a>
           ))}
         </nav>
       )}
       <span class="find">
-        <Button label="Find" hint="/" act={() => open.set('find')} />
+        <Button label="Find" shortcut="/" onClick={() => overlay.set('find')} />
       </span>
       <span class="conn">
-        {who?.['may-read'] && !mayRespond() && <b>read only</b>}
-        <span class={gone ? 'status is-CRITICAL' : 'status is-OK'}>
-          {gone ? 'Disconnected from' : who ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
+        {user?.['may-read'] && !mayRespond() && <b>read only</b>}
+        <span class={isDisconnected ? 'status is-CRITICAL' : 'status is-OK'}>
+          {isDisconnected ? 'Disconnected from' : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
         </span>
-        {wide && who?.['signed-in'] && <a href="/account">Account</a>}
-        {who?.['signed-in'] && who.login !== 'proxy' && (
+        {isWide && user?.['signed-in'] && <a href="/account">Account</a>}
+        {user?.['signed-in'] && user.login !== 'proxy' && (
           <button type="button" class="text" onClick={signOut}>
             Sign out
           </button>
@@ -122,54 +123,54 @@ function Bar({ wide }: { wide: boolean }) {
   )
 }
 
-/* On the phone, where the thumb is. */
-function Tabs() {
-  place.use()
-  const more = open.use() === 'more'
-  const isNear = ([, where]: [string, string]) => ['', 'silences', 'oncall'].includes(where)
-  const rest = SCREENS.filter((s) => !isNear(s))
+/* Renders the navigation at the bottom of a phone's screen. */
+function MobileTabs() {
+  route.use()
+  const isMenuOpen = overlay.use() === 'more'
+  const hasOwnTab = ([, segment]: [string, string]) => ['', 'silences', 'oncall'].includes(segment)
+  const menuScreens = SCREENS.filter((s) => !hasOwnTab(s))
   return (
     <nav class="tabs" aria-label="Screens, below">
-      {more && (
+      {isMenuOpen && (
         <div class="rest">
-          {rest.map(([title, where]) => (
+          {menuScreens.map(([title, segment]) => (
             <a
               key={title}
               data-icon={title}
-              href={`/${where}`}
-              aria-current={isAt(where) ? 'page' : undefined}
-              onClick={() => open.set('')}
+              href={`/${segment}`}
+              aria-current={isCurrentScreen(segment) ? 'page' : undefined}
+              onClick={() => overlay.set('')}
             >
               {title}
-              <Counts of={title} />
+              <NavBadge screen={title} />
             </a>
           ))}
-          {me.value?.['signed-in'] && (
-            <a href="/account" data-icon="On call" onClick={() => open.set('')}>
+          {currentUser.value?.['signed-in'] && (
+            <a href="/account" data-icon="On call" onClick={() => overlay.set('')}>
               Account
             </a>
           )}
-          {me.value?.['signed-in'] && me.value.login !== 'proxy' && (
+          {currentUser.value?.['signed-in'] && currentUser.value.login !== 'proxy' && (
             <button type="button" onClick={signOut}>
-              Sign out {me.value.name}
+              Sign out {currentUser.value.name}
             </button>
           )}
         </div>
       )}
-      {SCREENS.filter(isNear).map(([title, where]) => (
-        <a key={title} data-icon={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
+      {SCREENS.filter(hasOwnTab).map(([title, segment]) => (
+        <a key={title} data-icon={title} href={`/${segment}`} aria-current={isCurrentScreen(segment) ? 'page' : undefined}>
           {title}
         </a>
       ))}
-      <button type="button" data-icon="Find" onClick={() => open.set('find')}>
+      <button type="button" data-icon="Find" onClick={() => overlay.set('find')}>
         Find
       </button>
       <button
         type="button"
         data-icon="More"
-        aria-expanded={more}
-        aria-current={rest.some(([, where]) => isAt(where)) ? 'page' : undefined}
-        onClick={() => open.set(more ? '' : 'more')}
+        aria-expanded={isMenuOpen}
+        aria-current={menuScreens.some(([, segment]) => isCurrentScreen(segment)) ? 'page' : undefined}
+        onClick={() => overlay.set(isMenuOpen ? '' : 'more')}
       >
         More
       </button>
@@ -177,72 +178,72 @@ function Tabs() {
   )
 }
 
-/* The member has gone away: another one has the same page at the same address. */
-function Away() {
-  const gone = away.use()
+function ConnectionBanner() {
+  const isDisconnected = disconnected.use()
   const addresses = useMembers()
-    ?.filter((m) => !m.asked && m.answers && m['api-address'])
-    .map((m) => ({ name: m.name, address: m['api-address'] }))
-  if (addresses?.length) keep('members', JSON.stringify(addresses))
-  const others: { name: string; address: string }[] = JSON.parse(kept('members') || '[]')
-  const [, again] = useState(0)
+    ?.filter((member) => !member.asked && member.answers && member['api-address'])
+    .map((member) => ({ name: member.name, address: member['api-address'] }))
+  if (addresses?.length) writeStorage('members', JSON.stringify(addresses))
+  const others: { name: string; address: string }[] = JSON.parse(readStorage('members') || '[]')
+  const [, setTick] = useState(0)
   useEffect(() => {
-    if (!gone) return
-    const timer = setInterval(() => again((n) => n + 1), 1000)
+    if (!isDisconnected) return
+    const timer = setInterval(() => setTick((n) => n + 1), 1000)
     return () => clearInterval(timer)
-  }, [gone])
-  // The first member that answers this browser; "": none does.
-  const [first = others[0]?.address, setFirst] = useState<string>()
-  const look = () => {
-    const asked = others.map(async (m) => {
-      await fetch(`//${m.address}${API}/ping`, { mode: 'no-cors', signal: AbortSignal.timeout(3000) })
-      return m.address
+  }, [isDisconnected])
+  // This is the first member that responds to the browser, or '' if none does.
+  const [reachableAddress = others[0]?.address, setReachableAddress] = useState<string>()
+  const probeMembers = () => {
+    const probes = others.map(async (member) => {
+      await fetch(`//${member.address}${API_PATH}/ping`, { mode: 'no-cors', signal: AbortSignal.timeout(3000) })
+      return member.address
     })
-    Promise.any(asked).then(setFirst, () => setFirst(''))
+    Promise.any(probes).then(setReachableAddress, () => setReachableAddress(''))
   }
   useEffect(() => {
-    if (!gone) return
-    look()
-    const timer = setInterval(look, 5000)
+    if (!isDisconnected) return
+    probeMembers()
+    const timer = setInterval(probeMembers, 5000)
     return () => clearInterval(timer)
-  }, [gone])
-  if (!gone) return null
+  }, [isDisconnected])
+  if (!isDisconnected) return null
   return (
     <div class="say bad-w" role="alert">
-      <Mark level="CRITICAL" plain />
+      <LevelIcon level="CRITICAL" decorative />
       <span class="grow">
         <b>
-          {me.value?.server?.name ?? location.host} has not answered for {span(Date.now() - lastSign())}.
+          {currentUser.value?.server?.name ?? location.host} has not answered for {formatDuration(Date.now() - getLastContact())}.
         </b>{' '}
-        This page shows the state at {clock(serverTime(lastSign()), true)}.{others[0] && !first && ' No other member answers, either.'}
+        This page shows the state at {formatTime(toServerTime(getLastContact()), true)}.
+        {others[0] && !reachableAddress && ' No other member answers, either.'}
       </span>
-      {others.map((m) => (
+      {others.map((member) => (
         <Button
-          key={m.address}
-          main={m.address === first}
-          {...(m.address === first ? { hint: 'm' } : {})}
-          label={`Switch to ${m.name}`}
-          act={() => location.assign(at(m.address))}
+          key={member.address}
+          primary={member.address === reachableAddress}
+          {...(member.address === reachableAddress ? { shortcut: 'm' } : {})}
+          label={`Switch to ${member.name}`}
+          onClick={() => location.assign(getUrlOnMember(member.address))}
         />
       ))}
     </div>
   )
 }
 
-function Done() {
-  const d = done.use()
+function Toast() {
+  const message = toast.use()
   return (
     <div class="done" role="status">
-      {d && (
+      {message && (
         <p>
-          {d.text}{' '}
-          {d.undo && (
+          {message.text}{' '}
+          {message.undo && (
             <button
               type="button"
               class="text"
               onClick={() => {
-                done.set(undefined)
-                d.undo?.().catch((e) => say(e.message))
+                toast.set(undefined)
+                message.undo?.().catch((e) => showMessage(e.message))
               }}
             >
               Undo
@@ -254,86 +255,88 @@ function Done() {
   )
 }
 
-const Heard = () => (
+const ScreenReaderStatus = () => (
   <p class="sr" role="status">
-    {heard.use()}
+    {announcement.use()}
   </p>
 )
 
-function useWide(): boolean {
-  const [is, setIs] = useState(wide.matches)
+function useIsWideScreen(): boolean {
+  const [isWide, setIsWide] = useState(wideScreenQuery.matches)
   useEffect(() => {
-    const change = () => setIs(wide.matches)
-    wide.addEventListener('change', change)
-    return () => wide.removeEventListener('change', change)
+    const change = () => setIsWide(wideScreenQuery.matches)
+    wideScreenQuery.addEventListener('change', change)
+    return () => wideScreenQuery.removeEventListener('change', change)
   }, [])
-  return is
+  return isWide
 }
 
-function Screen({ wide }: { wide: boolean }) {
-  const { path } = place.use()
+function CurrentScreen({ isWide }: { isWide: boolean }) {
+  const { path } = route.use()
   const [first, second] = path
-  const screens = more.use()
-  if (isAt('')) return <Alerts wide={wide} />
+  const screens = lazyScreens.use()
+  if (isCurrentScreen('')) return <AlertsScreen isWide={isWide} />
   if (!screens) return <main />
-  const { Cluster, Deliveries, NewSilence, OnCall, Silences, Tasks, Timeline } = screens
-  if (first === 'silences') return second === 'new' && mayRespond() ? <NewSilence /> : <Silences />
-  if (first === 'deliveries') return <Deliveries />
-  if (first === 'timeline') return <Timeline />
-  if (first === 'account') return <screens.Account />
-  if (first === 'cluster') return <Cluster />
-  if (first === 'oncall') return <OnCall />
-  return <Tasks /> // and all other addresses
+  const { ClusterScreen, DeliveriesScreen, NewSilenceScreen, OnCallScreen, SilencesScreen, TaskRoutes, TimelineScreen } = screens
+  if (first === 'silences') return second === 'new' && mayRespond() ? <NewSilenceScreen /> : <SilencesScreen />
+  if (first === 'deliveries') return <DeliveriesScreen />
+  if (first === 'timeline') return <TimelineScreen />
+  if (first === 'account') return <screens.AccountScreen />
+  if (first === 'cluster') return <ClusterScreen />
+  if (first === 'oncall') return <OnCallScreen />
+  return <TaskRoutes /> // This also handles unknown URLs.
 }
 
 function App() {
-  const who = me.use()
-  const login = signIn.use() || (!!who?.['signed-in'] && !who['may-read'])
-  const above = open.use()
-  const been = useRef(false) // behind a login that ended, what was typed stays
-  const wide = useWide()
-  if (!login) been.current = true
-  const close = () => open.set('')
-  const gone = away.use()
-  const { Find, KeyList } = more.use() ?? {}
+  const user = currentUser.use()
+  const showsLogin = loginRequired.use() || (!!user?.['signed-in'] && !user['may-read'])
+  const openOverlay = overlay.use()
+  const hasShownScreen = useRef(false) // The screen stays mounted during a login, so that typed text is kept.
+  const isWide = useIsWideScreen()
+  if (!showsLogin) hasShownScreen.current = true
+  const close = () => overlay.set('')
+  const isDisconnected = disconnected.use()
+  const { SearchDialog, ShortcutsDialog } = lazyScreens.use() ?? {}
   return (
     <>
-      <Bar wide={wide} />
-      <Away />
-      <div class={gone ? 'screen old' : 'screen'}>
-        {login && <Login first={!been.current} />}
-        {been.current && (
-          <div class="screen" hidden={login}>
-            <Screen wide={wide} />
+      <NavBar isWide={isWide} />
+      <ConnectionBanner />
+      <div class={isDisconnected ? 'screen old' : 'screen'}>
+        {showsLogin && <LoginForm isFirstScreen={!hasShownScreen.current} />}
+        {hasShownScreen.current && (
+          <div class="screen" hidden={showsLogin}>
+            <CurrentScreen isWide={isWide} />
           </div>
         )}
       </div>
-      <Done />
-      <Heard />
-      {!wide && <Tabs />}
-      {above === 'find' && Find && <Find close={close} />}
-      {above === 'keys' && KeyList && <KeyList close={close} />}
-      <Ask />
+      <Toast />
+      <ScreenReaderStatus />
+      {!isWide && <MobileTabs />}
+      {openOverlay === 'find' && SearchDialog && <SearchDialog onClose={close} />}
+      {openOverlay === 'keys' && ShortcutsDialog && <ShortcutsDialog onClose={close} />}
+      <PromptDialog />
     </>
   )
 }
 
 function start(root: HTMLElement): void {
-  if (root.dataset.on) return // the server was not sure where the script is, and it is at both places
+  if (root.dataset.on) return // Behind a proxy, the page may load this script from two URLs.
   root.dataset.on = 'on'
-  follow()
-  refused.set(root.querySelector('[role=alert]')?.textContent ?? '')
-  if (place.value.query.has('p')) go(withQuery({ u: '', p: '' }), true) // a password is nothing to be sent on
-  listenToKeys()
-  ignoreRepeatedTaps()
-  setTimeout(wallClock) // prepares the formats while the first answers are on their way
-  // What the server wrote into the page stays until the first answer is there.
-  Promise.allSettled([whoAmI(), isAt('') ? load(listOf(place.value.query)) : loadMore()]).then(() => {
-    root.replaceChildren()
-    render(<App />, root)
-    connect()
-    if (!more.value) loadMore()
-  })
+  startRouter()
+  loginError.set(root.querySelector('[role=alert]')?.textContent ?? '')
+  if (route.value.query.has('p')) navigate(withQuery({ u: '', p: '' }), true) // Remove credentials, because users share URLs.
+  listenForShortcuts()
+  ignoreDoubleTaps()
+  setTimeout(formatCurrentTime) // This creates the date formatters while the first requests are under way.
+  // The server-rendered list stays until the first responses have arrived.
+  Promise.allSettled([loadCurrentUser(), isCurrentScreen('') ? prefetch(getAlertListPath(route.value.query)) : loadLazyScreens()]).then(
+    () => {
+      root.replaceChildren()
+      render(<App />, root)
+      startLiveUpdates()
+      if (!lazyScreens.value) loadLazyScreens()
+    }
+  )
 }
 
 start(document.getElementById('app') as HTMLElement)

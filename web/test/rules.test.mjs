@@ -13,7 +13,7 @@ const modules = [
   'oncall/time_zone',
   'oncall/schedule_draft'
 ]
-const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { merge } from './src/rules/versions/diff'`
+const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { mergeRules } from './src/rules/versions/diff'`
 const { outputFiles } = await build({
   stdin: { contents, resolveDir: here },
   bundle: true,
@@ -26,34 +26,34 @@ globalThis.location = { pathname: '/', search: '' } // of the address, which the
 globalThis.matchMedia = () => ({})
 globalThis.localStorage = { getItem: () => null }
 const {
-  around,
-  asVar,
-  change,
-  changesOf,
-  fit,
+  listAlternatives,
+  extractAsVar,
+  setRuleValue,
+  parseChangedOptions,
+  fitToMeasurement,
   listPeople,
-  writeSchedule,
-  mixedTags,
-  mondayOf,
-  piecesOf,
-  propose,
-  readFilters,
-  timeOf,
-  valueInLine,
-  writeFilters,
-  zoneOf,
-  durationText,
+  serializeSchedule,
+  findMixedTags,
+  getStartOfWeek,
+  clipShiftsToWeek,
+  proposeEntries,
+  parseFilters,
+  formatWallTime,
+  findValueOfLimit,
+  formatFilters,
+  createTimeZone,
+  formatTickDuration,
   FORMS,
-  merge,
-  read,
-  readValue,
-  stepped,
-  toNs,
-  usualEntries,
-  valuesIn,
-  valuesOf,
-  write,
-  wrongWith
+  mergeRules,
+  recognizeForm,
+  normalizeValue,
+  stepValue,
+  parseTickDuration,
+  getInitialEntries,
+  readVarValues,
+  applyVars,
+  generateScript,
+  validateEntry
 } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
 
 const value = (text, type = 'float', more = {}) => ({
@@ -68,11 +68,11 @@ const value = (text, type = 'float', more = {}) => ({
 })
 
 test('steps', () => {
-  assert.equal(stepped(value('80.0'), 1), '82.0')
-  assert.equal(stepped(value('82.0'), -1, '80.0'), '80.0')
-  assert.equal(stepped(value('0.5'), 1), '0.51')
-  assert.equal(stepped(value('5', 'int'), 1), '6')
-  assert.equal(stepped(value('0.0'), 1), '1.0')
+  assert.equal(stepValue(value('80.0'), 1), '82.0')
+  assert.equal(stepValue(value('82.0'), -1, '80.0'), '80.0')
+  assert.equal(stepValue(value('0.5'), 1), '0.51')
+  assert.equal(stepValue(value('5', 'int'), 1), '6')
+  assert.equal(stepValue(value('0.0'), 1), '1.0')
   for (const [from, up, down] of [
     ['5m', '10m', '2m'],
     ['45s', '1m', '30s'],
@@ -80,37 +80,37 @@ test('steps', () => {
     ['1h', '2h', '30m'],
     ['45m', '1h', '30m']
   ]) {
-    assert.equal(stepped(value(from, 'duration'), 1), up)
-    assert.equal(stepped(value(from, 'duration'), -1), down)
+    assert.equal(stepValue(value(from, 'duration'), 1), up)
+    assert.equal(stepValue(value(from, 'duration'), -1), down)
   }
-  assert.deepEqual(around(value('82.0'), '80.0').map(Number), [72, 74, 76, 78, 80, 82, 84, 86, 88, 90])
-  assert.deepEqual(around(value('2', 'int'), '2').map(Number), [1, 2, 3, 4, 5, 6, 7])
+  assert.deepEqual(listAlternatives(value('82.0'), '80.0').map(Number), [72, 74, 76, 78, 80, 82, 84, 86, 88, 90])
+  assert.deepEqual(listAlternatives(value('2', 'int'), '2').map(Number), [1, 2, 3, 4, 5, 6, 7])
 })
 
 test('what is typed', () => {
-  assert.equal(readValue('float', ' 82 '), '82.0')
-  assert.equal(readValue('float', '1e3'), undefined)
-  assert.equal(readValue('int', '8.5'), undefined)
-  assert.equal(readValue('duration', '5 m'), '5m')
-  assert.equal(durationText(90e9), '90s')
-  assert.equal(toNs('2h'), 7200e9)
+  assert.equal(normalizeValue('float', ' 82 '), '82.0')
+  assert.equal(normalizeValue('float', '1e3'), undefined)
+  assert.equal(normalizeValue('int', '8.5'), undefined)
+  assert.equal(normalizeValue('duration', '5 m'), '5m')
+  assert.equal(formatTickDuration(90e9), '90s')
+  assert.equal(parseTickDuration('2h'), 7200e9)
 })
 
 test('a value is written at its place, and nothing else changes', () => {
   const script = 'var warn = 80.0 var crit = 95.0\nstream|from()'
   const values = [value('80.0'), value('95.0', 'float', { name: 'crit', column: 28 })]
-  const first = change({ script, vars: {} }, values, values[0], '100.0')
-  const second = change(first.rule, first.values, first.values[1], '7.0')
+  const first = setRuleValue({ script, vars: {} }, values, values[0], '100.0')
+  const second = setRuleValue(first.rule, first.values, first.values[1], '7.0')
   assert.equal(second.rule.script, 'var warn = 100.0 var crit = 7.0\nstream|from()')
   const vars = { warn: { type: 'float', value: 70 } }
-  assert.equal(valuesOf(values, vars)[0].text, '70')
-  const given = change({ script, vars }, values, values[0], '72.0').rule
+  assert.equal(applyVars(values, vars)[0].text, '70')
+  const given = setRuleValue({ script, vars }, values, values[0], '72.0').rule
   assert.deepEqual([given.script, given.vars.warn.value], [script, 72])
-  const ofTemplate = change({ script, vars: {} }, values, values[1], '96.0', true).rule
+  const ofTemplate = setRuleValue({ script, vars: {} }, values, values[1], '96.0', true).rule
   assert.deepEqual([ofTemplate.script, ofTemplate.vars], [script, { crit: { type: 'float', value: 96 } }])
   const limit = value('80.0', 'float', { name: undefined, level: 'warn' })
   assert.equal(
-    asVar({ script, vars: {} }, limit).script,
+    extractAsVar({ script, vars: {} }, limit).script,
     `var limit_of_the_condition = 80.0 ${script.replace('80.0', 'limit_of_the_condition')}`
   )
 })
@@ -118,64 +118,64 @@ test('a value is written at its place, and nothing else changes', () => {
 test('two changes in different lines are combined', () => {
   const rule = (script, vars = {}) => ({ script, vars })
   const base = 'a\nb\nc\nd\ne\n'
-  assert.equal(merge(rule(base.replace('a', '1')), rule(base), rule(base.replace('e', '5'))).script, '1\nb\nc\nd\n5\n')
-  assert.equal(merge(rule(base.replace('a', '1')), rule(base), rule(base.replace('a', '5'))), undefined)
+  assert.equal(mergeRules(rule(base.replace('a', '1')), rule(base), rule(base.replace('e', '5'))).script, '1\nb\nc\nd\n5\n')
+  assert.equal(mergeRules(rule(base.replace('a', '1')), rule(base), rule(base.replace('a', '5'))), undefined)
   const v = (value) => ({ x: { type: 'int', value } })
-  assert.equal(merge(rule(base, v(1)), rule(base, v(1)), rule(base, v(2))).vars.x.value, 2)
-  assert.equal(merge(rule(base, v(3)), rule(base, v(1)), rule(base, v(2))), undefined)
+  assert.equal(mergeRules(rule(base, v(1)), rule(base, v(1)), rule(base, v(2))).vars.x.value, 2)
+  assert.equal(mergeRules(rule(base, v(3)), rule(base, v(1)), rule(base, v(2))), undefined)
 })
 
 test('form, script, form gives the same', () => {
   assert.equal(FORMS.length, 10)
   for (const form of FORMS) {
-    const entries = { ...usualEntries(form), more: 'https://wiki/cpu?a=1&b=$&', tags: 'host, dc', measurement: 'a.b (c)', digits: '' }
-    if (form.entries.some((e) => e.name === 'side')) entries.side = 'below'
+    const entries = { ...getInitialEntries(form), more: 'https://wiki/cpu?a=1&b=$&', tags: 'host, dc', measurement: 'a.b (c)', digits: '' }
+    if (form.fields.some((e) => e.name === 'side')) entries.side = 'below'
     Object.assign(entries, { to: 'onCall', filter: `("dc" == 'a) b' OR "dc" == '\\C:') AND "role" != '"x"'` })
-    const values = valuesIn(form.script).map((v) => v.replace(/^\d/, '7'))
-    const script = write(form, entries, values)
+    const values = readVarValues(form.script).map((v) => v.replace(/^\d/, '7'))
+    const script = generateScript(form, entries, values)
     assert.ok(!/[«»]/.test(script), script)
-    const found = read(script)
+    const found = recognizeForm(script)
     assert.equal(found?.form.id, form.id)
-    assert.equal(write(form, found.entries, valuesIn(script)), script)
-    assert.deepEqual(valuesIn(script), values)
-    assert.equal(read(script.replace('}}:{{', '}}: {{')), undefined, 'one more space in a text')
-    assert.equal(read(`${script}    |log()\n`), undefined, 'another node')
-    assert.equal(read(write(form, usualEntries(form)))?.form.id, form.id)
+    assert.equal(generateScript(form, found.entries, readVarValues(script)), script)
+    assert.deepEqual(readVarValues(script), values)
+    assert.equal(recognizeForm(script.replace('}}:{{', '}}: {{')), undefined, 'one more space in a text')
+    assert.equal(recognizeForm(`${script}    |log()\n`), undefined, 'another node')
+    assert.equal(recognizeForm(generateScript(form, getInitialEntries(form)))?.form.id, form.id)
   }
-  assert.ok(wrongWith(FORMS[0].entries[1], "it's"))
-  assert.ok(wrongWith(FORMS[0].entries[0], 'telegraf'))
-  assert.equal(wrongWith(FORMS[0].entries[1], 'cpu'), undefined)
+  assert.ok(validateEntry(FORMS[0].fields[1], "it's"))
+  assert.ok(validateEntry(FORMS[0].fields[0], 'telegraf'))
+  assert.equal(validateEntry(FORMS[0].fields[1], 'cpu'), undefined)
 })
 
 test('a script that a form wrote without filters is still shown as that form', () => {
-  const script = write(FORMS[0], usualEntries(FORMS[0])).replace(/ +\.where.*\n/, '')
-  assert.equal(read(script)?.entries.filter, '')
-  assert.equal(read(script.replace('.topic(', '.log(')), undefined)
+  const script = generateScript(FORMS[0], getInitialEntries(FORMS[0])).replace(/ +\.where.*\n/, '')
+  assert.equal(recognizeForm(script)?.entries.filter, '')
+  assert.equal(recognizeForm(script.replace('.topic(', '.log(')), undefined)
 })
 
 test('messages begin with the state, and earlier scripts without it are still shown as forms', () => {
   const state = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
   for (const form of FORMS) {
-    const script = write(form, usualEntries(form))
+    const script = generateScript(form, getInitialEntries(form))
     assert.ok(script.includes(`.message('${state}`), form.id)
     let earlier = script.replace(state, '')
     if (form.id === 'for_a_time') earlier = earlier.replace('index .Fields "usage_user"', '.Level')
-    assert.equal(read(earlier)?.form.id, form.id)
+    assert.equal(recognizeForm(earlier)?.form.id, form.id)
   }
 })
 
 test('a schedule keeps the keys that were not typed', () => {
   const rotations = [{ people: ['ann'], change: ['09:00', '21:00'], every: 2 }]
   const stored = { schedule: 'db', 'user-agent': 'x', rotations, steps: [{ notify: 'next' }, { notify: { schedule: 'web' }, after: '5m' }] }
-  assert.deepEqual(writeSchedule(stored), stored)
+  assert.deepEqual(serializeSchedule(stored), stored)
   const typed = { id: ' db ', repeat: ' ', rotations: [{ people: 'ann,ben, ', every: '2', hours: '' }], steps: [{ notify: ['eva, ann'] }] }
-  assert.deepEqual(writeSchedule(typed), {
+  assert.deepEqual(serializeSchedule(typed), {
     id: 'db',
     rotations: [{ people: ['ann', 'ben'], every: 2 }],
     steps: [{ notify: ['eva', 'ann'] }]
   })
   assert.deepEqual(listPeople(typed), ['ann', 'ben', 'eva'])
-  assert.deepEqual(writeSchedule({ calendar: 'a.ics', rotations: [] }), { calendar: 'a.ics' })
+  assert.deepEqual(serializeSchedule({ calendar: 'a.ics', rotations: [] }), { calendar: 'a.ics' })
 })
 
 test('filters stay the same through their condition', () => {
@@ -193,8 +193,8 @@ test('filters stay the same through their condition', () => {
       value: text(['a', '"', ' == ', ' AND ', ')', '\\C', ''])
     })
     const filters = Array.from({ length: pick([0, 1, 2, 4]) }, filter)
-    const script = write(FORMS[0], { ...usualEntries(FORMS[0]), filter: writeFilters(filters) })
-    assert.deepEqual(sorted(readFilters(read(script)?.entries.filter)), sorted(filters), script)
+    const script = generateScript(FORMS[0], { ...getInitialEntries(FORMS[0]), filter: formatFilters(filters) })
+    assert.deepEqual(sorted(parseFilters(recognizeForm(script)?.entries.filter)), sorted(filters), script)
   }
 })
 
@@ -210,40 +210,40 @@ test('a form is fitted to the data', () => {
   const cores = of('cpu', 4, 'usage_idle', { cpu: ['cpu0', 'cpu1'], host: ['a', 'b'] })
   const disk = of('disk', 4, 'free', { device: ['x', 'y'], host: ['a', 'b'], path: ['/', '/var'] })
   const [limit] = FORMS
-  const entries = propose(limit, [disk, cores])
+  const entries = proposeEntries(limit, [disk, cores])
   assert.deepEqual([entries.field, entries.filter, entries.tags], ['usage_idle', '', 'host, cpu'])
-  assert.match(write(limit, entries), /^dbrp "a.b"."autogen"/)
-  assert.equal(fit(limit, entries, disk).tags, 'host, path')
-  assert.deepEqual(mixedTags(limit, { tags: 'host' }, disk), ['path', 'device'])
-  assert.deepEqual(mixedTags(limit, { tags: 'host', filter: `"path" == '/'` }, disk), [])
-  assert.deepEqual(propose(limit, []), usualEntries(limit))
+  assert.match(generateScript(limit, entries), /^dbrp "a.b"."autogen"/)
+  assert.equal(fitToMeasurement(limit, entries, disk).tags, 'host, path')
+  assert.deepEqual(findMixedTags(limit, { tags: 'host' }, disk), ['path', 'device'])
+  assert.deepEqual(findMixedTags(limit, { tags: 'host', filter: `"path" == '/'` }, disk), [])
+  assert.deepEqual(proposeEntries(limit, []), getInitialEntries(limit))
 })
 
 test('the limit of a curve is the value in its line', () => {
   const [warn, crit] = [value('80.0'), value('95.0', 'float', { name: 'crit' })]
   const script = '.warn(lambda: "warn" > crit)\n.crit(lambda: "x" > crit OR "x" < warn)'
-  assert.equal(valueInLine(script, [warn, crit], { line: 1, value: 0 }), crit)
-  assert.equal(valueInLine(script, [warn, crit], { line: 2, value: 80 }), warn)
+  assert.equal(findValueOfLimit(script, [warn, crit], { line: 1, value: 0 }), crit)
+  assert.equal(findValueOfLimit(script, [warn, crit], { line: 2, value: 80 }), warn)
 })
 
 test('typed options get the type of their descriptor', () => {
   const all = ['string', 'number', 'bool', 'duration', 'list', 'map'].map((type) => ({ name: type, type }))
   const typed = { string: ' ', number: '5', bool: false, duration: '1m30s', list: 'a, b\n\nc', map: 'X-Key: a: b' }
   const wanted = { string: undefined, number: 5, bool: false, duration: 90e9, list: ['a, b', 'c'], map: { 'X-Key': 'a: b' } }
-  assert.deepEqual(changesOf(all, typed), wanted)
-  assert.deepEqual(changesOf(all, { duration: '30s' }, true), { duration: '30s' })
-  for (const wrong of [{ number: '5,5' }, { duration: '30' }, { map: 'a' }]) assert.throws(() => changesOf(all, wrong))
+  assert.deepEqual(parseChangedOptions(all, typed), wanted)
+  assert.deepEqual(parseChangedOptions(all, { duration: '30s' }, true), { duration: '30s' })
+  for (const wrong of [{ number: '5,5' }, { duration: '30' }, { map: 'a' }]) assert.throws(() => parseChangedOptions(all, wrong))
 })
 
 test('weeks follow the clocks of the zone across a change to summer time', () => {
-  const berlin = zoneOf('Europe/Berlin')
-  const monday = mondayOf(berlin.wall(Date.parse('2027-03-28T21:59:00Z')))
-  assert.equal(timeOf(monday), 'Mon 22 Mar 00:00')
-  assert.equal(berlin.instant(Date.parse('2027-03-28T01:30Z')), Date.parse('2027-03-28T00:30Z'))
-  assert.equal(berlin.instant(Date.parse('2027-03-28T09:00Z')), Date.parse('2027-03-28T07:00Z'))
+  const berlin = createTimeZone('Europe/Berlin')
+  const monday = getStartOfWeek(berlin.toWallTime(Date.parse('2027-03-28T21:59:00Z')))
+  assert.equal(formatWallTime(monday), 'Mon 22 Mar 00:00')
+  assert.equal(berlin.toInstant(Date.parse('2027-03-28T01:30Z')), Date.parse('2027-03-28T00:30Z'))
+  assert.equal(berlin.toInstant(Date.parse('2027-03-28T09:00Z')), Date.parse('2027-03-28T07:00Z'))
   const shifts = [{ people: ['ann'], from: '2027-03-22T08:00:00Z', to: '2027-03-29T07:00:00Z' }]
-  const times = (week) => piecesOf(shifts, berlin, week).map((p) => `${timeOf(p.from)} to ${timeOf(p.to)}`)
+  const times = (week) => clipShiftsToWeek(shifts, berlin, week).map((p) => `${formatWallTime(p.from)} to ${formatWallTime(p.to)}`)
   assert.deepEqual(times(monday), ['Mon 22 Mar 09:00 to Mon 29 Mar 00:00'])
   assert.deepEqual(times(monday + 7 * 86_400_000), ['Mon 29 Mar 00:00 to Mon 29 Mar 09:00'])
-  assert.equal(zoneOf('Nowhere/Else').name, 'UTC')
+  assert.equal(createTimeZone('Nowhere/Else').name, 'UTC')
 })

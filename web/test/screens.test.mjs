@@ -17,8 +17,18 @@ const stdin = {
   resolveDir: new URL('..', import.meta.url).pathname
 }
 const { outputFiles } = await build({ stdin, bundle: true, write: false, format: 'esm' })
-const { convertFilter, labelTimes, listDistinctions, listEvents, locateError, nameId, nameRow, rememberMembers, shortenIds, summarize } =
-  await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+const {
+  filterToLambda,
+  labelTimes,
+  listDistinguishingValues,
+  listClusterEvents,
+  locateError,
+  formatAlertId,
+  getRowTitle,
+  rememberMembers,
+  shortenIds,
+  getAlertSummary
+} = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
 
 let seed = 11
 function random(n) {
@@ -29,9 +39,9 @@ function random(n) {
 test('rows show the values in which they differ', () => {
   const row = (name, tags) => ({ id: `${name}{a="b"}`, count: 1, tags: { env: 'prod', instance: 'db-1', ...tags } })
   const rows = [row('Full', { path: '/' }), row('Full', { path: '/var' }), row('Down'), { id: 'db-1', task: 'cpu', count: 1 }]
-  assert.deepEqual(listDistinctions(rows), [['/', 'db-1'], ['/var', 'db-1'], ['db-1'], ['cpu']])
-  assert.equal(nameId('Slow{env="a,\\"b",instance="api-1",severity="page"}'), 'Slow (api-1, a,"b)')
-  assert.equal(nameId('cpu:{host}'), 'cpu:{host}')
+  assert.deepEqual(listDistinguishingValues(rows), [['/', 'db-1'], ['/var', 'db-1'], ['db-1'], ['cpu']])
+  assert.equal(formatAlertId('Slow{env="a,\\"b",instance="api-1",severity="page"}'), 'Slow (api-1, a,"b)')
+  assert.equal(formatAlertId('cpu:{host}'), 'cpu:{host}')
 })
 
 test('the labels of a time axis never overlap', () => {
@@ -45,8 +55,8 @@ test('the labels of a time axis never overlap', () => {
 
 test('a filter becomes an expression, and anything else stays', () => {
   for (const text of ['team=db level=critical', ' team = "db", level=CRIT ', "team='db' and level=Critical", 'team=db,level=critical'])
-    assert.equal(convertFilter(text), `"team" == 'db' AND level() == CRITICAL`)
-  assert.equal(convertFilter('host!=db-* task=~a|b tag.level=1'), `"host" !~ /^db-.*$/ AND taskName() =~ /^(?:a|b)$/ AND "level" == '1'`)
+    assert.equal(filterToLambda(text), `"team" == 'db' AND level() == CRITICAL`)
+  assert.equal(filterToLambda('host!=db-* task=~a|b tag.level=1'), `"host" !~ /^db-.*$/ AND taskName() =~ /^(?:a|b)$/ AND "level" == '1'`)
   for (const text of [
     `"team" == 'db'`,
     'level() >= WARNING',
@@ -58,14 +68,14 @@ test('a filter becomes an expression, and anything else stays', () => {
     'a=~',
     ''
   ])
-    assert.equal(convertFilter(text), text)
+    assert.equal(filterToLambda(text), text)
 })
 
 test('a quoted value of a filter matches only itself', () => {
   const signs = 'aä1[]\\.+^$(){}|/ ,="\''
   for (let i = 0; i < 2000; i++) {
     const value = Array.from({ length: 1 + random(8) }, () => signs[random(signs.length)]).join('')
-    const [, text, pattern] = /^"a" (?:== '([^'\\]*)'|=~ \/((?:\\.|[^/\\])*)\/)$/.exec(convertFilter(`a=${JSON.stringify(value)}`))
+    const [, text, pattern] = /^"a" (?:== '([^'\\]*)'|=~ \/((?:\\.|[^/\\])*)\/)$/.exec(filterToLambda(`a=${JSON.stringify(value)}`))
     const matches = (other) => (pattern ? new RegExp(pattern).test(other) : other === text)
     assert.ok(matches(value) && !matches(`${value}x`), value)
   }
@@ -83,13 +93,13 @@ test('what several members have logged is one event', () => {
   const entry = (name, text) => ({ time: '2027-01-01T10:00:00Z', name, text, level: 'warn', fields: { member: 'id-3' } })
   const entries = ['member has failed', 'member is alive', 'member has failed'].flatMap((text) => [entry('a', text), entry('b', text)])
   assert.deepEqual(
-    listEvents(entries, [{ id: 'id-3', name: 'c' }]).map((e) => e.text),
+    listClusterEvents(entries, [{ id: 'id-3', name: 'c' }]).map((e) => e.text),
     ['c went down', 'c came online', 'c went down']
   )
 })
 
 test('sentences of the server lose their long IDs', () => {
-  assert.equal(nameId("host=a:from1 for task 'silent'"), 'silent (host=a)')
+  assert.equal(formatAlertId("host=a:from1 for task 'silent'"), 'silent (host=a)')
   assert.equal(shortenIds('acknowledgement 0a9db5c0-4da1-4246-9c98-8b7629e9879c of ann'), 'the acknowledgement of ann')
   assert.equal(shortenIds('refused Lag{env="a}",instance="pg",severity="page"} and 2 more'), 'refused Lag (pg, a}) and 2 more')
 })
@@ -97,7 +107,7 @@ test('sentences of the server lose their long IDs', () => {
 test('an alert about a member has its name', () => {
   rememberMembers([{ name: 'serverC', 'rpc-address': '10.0.0.3:9091' }])
   const summary = 'member 32987cf0-c7bc-4519-acd6-1d615cb1bd34 (10.0.0.3:9091) is failed for 50s: it does not answer'
-  assert.equal(nameRow({ title: '10.0.0.3 is down' }), 'serverC is down')
-  assert.equal(nameRow({ title: '10.0.0.30 is down' }), '10.0.0.30 is down')
-  assert.equal(summarize({ summary }), 'Down for 50s: it does not answer')
+  assert.equal(getRowTitle({ title: '10.0.0.3 is down' }), 'serverC is down')
+  assert.equal(getRowTitle({ title: '10.0.0.30 is down' }), '10.0.0.30 is down')
+  assert.equal(getAlertSummary({ summary }), 'Down for 50s: it does not answer')
 })

@@ -5,49 +5,49 @@ import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
 const contents =
-  "export * from './src/silences/terms'; export * from './src/silences/conditions'; export * from './src/lib/format'; export { verdict } from './src/alerts/list/headline'; export * from './src/tasks/node_arguments'; export { difference } from './src/cluster/compare_members'"
+  "export * from './src/silences/terms'; export * from './src/silences/conditions'; export * from './src/lib/format'; export { formatAlertsHeadline } from './src/alerts/list/headline'; export * from './src/tasks/node_arguments'; export { compareMembers } from './src/cluster/compare_members'"
 const { outputFiles } = await build({ stdin: { contents, resolveDir: here }, bundle: true, write: false, format: 'esm' })
 const {
-  addTo,
-  asWord,
-  clock,
-  conditions,
-  describe,
-  difference,
-  duration,
-  literal,
-  madeWith,
+  appendTermsToQuery,
+  formatFilterTerm,
+  formatTime,
+  termsToConditions,
+  describeSilence,
+  compareMembers,
+  parseDuration,
+  escapeGlob,
+  describeNodeArguments,
   now,
-  parse,
-  show,
-  span,
-  termsIn,
-  termsOf,
-  took,
-  verdict
+  parseTerm,
+  formatTerm,
+  formatDuration,
+  readTermsFromQuery,
+  buildTermsForRows,
+  formatLatency,
+  formatAlertsHeadline
 } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
 
-const silence = (...texts) => conditions(texts.map(parse))
+const silence = (...texts) => termsToConditions(texts.map(parseTerm))
 
 test('the address of the form keeps terms as they are', () => {
   const rows = [{ tags: { host: '~a "b"', topic: 'orders', level: 'x' }, id: 'a', level: 'WARNING' }]
-  const terms = [...termsOf(rows), ...['host!=b', 'event=~a|b', 'event!~c', 'a='].map(parse)]
+  const terms = [...buildTermsForRows(rows), ...['host!=b', 'event=~a|b', 'event!~c', 'a='].map(parseTerm)]
   const query = new URLSearchParams({ level: 'warning' })
-  addTo(query, terms)
-  assert.deepEqual(termsIn(new URLSearchParams(query.toString())), terms)
-  assert.deepEqual(conditions(terms).tags, { host: '\\~a "b"', topic: 'orders', level: 'x' })
+  appendTermsToQuery(query, terms)
+  assert.deepEqual(readTermsFromQuery(new URLSearchParams(query.toString())), terms)
+  assert.deepEqual(termsToConditions(terms).tags, { host: '\\~a "b"', topic: 'orders', level: 'x' })
 })
 
 test('a term is read as it is shown', () => {
   for (const text of ['host=db-*', 'host!=db-1', 'host=~db-[12]', 'host!~a|b', 'event=db-07:/var', 'a="two words"'])
-    assert.equal(show(parse(text)), text.replaceAll('"', ''))
-  assert.equal(parse('db-07'), undefined)
-  assert.equal(parse('=x'), undefined)
+    assert.equal(formatTerm(parseTerm(text)), text.replaceAll('"', ''))
+  assert.equal(parseTerm('db-07'), undefined)
+  assert.equal(parseTerm('=x'), undefined)
 })
 
 test('a word of a filter has quotes where it needs them', () => {
-  assert.equal(asWord('host', 'db-07:/var'), 'host=db-07:/var')
-  assert.equal(asWord('host', 'a "b"\\'), 'host="a \\"b\\"\\\\"')
+  assert.equal(formatFilterTerm('host', 'db-07:/var'), 'host=db-07:/var')
+  assert.equal(formatFilterTerm('host', 'a "b"\\'), 'host="a \\"b\\"\\\\"')
 })
 
 test('patterns go where they are understood, all else becomes a condition on labels', () => {
@@ -75,7 +75,7 @@ test('a text from data means itself, whatever is in it', () => {
   }
   for (let i = 0; i < 2000; i++) {
     const text = Array.from({ length: 1 + random(8) }, () => signs[random(signs.length)]).join('')
-    const [m] = conditions([{ name: 'host', op: '!=', value: literal(text) }]).matchers
+    const [m] = termsToConditions([{ name: 'host', op: '!=', value: escapeGlob(text) }]).matchers
     const fits = (other) => (m.isRegex ? new RegExp(`^(?:${m.value})$`).test(other) : m.value === other)
     assert.ok(fits(text), text)
     assert.ok(!fits(`${text}x`) && !fits(`x${text}`), text)
@@ -83,14 +83,14 @@ test('a text from data means itself, whatever is in it', () => {
 })
 
 test('silences are described by what they hit', () => {
-  assert.equal(describe({ topic: 'disk', tags: { host: 'db-*' } }), 'topic=disk, host=db-*')
-  assert.equal(describe({ matchers: [{ name: 'host', value: 'a|b', isRegex: true, isEqual: false }] }), 'host!~a|b')
-  assert.equal(describe({ alerts: ['a', 'b', 'c', 'd'].map((event) => ({ topic: 't', event })) }), 'a, b, c, 1 more')
+  assert.equal(describeSilence({ topic: 'disk', tags: { host: 'db-*' } }), 'topic=disk, host=db-*')
+  assert.equal(describeSilence({ matchers: [{ name: 'host', value: 'a|b', isRegex: true, isEqual: false }] }), 'host!~a|b')
+  assert.equal(describeSilence({ alerts: ['a', 'b', 'c', 'd'].map((event) => ({ topic: 't', event })) }), 'a, b, c, 1 more')
 })
 
 test('times', () => {
   const minute = 60_000
-  assert.deepEqual([0, 59_000, 31 * minute, 89 * minute, 125 * minute, 24 * 60 * minute].map(span), [
+  assert.deepEqual([0, 59_000, 31 * minute, 89 * minute, 125 * minute, 24 * 60 * minute].map(formatDuration), [
     '0 s',
     '59 s',
     '31 min',
@@ -98,17 +98,17 @@ test('times', () => {
     '2 h',
     '1 d'
   ])
-  assert.equal(duration('1h26m40.5s'), 5_200_500)
-  assert.equal(took('187ms'), '0.2 s')
-  assert.equal(took('3.2ms'), '4 ms')
-  assert.match(clock(now()), /^\d\d:\d\d$/)
-  assert.match(clock(now() - 30 * 24 * 60 * minute), /^\d+ \w+$/)
+  assert.equal(parseDuration('1h26m40.5s'), 5_200_500)
+  assert.equal(formatLatency('187ms'), '0.2 s')
+  assert.equal(formatLatency('3.2ms'), '4 ms')
+  assert.match(formatTime(now()), /^\d\d:\d\d$/)
+  assert.match(formatTime(now() - 30 * 24 * 60 * minute), /^\d+ \w+$/)
 })
 
 test('the head is the answer', () => {
   const none = { CRITICAL: 0, WARNING: 0, INFO: 0 }
   const head = (free, taken, isFiltered) =>
-    verdict({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, isFiltered)
+    formatAlertsHeadline({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, isFiltered)
   assert.equal(head({ CRITICAL: 2, WARNING: 1 }, { CRITICAL: 1 }), '3 critical alerts, 2 not acknowledged')
   assert.equal(head({ CRITICAL: 1 }), '1 critical alert, not acknowledged')
   assert.equal(head({}, { CRITICAL: 2 }), '2 critical alerts, acknowledged')
@@ -133,18 +133,18 @@ var other = data
     const before = script.slice(0, script.indexOf(text)).split('\n')
     return [before.length, before.at(-1).length + 1]
   }
-  assert.equal(madeWith(script, ...at('from()')), `measurement disk, where "path" != a)b AND "x" > 1, groupBy host, dc`)
-  assert.equal(madeWith(script, ...at('window()')), 'period 2m, every 10s')
-  assert.equal(madeWith(script, ...at('mean(')), 'used, as used')
-  assert.equal(madeWith(script, ...at('alert()'), 'topic'), 'topic disk')
-  assert.equal(madeWith('', 1, 1), '')
-  assert.equal(madeWith(script), '')
+  assert.equal(describeNodeArguments(script, ...at('from()')), `measurement disk, where "path" != a)b AND "x" > 1, groupBy host, dc`)
+  assert.equal(describeNodeArguments(script, ...at('window()')), 'period 2m, every 10s')
+  assert.equal(describeNodeArguments(script, ...at('mean(')), 'used, as used')
+  assert.equal(describeNodeArguments(script, ...at('alert()'), 'topic'), 'topic disk')
+  assert.equal(describeNodeArguments('', 1, 1), '')
+  assert.equal(describeNodeArguments(script), '')
 })
 
 test('members that see the same agree', () => {
   const a = { id: 'a', reaches: ['b', 'c'], open: { CRITICAL: 1 } }
-  assert.equal(difference(a, { id: 'b', reaches: ['c', 'a'], open: { CRITICAL: 1 } }), '')
-  assert.equal(difference(a, { id: 'b' }), '')
-  assert.notEqual(difference(a, { id: 'b', reaches: ['c'], open: { CRITICAL: 1 } }), '')
-  assert.notEqual(difference(a, { id: 'b', reaches: ['a', 'c'], open: { CRITICAL: 2 } }), '')
+  assert.equal(compareMembers(a, { id: 'b', reaches: ['c', 'a'], open: { CRITICAL: 1 } }), '')
+  assert.equal(compareMembers(a, { id: 'b' }), '')
+  assert.notEqual(compareMembers(a, { id: 'b', reaches: ['c'], open: { CRITICAL: 1 } }), '')
+  assert.notEqual(compareMembers(a, { id: 'b', reaches: ['a', 'c'], open: { CRITICAL: 2 } }), '')
 })

@@ -1,11 +1,11 @@
-/* The signed-in user's permissions, password and tokens. */
+/* The screen "Account": the signed-in user's permissions, password and tokens. */
 
-import { call, me, Refused } from '../api/client'
-import { Refusal, Section, say, useAction, useTitle } from '../components/button'
-import { Empty } from '../components/empty_state'
-import { Tokens } from './tokens'
+import { ApiError, currentUser, request } from '../api/client'
+import { ErrorBanner, Section, showMessage, useAction, useTitle } from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { TokensSection } from './tokens'
 
-const FIELDS = [
+const PASSWORD_FIELDS = [
   ['current', 'Current password', 'current-password'],
   ['password', 'New password', 'new-password'],
   ['again', 'New password again', 'new-password']
@@ -13,35 +13,37 @@ const FIELDS = [
 
 async function changePassword(form: HTMLFormElement): Promise<void> {
   const data = new FormData(form)
-  if (data.get('password') !== data.get('again')) throw new Refused(0, 'The two new passwords differ.')
-  await call('POST', '/me/password', { password: data.get('password'), 'current-password': data.get('current') }).catch((e: Refused) => {
-    throw e.status === 403 ? new Refused(0, e.message) : e // Signing in as another user would not help.
-  })
+  if (data.get('password') !== data.get('again')) throw new ApiError(0, 'The two new passwords differ.')
+  await request('POST', '/me/password', { password: data.get('password'), 'current-password': data.get('current') }).catch(
+    (error: ApiError) => {
+      throw error.status === 403 ? new ApiError(0, error.message) : error // Signing in as another user would not help.
+    }
+  )
   form.reset()
-  say('Your password is changed. Your other browsers are signed out.')
+  showMessage('Your password is changed. Your other browsers are signed out.')
 }
 
-function Password() {
-  const [act, error] = useAction()
+function PasswordSection() {
+  const [runAction, error] = useAction()
   return (
     <section aria-label="Password">
-      <Section name="Password" />
+      <Section title="Password" />
       <form
         class="part settings"
         style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
-        onSubmit={(e) => {
-          const form = e.currentTarget
-          e.preventDefault()
-          act(() => changePassword(form))
+        onSubmit={(event) => {
+          const form = event.currentTarget
+          event.preventDefault()
+          runAction(() => changePassword(form))
         }}
       >
-        {FIELDS.map(([name, label, autocomplete]) => (
+        {PASSWORD_FIELDS.map(([name, label, autocomplete]) => (
           <label key={name} class="labelled">
             {label}
             <input class="field" type="password" required name={name} autocomplete={autocomplete} />
           </label>
         ))}
-        <Refusal error={error} what="Not changed:" />
+        <ErrorBanner error={error} title="Not changed:" />
         <div>
           <button class="b" type="submit">
             Change password
@@ -52,29 +54,31 @@ function Password() {
   )
 }
 
-export function Account() {
-  const who = me.use()
+export function AccountScreen() {
+  const user = currentUser.use()
   useTitle('Account')
-  if (!who?.['signed-in'])
+  if (!user?.['signed-in'])
     return (
       <main>
         <div class="verdict">
           <h1>This server needs no login</h1>
         </div>
-        <Empty icon="On call">To have users and tokens, set auth-enabled = true in the section [http] of the configuration.</Empty>
+        <EmptyState icon="On call">
+          To have users and tokens, set auth-enabled = true in the section [http] of the configuration.
+        </EmptyState>
       </main>
     )
   return (
     <main>
       <div class="part">
-        <h1>{who.name}</h1>
+        <h1>{user.name}</h1>
         <p class="muted">
-          {who.admin ? 'Admin.' : `Permissions: ${who.rights?.join(', ')}.`}
-          {who.login === 'proxy' && ' Signed in by single sign-on: your groups decide what you may do.'}
+          {user.admin ? 'Admin.' : `Permissions: ${user.rights?.join(', ')}.`}
+          {user.login === 'proxy' && ' Signed in by single sign-on: your groups decide what you may do.'}
         </p>
       </div>
-      <Tokens who={who} />
-      {who.login !== 'proxy' && <Password />}
+      <TokensSection user={user} />
+      {user.login !== 'proxy' && <PasswordSection />}
     </main>
   )
 }

@@ -1,45 +1,47 @@
-import { useState } from 'preact/hooks'
-import { call, me, refresh, refused, signIn, whoAmI } from '../api/client'
-import { moveFocus, Refusal, useAction, useTitle } from '../components/button'
+/* The form in which a user signs in with a name and a password. */
 
-/* first: nothing was shown yet */
-export function Login({ first }: { first: boolean }) {
+import { useState } from 'preact/hooks'
+import { currentUser, loadCurrentUser, loginError, loginRequired, refetch, request } from '../api/client'
+import { ErrorBanner, focusElement, useAction, useTitle } from '../components/button'
+
+/* `isFirstScreen` is true if the console has shown nothing else yet, so that reloading the page loses nothing. */
+export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   const [name, setName] = useState('')
   const [password, setPassword] = useState('')
-  const [act, error] = useAction()
-  const other = me.value?.['signed-in'] // what was typed elsewhere stays
-  const may = !other || me.value?.['may-read']
+  const [runAction, error] = useAction()
+  const wasSignedIn = currentUser.value?.['signed-in']
+  const mayRead = !wasSignedIn || currentUser.value?.['may-read']
   useTitle('Sign in')
-  const enter = async () => {
-    await call('POST', '/login', { name, password })
-    if (first) return location.reload() // the server has more to say to those whom it knows
-    await whoAmI()
-    signIn.set(false)
-    refresh()
+  const signIn = async () => {
+    await request('POST', '/login', { name, password })
+    if (isFirstScreen) return location.reload() // A signed-in user gets a page that may also connect to the other members.
+    await loadCurrentUser()
+    loginRequired.set(false)
+    refetch()
   }
   return (
     <main class="login">
       <form
-        onSubmit={(e) => {
-          e.preventDefault()
-          act(enter)
+        onSubmit={(event) => {
+          event.preventDefault()
+          runAction(signIn)
         }}
       >
         <h1>Sign in</h1>
         <p class="muted">
-          {may
-            ? refused.value || 'With your name and password for Kapacitor.'
-            : `${me.value?.name} is not allowed to see this: the permission “read_api” is missing.`}
+          {mayRead
+            ? loginError.value || 'With your name and password for Kapacitor.'
+            : `${currentUser.value?.name} is not allowed to see this: the permission “read_api” is missing.`}
         </p>
         <label>
           Name
           <input
-            ref={moveFocus}
+            ref={focusElement}
             class="field"
             autocomplete="username"
             required
             value={name}
-            onInput={(e) => setName(e.currentTarget.value)}
+            onInput={(event) => setName(event.currentTarget.value)}
           />
         </label>
         <label>
@@ -50,16 +52,16 @@ export function Login({ first }: { first: boolean }) {
             autocomplete="current-password"
             required
             value={password}
-            onInput={(e) => setPassword(e.currentTarget.value)}
+            onInput={(event) => setPassword(event.currentTarget.value)}
           />
         </label>
-        <Refusal error={error} />
+        <ErrorBanner error={error} />
         <div class="acts">
           <button type="submit" class="b main">
             Sign in
           </button>
-          {other && may && (
-            <button type="button" class="b" onClick={() => signIn.set(false)}>
+          {wasSignedIn && mayRead && (
+            <button type="button" class="b" onClick={() => loginRequired.set(false)}>
               Cancel
             </button>
           )}

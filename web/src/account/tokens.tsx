@@ -1,36 +1,36 @@
 /* Lists, creates and revokes named tokens. The secret of a new one is only in the state of this component. */
 import { useState } from 'preact/hooks'
-import { call, drop, useAnswer } from '../api/client'
-import type { Me, Responses, Schemas } from '../api/types'
-import { Button, copy, Refusal, Section, useAction } from '../components/button'
-import { confirm } from '../components/prompt'
-import { path } from '../lib/router'
+import { deleteResource, request, useResponse } from '../api/client'
+import type { CurrentUser, Responses, Schemas } from '../api/types'
+import { Button, copyToClipboard, ErrorBanner, Section, useAction } from '../components/button'
+import { confirmAction } from '../components/prompt'
+import { buildPath } from '../lib/router'
 
 type Token = Schemas['Token']
 
-function listPermissions(who: Me): string[] {
-  const included = [...(who['may-respond'] ? ['respond_api'] : []), 'read_api']
-  // These two allow nothing by themselves.
-  return [...new Set([...(who.rights ?? []), ...included])].filter((name) => name !== 'exec_api' && name !== 'file_api')
+function listPermissions(user: CurrentUser): string[] {
+  const included = [...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
+  // The permissions exec_api and file_api allow nothing by themselves.
+  return [...new Set([...(user.rights ?? []), ...included])].filter((name) => name !== 'exec_api' && name !== 'file_api')
 }
 
-function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => void }) {
-  const [act, error] = useAction()
+function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (token: Token) => void }) {
+  const [runAction, error] = useAction()
   const create = async (form: HTMLFormElement) => {
     const data = new FormData(form)
     const permission = data.get('permission')
     const body = { name: data.get('name'), duration: data.get('duration'), permissions: permission ? [permission] : undefined }
-    onCreated(await call<Token>('POST', '/tokens', body))
+    onCreated(await request<Token>('POST', '/tokens', body))
     form.reset()
   }
   return (
     <form
       class="part settings"
       style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
-      onSubmit={(e) => {
-        const form = e.currentTarget
-        e.preventDefault()
-        act(() => create(form))
+      onSubmit={(event) => {
+        const form = event.currentTarget
+        event.preventDefault()
+        runAction(() => create(form))
       }}
     >
       <label class="labelled">
@@ -41,16 +41,16 @@ function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => vo
         Permission
         <select class="field" name="permission">
           <option value="">All of yours</option>
-          {listPermissions(who).map((name) => (
+          {listPermissions(user).map((name) => (
             <option key={name}>{name}</option>
           ))}
         </select>
       </label>
       <label class="labelled">
         Valid for (optional)
-        <input class="field" name="duration" placeholder={who.login === 'proxy' ? 'such as 12h' : '90d'} />
+        <input class="field" name="duration" placeholder={user.login === 'proxy' ? 'such as 12h' : '90d'} />
       </label>
-      <Refusal error={error} what="Not created:" />
+      <ErrorBanner error={error} title="Not created:" />
       <div>
         <button class="b main" type="submit">
           Create token
@@ -60,31 +60,31 @@ function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => vo
   )
 }
 
-export function Tokens({ who }: { who: Me }) {
-  const list = useAnswer<Responses['listTokens']>('/tokens')
+export function TokensSection({ user }: { user: CurrentUser }) {
+  const list = useResponse<Responses['listTokens']>('/tokens')
   const [created, setCreated] = useState<Token>()
-  const [act, error] = useAction()
-  const revoke = async (t: Token) => {
-    if (!(await confirm(`Revoke ${t.name}`, 'Programs that use this token are refused from then on.'))) return
-    await drop(`${path('tokens', t.name)}?user=${encodeURIComponent(t.user)}`)
-    if (t.name === created?.name && t.user === created.user) setCreated(undefined)
+  const [runAction, error] = useAction()
+  const revoke = async (token: Token) => {
+    if (!(await confirmAction(`Revoke ${token.name}`, 'Programs that use this token are refused from then on.'))) return
+    await deleteResource(`${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`)
+    if (token.name === created?.name && token.user === created.user) setCreated(undefined)
   }
   return (
     <section aria-label="Tokens">
-      <Section name="Tokens" n={list.value?.tokens.length} />
+      <Section title="Tokens" count={list.value?.tokens.length} />
       <ul>
-        {list.value?.tokens.map((t) => (
-          <li key={`${t.user}/${t.name}/${t.created}`} class="part person">
-            <b>{t.user === who.name ? t.name : `${t.name} of ${t.user}`}</b>
-            <span class={t.expired ? 'grow bad' : 'grow'}>
-              {t.admin ? 'admin' : t.permissions.join(', ')}; {t.expired ? 'expired' : 'expires'}{' '}
-              {new Date(t.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
+        {list.value?.tokens.map((token) => (
+          <li key={`${token.user}/${token.name}/${token.created}`} class="part person">
+            <b>{token.user === user.name ? token.name : `${token.name} of ${token.user}`}</b>
+            <span class={token.expired ? 'grow bad' : 'grow'}>
+              {token.admin ? 'admin' : token.permissions.join(', ')}; {token.expired ? 'expired' : 'expires'}{' '}
+              {new Date(token.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
             </span>
-            <Button label={`Revoke ${t.name}…`} act={() => act(() => revoke(t))} />
+            <Button label={`Revoke ${token.name}…`} onClick={() => runAction(() => revoke(token))} />
           </li>
         ))}
       </ul>
-      <Refusal error={error ?? list.error} />
+      <ErrorBanner error={error ?? list.error} />
       <div role="status">
         {created && (
           <div class="part settings">
@@ -93,12 +93,12 @@ export function Tokens({ who }: { who: Me }) {
             </p>
             <code style={{ overflowWrap: 'anywhere' }}>{created.token}</code>
             <div>
-              <Button label="Copy token" act={() => copy(created.token ?? '', 'The token')} />
+              <Button label="Copy token" onClick={() => copyToClipboard(created.token ?? '', 'The token')} />
             </div>
           </div>
         )}
       </div>
-      <NewToken who={who} onCreated={setCreated} />
+      <NewTokenForm user={user} onCreated={setCreated} />
     </section>
   )
 }

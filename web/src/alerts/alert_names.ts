@@ -1,48 +1,55 @@
 /* The names of alerts as people read them. A Prometheus alert has an ID such as HighLatency{instance="api-1",job="api"}. */
 
-import { type AlertRow, isMany } from '../api/types'
-import { nameMembers, shortenProblem } from '../cluster/member_names'
+import { type AlertRow, isIncidentRow } from '../api/types'
+import { replaceMemberAddresses, shortenProblem } from '../cluster/member_names'
 
 const LABELLED_ID = /^([^{]+)\{(?:[^=]+=".*|\})$/s
-/* The labels that say where a problem is, the most telling one first. */
+/* These labels say where a problem is. The most specific one comes first. */
 export const PLACE_LABELS = ['pod', 'instance', 'host', 'member', 'service', 'job']
 
 /* Returns undefined for an ID without labels. */
 export const readAlertname = (id: string): string | undefined => LABELLED_ID.exec(id)?.[1]
 
-const findPlaceLabel = (e: AlertRow): string => PLACE_LABELS.find((label) => e.tags?.[label]) ?? ''
+const findPlaceLabel = (alert: AlertRow): string => PLACE_LABELS.find((label) => alert.tags?.[label]) ?? ''
 
 /* The ID is empty if it consists of a tag that the data lack. */
-export const nameRow = (e: AlertRow): string =>
-  (isMany(e) && e.incident?.name) || nameMembers(e.title) || readAlertname(e.id) || e.id || `${e.task} (no ID)`
+export const getRowTitle = (alert: AlertRow): string =>
+  (isIncidentRow(alert) && alert.incident?.name) ||
+  replaceMemberAddresses(alert.title) ||
+  readAlertname(alert.id) ||
+  alert.id ||
+  `${alert.task} (no ID)`
 
-const isLabelled = (e: AlertRow): boolean => !isMany(e) && !e.title && !!readAlertname(e.id)
+const isLabelled = (alert: AlertRow): boolean => !isIncidentRow(alert) && !alert.title && !!readAlertname(alert.id)
 
-/* The name of an alert that stands alone, such as "HighLatency on api-1". */
-export function alertName(e: AlertRow): string {
-  const place = isLabelled(e) && e.tags?.[findPlaceLabel(e)]
-  return nameRow(e) + (place ? ` on ${place}` : '')
+/* Returns the name of an alert for use outside a list, such as "HighLatency on api-1". */
+export function getAlertName(alert: AlertRow): string {
+  const place = isLabelled(alert) && alert.tags?.[findPlaceLabel(alert)]
+  return getRowTitle(alert) + (place ? ` on ${place}` : '')
 }
 
-export const summarize = (e: AlertRow): string => (e.summary ? shortenProblem(e.summary) : e.message === e.id ? '' : e.message)
+export const getAlertSummary = (alert: AlertRow): string =>
+  alert.summary ? shortenProblem(alert.summary) : alert.message === alert.id ? '' : alert.message
 
 /* Returns '' for an alert that another program has posted. */
-export const taskOf = (e: AlertRow): string => (e.node === 'posted' ? '' : (e.task ?? ''))
+export const getTaskId = (alert: AlertRow): string => (alert.node === 'posted' ? '' : (alert.task ?? ''))
 
-/* Returns for each row the values that tell it from its neighbours: the labels in which alerts of the same name differ, and its place.
- * The ID of a script's alert has such values already, but may lack the task. */
-export function listDistinctions(rows: AlertRow[]): string[][] {
+/* Returns for each row the values that distinguish it from the others: the labels in which alerts of the same name differ, and its
+ * place. The ID of a script's alert has such values already, but may lack the task. */
+export function listDistinguishingValues(rows: AlertRow[]): string[][] {
   const byName = new Map<string, { first: AlertRow; differing: Set<string> }>()
-  for (const e of rows.filter(isLabelled)) {
-    const known = byName.get(nameRow(e)) ?? { first: e, differing: new Set<string>() }
-    byName.set(nameRow(e), known)
-    for (const label in { ...known.first.tags, ...e.tags })
-      if (label !== 'severity' && known.first.tags?.[label] !== e.tags?.[label]) known.differing.add(label)
+  for (const alert of rows.filter(isLabelled)) {
+    const known = byName.get(getRowTitle(alert)) ?? { first: alert, differing: new Set<string>() }
+    byName.set(getRowTitle(alert), known)
+    for (const label in { ...known.first.tags, ...alert.tags })
+      if (label !== 'severity' && known.first.tags?.[label] !== alert.tags?.[label]) known.differing.add(label)
   }
-  return rows.map((e) => {
-    if (!isLabelled(e)) return isMany(e) || nameRow(e).includes(taskOf(e)) ? [] : [taskOf(e)]
-    const differing = [...(byName.get(nameRow(e))?.differing ?? [])]
-    const place = findPlaceLabel(e)
-    return [...new Set(differing.includes(place) ? [place, ...differing] : [...differing, place])].flatMap((label) => e.tags?.[label] || [])
+  return rows.map((alert) => {
+    if (!isLabelled(alert)) return isIncidentRow(alert) || getRowTitle(alert).includes(getTaskId(alert)) ? [] : [getTaskId(alert)]
+    const differing = [...(byName.get(getRowTitle(alert))?.differing ?? [])]
+    const place = findPlaceLabel(alert)
+    return [...new Set(differing.includes(place) ? [place, ...differing] : [...differing, place])].flatMap(
+      (label) => alert.tags?.[label] || []
+    )
   })
 }

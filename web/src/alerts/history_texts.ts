@@ -1,17 +1,17 @@
 /* Makes stored texts readable where the alert itself is not at hand, as in its history and notifications. */
-import { nameMembers } from '../cluster/member_names'
+import { replaceMemberAddresses } from '../cluster/member_names'
 import { PLACE_LABELS, readAlertname } from './alert_names'
 
 /* Turns HighLatency{env="prod",instance="api-1",severity="page"} into "HighLatency (api-1, prod)", and shortens
  * the default ID of a deadman likewise. Other IDs stay as they are. */
-export function nameId(id: string): string {
+export function formatAlertId(id: string): string {
   const name = readAlertname(id)
   if (!name) return id.replace(/^(.+):\w+\d for task '(.+)'$/, '$2 ($1)')
   const labels = [...id.slice(name.length).matchAll(/[{,]([^=]+)="((?:\\.|[^"\\])*)"/g)].filter(([, label]) => label !== 'severity')
   const rank = ([, label = '']: string[]) => (PLACE_LABELS.includes(label) ? 0 : 1)
   const values = labels
     .sort((a, b) => rank(a) - rank(b))
-    .map(([, label, value = '']) => (label === 'member' ? nameMembers(value) : value.replace(/\\(["\\])/g, '$1')))
+    .map(([, label, value = '']) => (label === 'member' ? replaceMemberAddresses(value) : value.replace(/\\(["\\])/g, '$1')))
   return values.length ? `${name} (${values.join(', ')})` : name
 }
 
@@ -23,4 +23,4 @@ export function quoteNote(note: string): string {
 
 /* Shortens the IDs in a sentence of the server. Those of silences are left out, and those of Prometheus alerts become names. */
 export const shortenIds = (text: string): string =>
-  text.replace(/\b(acknowledgement|silence) [\da-f-]{36}/g, 'the $1').replace(/[\w:]+\{(?:\w+="(?:\\.|[^"\\])*",?)+\}/g, nameId)
+  text.replace(/\b(acknowledgement|silence) [\da-f-]{36}/g, 'the $1').replace(/[\w:]+\{(?:\w+="(?:\\.|[^"\\])*",?)+\}/g, formatAlertId)

@@ -1,17 +1,17 @@
-/* The member that serves this page: calls, answers that are kept up to date, and whether it is there. */
+/* Sends requests to the API of the server that serves this page, and records whether that server responds. */
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { rememberMembers } from '../cluster/member_names'
 import { setServerTime } from '../lib/format'
-import { ROOT } from '../lib/router'
-import { cell, keep, kept, useRedraw } from '../lib/store'
-import type { Me, Member } from './types'
+import { BASE_PATH } from '../lib/router'
+import { createStore, readStorage, useForceUpdate, writeStorage } from '../lib/store'
+import type { CurrentUser, Member } from './types'
 
-export const API = '/kapacitor/v1'
-const BASE = ROOT + API
-const SILENT_MS = 10_000 // without a sign for so long, it is away
-const OLD = 'last:'
+export const API_PATH = '/kapacitor/v1'
+const API_URL = BASE_PATH + API_PATH
+const DISCONNECTED_AFTER_MS = 10_000
+const STORAGE_PREFIX = 'last:'
 
-export class Refused extends Error {
+export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string
@@ -20,269 +20,277 @@ export class Refused extends Error {
   }
 }
 
-export const away = cell(false)
-let sign = Date.now()
-export const lastSign = (): number => sign
-export const signIn = cell(false) // the user must log in
-export const refused = cell('') // with the address came a wrong password
-export const me = cell<Me | undefined>(undefined)
+export const disconnected = createStore(false)
+let lastContactAt = Date.now()
+export const getLastContact = (): number => lastContactAt
+export const loginRequired = createStore(false) // While this is true, the login form is shown.
+export const loginError = createStore('') // This is set if the page was requested with wrong credentials.
+export const currentUser = createStore<CurrentUser | undefined>(undefined)
 
-export const mayChange = (): boolean => me.value?.['may-change'] !== false
-export const mayRespond = (): boolean => me.value?.['may-respond'] !== false
-export const isAdmin = (): boolean => me.value?.admin !== false
+export const mayChange = (): boolean => currentUser.value?.['may-change'] !== false
+export const mayRespond = (): boolean => currentUser.value?.['may-respond'] !== false
+export const isAdmin = (): boolean => currentUser.value?.admin !== false
 
-const sizes = new WeakMap<object, number>() // of answers, as text
+const responseSizes = new WeakMap<object, number>() // This has the length of the JSON text of each parsed response.
 
-function isThere(answer: Response): void {
-  setServerTime(Date.parse(answer.headers.get('Date') ?? ''))
-  sign = Date.now()
-  const back = away.value
-  away.set(false)
-  if (back) refresh()
+function recordContact(response: Response): void {
+  setServerTime(Date.parse(response.headers.get('Date') ?? ''))
+  lastContactAt = Date.now()
+  const wasDisconnected = disconnected.value
+  disconnected.set(false)
+  if (wasDisconnected) refetch()
 }
 
-export async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
-  let answer: Response
+export async function request<T>(method: string, path: string, body?: unknown): Promise<T> {
+  let response: Response
   let text: string
   try {
-    answer = await fetch(BASE + path, {
+    response = await fetch(API_URL + path, {
       method,
-      headers: { 'Content-Type': 'application/json' }, // behind a proxy the server accepts no other POST
+      headers: { 'Content-Type': 'application/json' }, // Behind a sign-on proxy, the server accepts no other type for POST.
       body: body === undefined ? null : JSON.stringify(body),
       signal: AbortSignal.timeout(20_000)
     })
-    text = await answer.text()
+    text = await response.text()
   } catch {
-    throw new Refused(0, 'The server does not answer.')
+    throw new ApiError(0, 'The server does not answer.')
   }
-  isThere(answer)
+  recordContact(response)
   let value: unknown
   try {
     value = text && JSON.parse(text)
   } catch {
-    if (me.value?.login === 'proxy' && [401, 403].includes(answer.status))
-      throw new Refused(400, 'Your single sign-on has ended. Reload the page.')
+    if (currentUser.value?.login === 'proxy' && [401, 403].includes(response.status))
+      throw new ApiError(400, 'Your single sign-on has ended. Reload the page.')
     value = { error: text.trim() }
   }
-  if (answer.ok) {
-    if (value instanceof Object) sizes.set(value, text.length)
+  if (response.ok) {
+    if (value instanceof Object) responseSizes.set(value, text.length)
     return value as T
   }
-  if (answer.status === 401 && path !== '/login') throw new Refused(401, 'You were signed out. Please try again.')
-  const own = answer.headers.get('Content-Type')?.includes('json') && (value as { error?: string }).error === 'Not Found'
-  if (own) throw new Refused(404, 'This server does not support this request. It may run an older version.')
-  throw new Refused(answer.status, (value as { error?: string }).error ?? `The server responded with ${answer.status}.`)
+  if (response.status === 401 && path !== '/login') throw new ApiError(401, 'You were signed out. Please try again.')
+  const isUnknownRoute = response.headers.get('Content-Type')?.includes('json') && (value as { error?: string }).error === 'Not Found'
+  if (isUnknownRoute) throw new ApiError(404, 'This server does not support this request. It may run an older version.')
+  throw new ApiError(response.status, (value as { error?: string }).error ?? `The server responded with ${response.status}.`)
 }
 
-/* For deleted objects: another user was faster, or the answer to the first request was lost. */
-export const isGone = (e: Refused): boolean => {
-  if (e.status !== 404) throw e
+/* Returns true for a 404, and rethrows other errors. Another user may have deleted the object, or an earlier request whose response was
+ * lost. */
+export const ignoreNotFound = (error: ApiError): boolean => {
+  if (error.status !== 404) throw error
   return true
 }
 
-export const drop = (path: string): Promise<unknown> => call('DELETE', path).catch(isGone)
+export const deleteResource = (path: string): Promise<unknown> => request('DELETE', path).catch(ignoreNotFound)
 
-/* Whose login has ended signs in again. */
-export const askWho = (e: Refused): never => {
-  if (e.status === 401) signIn.set(true)
-  throw e
+/* Rethrows an error, and shows the login form if the session has ended. */
+export const requireLoginOn401 = (error: ApiError): never => {
+  if (error.status === 401) loginRequired.set(true)
+  throw error
 }
 
 /* A form is not taken away from who writes in it; once it is sent there is time for a login. */
 const isWriting = (): boolean => !!document.activeElement?.matches('input:not([type=checkbox])')
 
-export async function whoAmI(): Promise<void> {
-  const answer = await call<Me>('GET', '/me').catch(askWho)
-  me.set(answer)
-  signIn.set(answer.authentication && !answer['signed-in'])
+export async function loadCurrentUser(): Promise<void> {
+  const response = await request<CurrentUser>('GET', '/me').catch(requireLoginOn401)
+  currentUser.set(response)
+  loginRequired.set(response.authentication && !response['signed-in'])
 }
 
-/* --- answers --- */
-
-interface Entry {
+interface CacheEntry {
   value?: unknown
-  at: number // when it came
-  old: boolean // from the browser's store
-  error?: Refused | undefined
-  on: string
-  busy: boolean
-  due: boolean // asked for again meanwhile
-  users: Map<() => void, number> // and after how many ms they want to ask again
+  receivedAt: number
+  isStale: boolean // The value comes from localStorage, and the server has not confirmed it yet.
+  error?: ApiError | undefined
+  refreshOn: string
+  isFetching: boolean
+  needsRefetch: boolean // A change was announced during the current fetch.
+  subscribers: Map<() => void, number> // This maps the callback of each component to its polling interval in milliseconds.
 }
 
-export interface Answer<T> {
+export interface ResponseState<T> {
   value: T | undefined
-  at: number
-  old: boolean
-  error: Refused | undefined
+  receivedAt: number
+  isStale: boolean
+  error: ApiError | undefined
 }
 
-const entries = new Map<string, Entry>()
+const cache = new Map<string, CacheEntry>()
 
-async function ask(key: string, e: Entry): Promise<void> {
-  if (e.busy) {
-    e.due = true
+async function fetchEntry(key: string, entry: CacheEntry): Promise<void> {
+  if (entry.isFetching) {
+    entry.needsRefetch = true
     return
   }
-  e.busy = true
-  e.due = false
+  entry.isFetching = true
+  entry.needsRefetch = false
   const [path, body] = key.split('\n')
   try {
-    e.value = body ? await call('POST', path as string, JSON.parse(body)) : await call('GET', path as string)
-    e.at = Date.now()
-    e.old = false
-    e.error = undefined
-    if (!body) remember(key, e)
+    entry.value = body ? await request('POST', path as string, JSON.parse(body)) : await request('GET', path as string)
+    entry.receivedAt = Date.now()
+    entry.isStale = false
+    entry.error = undefined
+    if (!body) persistEntry(key, entry)
   } catch (error) {
-    // When no member answers, the bar shows it for all calls.
-    const { status } = error as Refused
-    if (status === 401) signIn.set(signIn.value || !isWriting())
-    else if (status) e.error = error as Refused
+    // A network error has the status 0. One banner reports it for all requests.
+    const { status } = error as ApiError
+    if (status === 401) loginRequired.set(loginRequired.value || !isWriting())
+    else if (status) entry.error = error as ApiError
   }
-  for (const redraw of [...e.users.keys()]) redraw()
-  // In a storm changes come all the time: once a second is enough.
+  for (const forceUpdate of [...entry.subscribers.keys()]) forceUpdate()
+  // Fetch at most once a second, because a storm of alerts announces changes all the time.
   setTimeout(() => {
-    e.busy = false
-    if (e.due && e.users.size) ask(key, e)
+    entry.isFetching = false
+    if (entry.needsRefetch && entry.subscribers.size) fetchEntry(key, entry)
   }, 1000)
 }
 
-const remembered = (): string[] => Object.keys(localStorage).filter((key) => key.startsWith(OLD))
+const listPersistedKeys = (): string[] => Object.keys(localStorage).filter((key) => key.startsWith(STORAGE_PREFIX))
 
-function remember(key: string, e: Entry): void {
-  if ((sizes.get(e.value as object) ?? 0) > 100_000) return
-  const text = JSON.stringify([e.at, e.value])
-  const all = remembered()
-  if (all.length > 40) for (const old of all) keep(old, '')
-  keep(OLD + key, text)
+function persistEntry(key: string, entry: CacheEntry): void {
+  if ((responseSizes.get(entry.value as object) ?? 0) > 100_000) return
+  const text = JSON.stringify([entry.receivedAt, entry.value])
+  const all = listPersistedKeys()
+  if (all.length > 40) for (const storedKey of all) writeStorage(storedKey, '')
+  writeStorage(STORAGE_PREFIX + key, text)
 }
 
-function recall(key: string): Partial<Entry> {
+function readPersistedEntry(key: string): Partial<CacheEntry> {
   try {
-    const [at, value] = JSON.parse(kept(OLD + key))
-    return { at, value, old: true }
+    const [receivedAt, value] = JSON.parse(readStorage(STORAGE_PREFIX + key))
+    return { receivedAt, value, isStale: true }
   } catch {
     return {}
   }
 }
 
-export function forget(): void {
-  entries.clear()
-  for (const key of remembered()) keep(key, '')
+export function clearResponseCache(): void {
+  cache.clear()
+  for (const key of listPersistedKeys()) writeStorage(key, '')
 }
 
-/* Before a component needs it. */
-export async function load(path: string): Promise<void> {
-  const e: Entry = { at: 0, old: false, on: '', busy: false, due: false, users: new Map() }
-  entries.set(path, e)
-  await ask(path, e)
+/* Loads a response into the cache before a component needs it. */
+export async function prefetch(path: string): Promise<void> {
+  const entry: CacheEntry = { receivedAt: 0, isStale: false, refreshOn: '', isFetching: false, needsRefetch: false, subscribers: new Map() }
+  cache.set(path, entry)
+  await fetchEntry(path, entry)
 }
 
-/* GET, or POST with a body. Asked again at changes of the kinds in `on`, and every so many ms; '' asks nothing. */
-export function useAnswer<T>(path: string, on = '', every = 60_000, body?: unknown): Answer<T> {
-  const redraw = useRedraw()
+/* Returns the response to a GET, or to a POST if there is a body, and keeps it up to date. It is fetched again every `intervalMs`, and
+ * when the server announces a change of a kind in `refreshOn`, such as 'alerts silences'. An empty path fetches nothing. */
+export function useResponse<T>(path: string, refreshOn = '', intervalMs = 60_000, body?: unknown): ResponseState<T> {
+  const forceUpdate = useForceUpdate()
   const key = body === undefined ? path : `${path}\n${JSON.stringify(body)}`
-  const none = useRef<Entry>({ at: 0, old: false, on, busy: false, due: false, users: new Map() })
-  let entry = none.current
+  const emptyEntry = useRef<CacheEntry>({
+    receivedAt: 0,
+    isStale: false,
+    refreshOn,
+    isFetching: false,
+    needsRefetch: false,
+    subscribers: new Map()
+  })
+  let entry = emptyEntry.current
   if (path) {
-    entry = entries.get(key) ?? { ...none.current, on, users: new Map(), ...(body ? {} : recall(key)) }
-    entries.set(key, entry)
+    entry = cache.get(key) ?? { ...emptyEntry.current, refreshOn, subscribers: new Map(), ...(body ? {} : readPersistedEntry(key)) }
+    cache.set(key, entry)
   }
   // useEffect runs after the paint, and would miss a response that arrives until then.
   useLayoutEffect(() => {
     if (!path) return
-    entry.users.set(redraw, every)
-    entry.on = on
-    if (entry.old || !entry.at || Date.now() - entry.at > 2000) ask(key, entry)
+    entry.subscribers.set(forceUpdate, intervalMs)
+    entry.refreshOn = refreshOn
+    if (entry.isStale || !entry.receivedAt || Date.now() - entry.receivedAt > 2000) fetchEntry(key, entry)
     return () => {
-      entry.users.delete(redraw)
+      entry.subscribers.delete(forceUpdate)
       // Going back shows the previous content; it is dropped after a minute without use.
-      setTimeout(() => !entry.users.size && entries.get(key) === entry && entries.delete(key), 60_000)
+      setTimeout(() => !entry.subscribers.size && cache.get(key) === entry && cache.delete(key), 60_000)
     }
   }, [key])
-  return entry as Answer<T>
+  return entry as ResponseState<T>
 }
 
-/* Nothing: they are not known yet, or not wanted. */
-export const useMembers = (every = 60_000): Member[] | undefined =>
-  rememberMembers(useAnswer<{ members: Member[] }>(every ? '/cluster/figures' : '', 'members', every).value?.members)
+/* Returns the members of the cluster, or undefined while they load. An interval of 0 fetches nothing. */
+export const useMembers = (intervalMs = 60_000): Member[] | undefined =>
+  rememberMembers(useResponse<{ members: Member[] }>(intervalMs ? '/cluster/figures' : '', 'members', intervalMs).value?.members)
 
-export function refresh(kind = ''): void {
-  for (const [key, e] of entries) if (e.users.size && (!kind || e.on.includes(kind))) ask(key, e)
+export function refetch(kind = ''): void {
+  for (const [key, entry] of cache) if (entry.subscribers.size && (!kind || entry.refreshOn.includes(kind))) fetchEntry(key, entry)
 }
-
-/* --- whether it is there --- */
 
 let stream: EventSource | undefined
-let streams = false
-let streamed = false // once at least
+let isStreaming = false
+let hasStreamed = false
 
-/* Browsers have six connections to a server, and a stream takes one. So hidden tabs share one: the tab that has it tells the others. */
-const tabs = new BroadcastChannel(BASE)
-const own = Math.random() // of two hidden tabs with a stream the one with the lower number closes it
-const announce = (): void => tabs.postMessage(document.hidden ? own : 1)
+/* A browser opens at most six connections to a server, and each stream takes one. So hidden tabs share a stream, whose owner forwards
+ * the changes on this channel. A message is the priority of a tab that has a stream, the kind of a change, or 'closed'. */
+const tabChannel = new BroadcastChannel(API_URL)
+const tabPriority = Math.random() // Of two hidden tabs with a stream, the one with the lower priority closes it.
+const announceStream = (): void => tabChannel.postMessage(document.hidden ? tabPriority : 1)
 
-tabs.onmessage = ({ data }) => {
+tabChannel.onmessage = ({ data }) => {
   if (!document.hidden) return
-  if (typeof data === 'string') data === 'closed' ? !stream && listen() : refresh(data)
-  else if (data > own) close()
-  else if (stream) announce()
+  if (typeof data === 'string') data === 'closed' ? !stream && openStream() : refetch(data)
+  else if (data > tabPriority) closeStream()
+  else if (stream) announceStream()
 }
 
-function close(): void {
+function closeStream(): void {
   stream?.close()
   stream = undefined
-  streams = false
+  isStreaming = false
 }
 
-function listen(): void {
-  close()
-  stream = new EventSource(`${BASE}/changes`)
+function openStream(): void {
+  closeStream()
+  stream = new EventSource(`${API_URL}/changes`)
   stream.onopen = () => {
-    announce()
-    // What was asked just before may lack what came since; lists of thousands of tasks need not come twice for that.
-    if (!streams) refresh(streamed ? '' : 'alerts')
-    streams = streamed = true
+    announceStream()
+    // Changes before the stream opened were missed. At the start, only the alerts are worth fetching a second time.
+    if (!isStreaming) refetch(hasStreamed ? '' : 'alerts')
+    isStreaming = hasStreamed = true
   }
   stream.onerror = () => {
-    streams = false
-    beat()
-    // It tries again by itself unless it was refused: too many readers, or a login that has ended.
-    if (stream?.readyState === EventSource.CLOSED) setTimeout(listen, 10_000)
+    isStreaming = false
+    ping()
+    // EventSource reconnects by itself, unless the server has refused it because of too many readers or an ended session.
+    if (stream?.readyState === EventSource.CLOSED) setTimeout(openStream, 10_000)
   }
   for (const kind of ['alerts', 'deliveries', 'silences', 'handlers', 'members'])
     stream.addEventListener(kind, () => {
-      refresh(kind)
-      tabs.postMessage(kind)
+      refetch(kind)
+      tabChannel.postMessage(kind)
     })
-  stream.addEventListener('missed', () => refresh())
+  stream.addEventListener('missed', () => refetch())
 }
 
-async function beat(): Promise<void> {
+async function ping(): Promise<void> {
   try {
-    const answer = await fetch(`${BASE}/ping`, { signal: AbortSignal.timeout(5000), cache: 'no-store' })
-    isThere(answer)
+    const response = await fetch(`${API_URL}/ping`, { signal: AbortSignal.timeout(5000), cache: 'no-store' })
+    recordContact(response)
   } catch {
-    away.set(Date.now() - sign > SILENT_MS)
+    disconnected.set(Date.now() - lastContactAt > DISCONNECTED_AFTER_MS)
   }
 }
 
-export function connect(): void {
-  listen()
+export function startLiveUpdates(): void {
+  openStream()
   let lastPoll = Date.now()
   setInterval(() => {
-    if (!document.hidden || stream) beat()
-    const t = Date.now()
-    if (t - lastPoll >= (streams ? 60_000 : document.hidden ? 60_000 : 10_000)) {
-      lastPoll = t
-      if (!streams) refresh()
+    if (!document.hidden || stream) ping()
+    const time = Date.now()
+    if (time - lastPoll >= (isStreaming ? 60_000 : document.hidden ? 60_000 : 10_000)) {
+      lastPoll = time
+      if (!isStreaming) refetch()
     }
-    for (const [key, e] of entries) if (e.users.size && !document.hidden && t - e.at > Math.min(...e.users.values())) ask(key, e)
+    for (const [key, entry] of cache)
+      if (entry.subscribers.size && !document.hidden && time - entry.receivedAt > Math.min(...entry.subscribers.values()))
+        fetchEntry(key, entry)
   }, 4000)
-  addEventListener('pagehide', () => stream && tabs.postMessage('closed'))
+  addEventListener('pagehide', () => stream && tabChannel.postMessage('closed'))
   document.addEventListener('visibilitychange', () => {
     if (document.hidden) return
-    if (!stream) listen()
-    refresh()
+    if (!stream) openStream()
+    refetch()
   })
 }

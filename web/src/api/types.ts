@@ -7,32 +7,33 @@ export type Item<List extends unknown[] | undefined> = NonNullable<List>[number]
 export type AlertRow = Schemas['Alert']
 export type Escalation = Item<AlertRow['escalation']>
 export type Level = AlertRow['level']
-export type State = AlertRow['state']
+/* The API calls an unacknowledged alert 'free', and an acknowledged one 'taken'. It lists an alert's notifications under `told`. */
+export type AlertState = AlertRow['state']
 export type ByLevel = Schemas['ByLevel']
-export type Told = Item<AlertRow['told']>
-export type Fold = NonNullable<AlertRow['fold']>
-export type AlertList = Responses['listAlerts'] & Missing
-export type Receivers = Responses['explainNotifications']
-export type Watching = Responses['listWatching']
-export type Change = Schemas['AlertChange']
-export type History = Responses['listAlertHistory']
-export type Missing = Pick<History, 'missing'>
 
-/* The row of an incident with several alerts. */
-export const isMany = (e: AlertRow): boolean => e.count > 1
+export type AlertList = Responses['listAlerts'] & MissingMembers
+export type NotificationExplanation = Responses['explainNotifications']
+export type WatchingTasks = Responses['listWatching']
+export type AlertChange = Schemas['AlertChange']
+export type AlertHistory = Responses['listAlertHistory']
+export type MissingMembers = Pick<AlertHistory, 'missing'>
+
+/* Returns whether a row stands for an incident with several alerts. */
+export const isIncidentRow = (alert: AlertRow): boolean => alert.count > 1
 
 export type Incident = Schemas['Incident']
-export type OneIncident = Responses['showIncident']
-export type Moment = Item<OneIncident['timeline']>
-export type Report = Responses['reportAlerts']
+export type IncidentDetails = Responses['showIncident']
+export type IncidentEvent = Item<IncidentDetails['timeline']>
+export type IncidentReport = Responses['reportAlerts']
 
 export type Silence = Schemas['Silence']
 export type Matcher = Item<Silence['matchers']>
-export type Window = Item<Silence['windows']>
-export type SilenceList = Required<Responses['listSilences']> // with a limit
-export type Preview = Schemas['SilencePreview']
-/* Of those that are not over, the ones that end first. */
-export const SILENCES = '/alerts/silences?limit=100'
+
+/* The totals are always present, because the console sets a limit. */
+export type SilenceList = Required<Responses['listSilences']>
+export type SilencePreview = Schemas['SilencePreview']
+/* This request lists the 100 current or future silences that end first. */
+export const SILENCES_PATH = '/alerts/silences?limit=100'
 
 export type Delivery = Schemas['Delivery']
 export type Handler = Schemas['HandlerState']
@@ -43,17 +44,19 @@ export type HandlerOption = Schemas['HandlerOption']
 export type Task = Schemas['Task']
 export type TaskRow = Schemas['TaskActivity']
 export type TaskList = Responses['listActivity']
-export type Node = Schemas['ExplainedNode']
-export type Why = Schemas['Why']
+export type PipelineNode = Schemas['ExplainedNode']
+/* How an alert node has evaluated one series: its values over time, and its conditions at one moment. */
+export type Evaluation = Schemas['Why']
 export type Explanation = Responses['explainTask']
 
-export type Figures = Schemas['Figures']
+export type MemberStats = Schemas['Figures']
 export type SchedulePreview = Responses['previewSchedule']
+/* `asked` marks the member that serves this page, and `answers` those that it reaches. */
 export type Member = Item<Responses['showFigures']['members']>
 export type LogEntry = Item<Responses['showClusterLog']['entries']>
-export type Me = Schemas['Me']
+export type CurrentUser = Schemas['Me']
 
-export type OnCallAnswer = Responses['showOnCall']
-export type Schedule = Item<OnCallAnswer['schedules']>
-export type Person = Item<OnCallAnswer['people']>
+export type OnCallOverview = Responses['showOnCall']
+export type Schedule = Item<OnCallOverview['schedules']>
+export type Person = Item<OnCallOverview['people']>
 export type Shift = Item<Responses['listShifts']['shifts']>

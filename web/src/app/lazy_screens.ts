@@ -1,11 +1,11 @@
-/* The screens that are not needed for the first view: one script of their own, loaded behind it. */
+/* The screens and dialogs that the first view does not need. They form a separate bundle, which load_screens.ts loads. */
 
-export { Account } from '../account/account_screen'
-export { Cluster } from '../cluster/cluster_screen'
-export { Deliveries } from '../deliveries/deliveries_screen'
-export { OnCall } from '../oncall/oncall_screen'
-export { NewSilence, Silences } from '../silences/new_silence_screen'
-export { Tasks } from '../tasks/tasks_screen'
-export { Timeline } from '../timeline/timeline_screen'
-export { Find } from './search_dialog'
-export { KeyList } from './shortcuts_dialog'
+export { AccountScreen } from '../account/account_screen'
+export { ClusterScreen } from '../cluster/cluster_screen'
+export { DeliveriesScreen } from '../deliveries/deliveries_screen'
+export { OnCallScreen } from '../oncall/oncall_screen'
+export { NewSilenceScreen, SilencesScreen } from '../silences/new_silence_screen'
+export { TaskRoutes } from '../tasks/tasks_screen'
+export { TimelineScreen } from '../timeline/timeline_screen'
+export { SearchDialog } from './search_dialog'
+export { ShortcutsDialog } from './shortcuts_dialog'

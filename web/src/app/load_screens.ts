@@ -1,10 +1,12 @@
-/* The script with all that the first view does not need. */
+/* Loads the bundle of lazy_screens.ts. The store is undefined until it has arrived. */
 
-import { say } from '../components/button'
-import { cell } from '../lib/store'
+import { showMessage } from '../components/button'
+import { createStore } from '../lib/store'
 
-export const more = cell<typeof import('./lazy_screens') | undefined>(undefined)
+export const lazyScreens = createStore<typeof import('./lazy_screens') | undefined>(undefined)
 
-/* Loaded in advance: the member may be away when the user opens another screen. */
-export const loadMore = (): Promise<void> =>
-  import('./lazy_screens').then(more.set, () => say('Parts of this page could not be loaded. Reload it when the server answers.'))
+/* This is called right after the start, because the server may be down by the time that the user opens another screen. */
+export const loadLazyScreens = (): Promise<void> =>
+  import('./lazy_screens').then(lazyScreens.set, () =>
+    showMessage('Parts of this page could not be loaded. Reload it when the server answers.')
+  )

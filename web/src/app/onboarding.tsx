@@ -1,28 +1,28 @@
-/* What a new installation lacks on the way to its first notification: data, a rule, a handler. */
+/* Guides a new installation to its first notification, by naming what it still lacks: data, a rule or a handler. */
 
-import { me, useAnswer, useMembers } from '../api/client'
+import { currentUser, useMembers, useResponse } from '../api/client'
 import type { Responses } from '../api/types'
-import { nameOf } from '../cluster/member_names'
-import { at, ROOT } from '../lib/router'
+import { getMemberName } from '../cluster/member_names'
+import { BASE_PATH, getUrlOnMember } from '../lib/router'
 
-const EVERY = 4000
+const POLL_MS = 4000
 
-/* A member offers and backtests only the data that it has received.  One that was just added lacks earlier data. */
-export function NoData() {
-  const other = useMembers(EVERY)?.find((m) => !m.asked && m.figures?.['last-point'] && m['api-address'])
-  const token = me.value?.authentication ? '\n  token = "$KAPACITOR_TOKEN"' : ''
+/* Explains how to send data. If another member has data, it links there, because a member that was just added lacks the earlier data. */
+export function NoDataHelp() {
+  const other = useMembers(POLL_MS)?.find((member) => !member.asked && member.figures?.['last-point'] && member['api-address'])
+  const token = currentUser.value?.authentication ? '\n  token = "$KAPACITOR_TOKEN"' : ''
   if (other)
     return (
       <>
-        No data have arrived at this member, but at {nameOf(other)}.{' '}
-        {/* Without the draft of a rule, which was not fitted to those data. */}
-        <a href={at(other['api-address'] ?? '').replace(/#.*/, '')}>Open this page on {nameOf(other)}</a>
+        No data have arrived at this member, but at {getMemberName(other)}.{' '}
+        {/* The link drops the draft of the rule, which was not fitted to those data. */}
+        <a href={getUrlOnMember(other['api-address'] ?? '').replace(/#.*/, '')}>Open this page on {getMemberName(other)}</a>
       </>
     )
   return (
     <>
       No data have arrived. Add this output to Telegraf:
-      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${ROOT}"]\n  organization = "any"\n  bucket = "telegraf/autogen"${token}`}</pre>
+      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${BASE_PATH}"]\n  organization = "any"\n  bucket = "telegraf/autogen"${token}`}</pre>
       {token && (
         <p>
           Create the token under <a href="/account">Account</a>, with the permission write_points.
@@ -32,25 +32,25 @@ export function NoData() {
   )
 }
 
-export function NextStep() {
-  const figures = useMembers(EVERY)?.find((m) => m.asked)?.figures
-  const handlers = useAnswer<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
-  if (!figures || !handlers || (figures.tasks && handlers.length)) return null
+export function OnboardingStep() {
+  const stats = useMembers(POLL_MS)?.find((member) => member.asked)?.figures
+  const handlers = useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
+  if (!stats || !handlers || (stats.tasks && handlers.length)) return null
   return (
     <div class="part next">
       <h2>Next step</h2>
-      {figures.tasks ? (
+      {stats.tasks ? (
         <p>There is no handler, so an alert would notify nobody.</p>
-      ) : figures['last-point'] ? (
+      ) : stats['last-point'] ? (
         <p>Data arrive. A rule says when they raise an alert, and who is notified.</p>
       ) : (
         <div>
-          <NoData />
+          <NoDataHelp />
         </div>
       )}
       <div class="acts">
-        <a class="b main" href={figures.tasks ? '/deliveries?new=ops' : '/new'}>
-          {figures.tasks ? 'New handler' : 'New rule'}
+        <a class="b main" href={stats.tasks ? '/deliveries?new=ops' : '/new'}>
+          {stats.tasks ? 'New handler' : 'New rule'}
         </a>
       </div>
     </div>

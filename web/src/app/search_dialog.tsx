@@ -1,221 +1,237 @@
-/* Anything about a name, and what to do with it. */
+/* The dialog "Find". It searches alerts, tasks, handlers, people and screens, and offers actions on the alerts that it finds. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { alertName, summarize, taskOf } from '../alerts/alert_names'
-import { nameId } from '../alerts/history_texts'
-import { mayRespond, useAnswer } from '../api/client'
-import type { AlertList, AlertRow, History, Level, OnCallAnswer, Task, Watching } from '../api/types'
-import { addressOf, Mark } from '../components/button'
+import { getAlertName, getAlertSummary, getTaskId } from '../alerts/alert_names'
+import { formatAlertId } from '../alerts/history_texts'
+import { mayRespond, useResponse } from '../api/client'
+import type { AlertHistory, AlertList, AlertRow, Level, OnCallOverview, Task, WatchingTasks } from '../api/types'
+import { getAlertUrl, LevelIcon } from '../components/button'
 import { Dialog } from '../components/prompt'
-import { describeConditions, describeDestination, nameReceiver, taskOfTopic, useReceivers } from '../handlers/receivers'
-import { clock, count, duration, LEVELS, now, number, since, span, word } from '../lib/format'
-import { go, path } from '../lib/router'
-import { literal, tagName } from '../silences/terms'
+import { describeConditions, describeDestination, getReceiverName, getTaskOfTopic, useReceivers } from '../handlers/receivers'
+import {
+  formatAge,
+  formatDuration,
+  formatLevelLowercase,
+  formatNumber,
+  formatTime,
+  LEVELS,
+  now,
+  parseDuration,
+  pluralize
+} from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { escapeGlob, escapeTagName } from '../silences/terms'
 
-const SHOWN = 8 // hits of a group
+const MAX_PER_GROUP = 8
 
-interface Hit {
-  to: string
+interface SearchResult {
+  url: string
   name: string
   text?: ComponentChildren
-  more?: string | undefined
+  time?: string | undefined
   level?: Level
 }
 
-const SCREENS: Hit[] = [
-  { to: '/', name: 'Alerts' },
-  { to: '/silences', name: 'Silences' },
-  { to: '/timeline', name: 'Timeline' },
-  { to: '/tasks', name: 'Tasks' },
-  { to: '/deliveries', name: 'Deliveries' },
-  { to: '/oncall', name: 'On call' },
-  { to: '/cluster', name: 'Cluster' }
+const SCREENS: SearchResult[] = [
+  { url: '/', name: 'Alerts' },
+  { url: '/silences', name: 'Silences' },
+  { url: '/timeline', name: 'Timeline' },
+  { url: '/tasks', name: 'Tasks' },
+  { url: '/deliveries', name: 'Deliveries' },
+  { url: '/oncall', name: 'On call' },
+  { url: '/cluster', name: 'Cluster' }
 ]
 
-const ask = (base: string, query: Record<string, string>): string => `${base}?${new URLSearchParams(query)}`
+const buildUrl = (base: string, query: Record<string, string>): string => `${base}?${new URLSearchParams(query)}`
 
-export function Find({ close }: { close: () => void }) {
+export function SearchDialog({ onClose }: { onClose: () => void }) {
   const [text, setText] = useState('')
-  const [typed, setTyped] = useState('')
-  const [at, setAt] = useState(0)
+  const [term, setTerm] = useState('')
+  const [cursor, setCursor] = useState(0)
   useEffect(() => {
-    const timer = setTimeout(() => setTyped(text.trim()), 150)
+    const timer = setTimeout(() => setTerm(text.trim()), 150)
     return () => clearTimeout(timer)
   }, [text])
-  const some = typed !== ''
-  const alerts = useAnswer<AlertList>(some ? ask('/alerts/events', { filter: typed, limit: '6', state: 'free,taken,silenced' }) : '').value
-  const tasks = useAnswer<{ tasks: Task[] }>(
-    some ? ask('/tasks', { pattern: `*${literal(typed)}*`, fields: 'status', limit: '6' }) : ''
+  const hasTerm = term !== ''
+  const alerts = useResponse<AlertList>(
+    hasTerm ? buildUrl('/alerts/events', { filter: term, limit: '6', state: 'free,taken,silenced' }) : ''
   ).value
-  const earlier = useAnswer<History>(
-    some ? ask('/alerts/history', { filter: typed, limit: '20', from: new Date(Math.floor(now() / 864e5 - 30) * 864e5).toISOString() }) : ''
+  const tasks = useResponse<{ tasks: Task[] }>(
+    hasTerm ? buildUrl('/tasks', { pattern: `*${escapeGlob(term)}*`, fields: 'status', limit: '6' }) : ''
+  ).value
+  const history = useResponse<AlertHistory>(
+    hasTerm
+      ? buildUrl('/alerts/history', { filter: term, limit: '20', from: new Date(Math.floor(now() / 864e5 - 30) * 864e5).toISOString() })
+      : ''
   ).value
 
-  const handlers = useReceivers().filter((r) => r.topic && !taskOfTopic(r.topic))
-  const { schedules = [], people = [] } = useAnswer<OnCallAnswer>('/oncall').value ?? {}
-  const keepMatches = (all: Hit[]) =>
-    all.filter((hit) => some && `${hit.name} ${hit.text}`.toLowerCase().includes(typed.toLowerCase())).slice(0, SHOWN)
+  const handlers = useReceivers().filter((receiver) => receiver.topic && !getTaskOfTopic(receiver.topic))
+  const { schedules = [], people = [] } = useResponse<OnCallOverview>('/oncall').value ?? {}
+  const keepMatches = (all: SearchResult[]) =>
+    all.filter((result) => hasTerm && `${result.name} ${result.text}`.toLowerCase().includes(term.toLowerCase())).slice(0, MAX_PER_GROUP)
 
   const first = alerts?.events[0]
-  const tag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(typed.toLowerCase()))
-  const named = tasks?.tasks.map((t) => t.id)
-  const watched = useAnswer<Watching>(some ? ask('/watching', { filter: typed, limit: '20' }) : '').value
-  const watching = (watched?.tasks ?? []).filter((t) => !named?.includes(t.id))
-  const openAlerts = count(alerts?.total ?? 0, 'open alert')
-  const groups: [string, Hit[]][] = [
+  const tag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(term.toLowerCase()))
+  const foundTaskIds = tasks?.tasks.map((task) => task.id)
+  const watched = useResponse<WatchingTasks>(hasTerm ? buildUrl('/watching', { filter: term, limit: '20' }) : '').value
+  const watching = (watched?.tasks ?? []).filter((task) => !foundTaskIds?.includes(task.id))
+  const openAlerts = pluralize(alerts?.total ?? 0, 'open alert')
+  const groups: [string, SearchResult[]][] = [
     [
       'Open alerts',
-      (alerts?.events ?? []).map((e) => ({
-        to: addressOf(e),
-        name: alertName(e),
-        text: summarize(e),
-        more: since(e['open-since']),
-        level: e.level
+      (alerts?.events ?? []).map((alert) => ({
+        url: getAlertUrl(alert),
+        name: getAlertName(alert),
+        text: getAlertSummary(alert),
+        time: formatAge(alert['open-since']),
+        level: alert.level
       }))
     ],
     [
       'Actions',
       [
-        ...(some && alerts?.total && mayRespond()
+        ...(hasTerm && alerts?.total && mayRespond()
           ? [
               tag
                 ? {
-                    to: ask('/silences/new', { [tagName(tag[0])]: literal(tag[1]) }),
+                    url: buildUrl('/silences/new', { [escapeTagName(tag[0])]: escapeGlob(tag[1]) }),
                     name: `Silence ${tag[0]}=${tag[1]}…`,
                     text: openAlerts
                   }
-                : { to: ask('/silences/new', { event: `*${literal(typed)}*` }), name: `Silence ${typed}…`, text: openAlerts }
+                : { url: buildUrl('/silences/new', { event: `*${escapeGlob(term)}*` }), name: `Silence ${term}…`, text: openAlerts }
             ]
           : []),
-        ...(first && taskOf(first)
+        ...(first && getTaskId(first)
           ? [
               {
-                to: ask(path('tasks', taskOf(first)), { why: first.id }),
-                name: `Why did ${alertName(first)} alert?`,
+                url: buildUrl(buildPath('tasks', getTaskId(first)), { why: first.id }),
+                name: `Why did ${getAlertName(first)} alert?`,
                 text: 'Shows its values and conditions'
               }
             ]
           : []),
-        ...(some && alerts && alerts.total > 1 ? [{ to: ask('/', { filter: typed }), name: 'Show them all', text: openAlerts }] : [])
+        ...(hasTerm && alerts && alerts.total > 1
+          ? [{ url: buildUrl('/', { filter: term }), name: 'Show them all', text: openAlerts }]
+          : [])
       ]
     ],
-    ['Tasks', (tasks?.tasks ?? []).map((t) => ({ to: path('tasks', t.id), name: t.id, text: t.status }))],
+    ['Tasks', (tasks?.tasks ?? []).map((task) => ({ url: buildPath('tasks', task.id), name: task.id, text: task.status }))],
     [
-      watching.length > SHOWN ? `Tasks that watch it, ${SHOWN} of ${number(watching.length)}` : 'Tasks that watch it',
-      watching.slice(0, SHOWN).map((t) => {
-        const worst = LEVELS.find((l) => t.open[l])
+      watching.length > MAX_PER_GROUP ? `Tasks that watch it, ${MAX_PER_GROUP} of ${formatNumber(watching.length)}` : 'Tasks that watch it',
+      watching.slice(0, MAX_PER_GROUP).map((task) => {
+        const worst = LEVELS.find((l) => task.open[l])
         return {
-          to: ask(path('tasks', t.id), { about: typed }),
-          name: t.id,
-          text: `${number(t.series)} series, ${worst ? `${t.series > 1 ? 'the worst is ' : ''}${word(worst)}` : 'OK'}`
+          url: buildUrl(buildPath('tasks', task.id), { about: term }),
+          name: task.id,
+          text: `${formatNumber(task.series)} series, ${worst ? `${task.series > 1 ? 'the worst is ' : ''}${formatLevelLowercase(worst)}` : 'OK'}`
         }
       })
     ],
     [
       'Handlers',
       keepMatches(
-        handlers.map((r) => ({
-          to: ask('/deliveries', { topic: r.topic, handler: r.handler }),
-          name: nameReceiver(r),
-          text: `${describeDestination(r)} ${describeConditions(r)}`
+        handlers.map((receiver) => ({
+          url: buildUrl('/deliveries', { topic: receiver.topic, handler: receiver.handler }),
+          name: getReceiverName(receiver),
+          text: `${describeDestination(receiver)} ${describeConditions(receiver)}`
         }))
       )
     ],
     [
       'On call',
       keepMatches([
-        ...schedules.map((s) => ({ to: '/oncall', name: s.id, text: 'schedule' })),
-        ...people.map((p) => ({ to: '/oncall', name: p.id, text: 'person' }))
+        ...schedules.map((schedule) => ({ url: '/oncall', name: schedule.id, text: 'schedule' })),
+        ...people.map((person) => ({ url: '/oncall', name: person.id, text: 'person' }))
       ])
     ],
     [
       'Resolved alerts',
-      (earlier?.changes ?? [])
-        .filter((c) => c.level === 'OK')
+      (history?.changes ?? [])
+        .filter((change) => change.level === 'OK')
         .slice(0, 5)
-        .map((c) => ({
-          to: addressOf(c as unknown as AlertRow),
-          name: nameId(c.id),
-          text: `${word(c.was ?? 'OK')} for ${span(duration(c['open-for']))}`,
-          more: clock(c.time),
-          level: c.level
+        .map((change) => ({
+          url: getAlertUrl(change as unknown as AlertRow),
+          name: formatAlertId(change.id),
+          text: `${formatLevelLowercase(change.was ?? 'OK')} for ${formatDuration(parseDuration(change['open-for']))}`,
+          time: formatTime(change.time),
+          level: change.level
         }))
     ],
     [
       'Screens',
-      [...SCREENS, ...(mayRespond() ? [{ to: '/silences/new', name: 'New silence' }] : [])].filter((s) =>
+      [...SCREENS, ...(mayRespond() ? [{ url: '/silences/new', name: 'New silence' }] : [])].filter((s) =>
         s.name.toLowerCase().includes(text.trim().toLowerCase())
       )
     ]
   ]
-  const hits = groups.flatMap(([, g]) => g)
-  const known = groups.slice(0, -1).some(([, g]) => g.length)
-  const unknown = some && alerts && tasks && earlier && watched && !known
-  const chosen = Math.min(at, hits.length - 1)
-  const open = (hit?: Hit) => {
-    if (!hit) return
-    close()
-    go(hit.to)
+  const results = groups.flatMap(([, group]) => group)
+  const hasMatches = groups.slice(0, -1).some(([, group]) => group.length)
+  const foundNothing = hasTerm && alerts && tasks && history && watched && !hasMatches
+  const selectedIndex = Math.min(cursor, results.length - 1)
+  const open = (result?: SearchResult) => {
+    if (!result) return
+    onClose()
+    navigate(result.url)
   }
-  let i = -1
+  let lastIndex = -1
   return (
-    <Dialog label="Find" close={close} wide>
+    <Dialog label="Find" onClose={onClose} wide>
       <div class="q">
         <input
           autofocus
           role="combobox"
           aria-expanded="true"
           aria-controls="hits"
-          aria-activedescendant={hits.length ? `hit${chosen}` : undefined}
+          aria-activedescendant={results.length ? `hit${selectedIndex}` : undefined}
           aria-label="Find anything"
           placeholder="A host, an alert, a task, a handler"
           value={text}
-          onInput={(e) => {
-            setText(e.currentTarget.value)
-            setAt(0)
+          onInput={(event) => {
+            setText(event.currentTarget.value)
+            setCursor(0)
           }}
-          onKeyDown={(e) => {
-            const by = { ArrowDown: 1, ArrowUp: -1 }[e.key]
-            if (by) setAt(Math.max(0, Math.min(hits.length - 1, chosen + by)))
-            else if (e.key === 'Enter') open(hits[chosen])
+          onKeyDown={(event) => {
+            const offset = { ArrowDown: 1, ArrowUp: -1 }[event.key]
+            if (offset) setCursor(Math.max(0, Math.min(results.length - 1, selectedIndex + offset)))
+            else if (event.key === 'Enter') open(results[selectedIndex])
             else return
-            e.preventDefault()
+            event.preventDefault()
           }}
         />
-        <button type="button" class="b" onClick={close}>
+        <button type="button" class="b" onClick={onClose}>
           <span class="phone">Close</span>
           <kbd>Esc</kbd>
         </button>
       </div>
-      {unknown && (
+      {foundNothing && (
         <p class="pad" role="status">
-          No results for <b>{typed}</b>: no alert of the last 30 days, no task, and no data with that name.
+          No results for <b>{term}</b>: no alert of the last 30 days, no task, and no data with that name.
         </p>
       )}
       <div id="hits" role="listbox" aria-label="Found" class="hits">
         {groups.map(
-          ([name, g]) =>
-            g.length > 0 && (
+          ([name, group]) =>
+            group.length > 0 && (
               <div key={name} role="group" aria-label={name}>
                 <p class="muted" aria-hidden="true">
                   {name}
                 </p>
-                {g.map((hit) => {
-                  const n = ++i
+                {group.map((result) => {
+                  const index = ++lastIndex
                   return (
                     <div
-                      key={hit.to + hit.name}
-                      id={`hit${n}`}
+                      key={result.url + result.name}
+                      id={`hit${index}`}
                       role="option"
                       tabIndex={-1}
-                      aria-selected={n === chosen}
-                      class={n === chosen ? 'hit sel' : 'hit'}
-                      onClick={() => open(hit)}
+                      aria-selected={index === selectedIndex}
+                      class={index === selectedIndex ? 'hit sel' : 'hit'}
+                      onClick={() => open(result)}
                     >
-                      <span>{hit.level && <Mark level={hit.level} size={13} />}</span>
-                      <b>{hit.name}</b>
-                      <span class="muted">{hit.text}</span>
-                      <span class="muted">{hit.more}</span>
+                      <span>{result.level && <LevelIcon level={result.level} size={13} />}</span>
+                      <b>{result.name}</b>
+                      <span class="muted">{result.text}</span>
+                      <span class="muted">{result.time}</span>
                     </div>
                   )
                 })}

@@ -1,9 +1,9 @@
-/* All keys. */
+/* The dialog that lists all keyboard shortcuts. */
 import { useState } from 'preact/hooks'
 import { Dialog } from '../components/prompt'
-import { singleKeys } from '../lib/shortcuts'
+import { singleKeysEnabled } from '../lib/shortcuts'
 
-const KEYS: [string, string][] = [
+const SHORTCUTS: [string, string][] = [
   ['/', 'find anything'],
   ['g then a s l t d o c', 'go to a screen'],
   ['j k', 'next, previous row; arrows too'],
@@ -23,25 +23,26 @@ const KEYS: [string, string][] = [
   ['?', 'this list']
 ]
 
-export function KeyList({ close }: { close: () => void }) {
-  const [on, setOn] = useState(singleKeys())
+export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
+  const [isEnabled, setEnabled] = useState(singleKeysEnabled())
   return (
-    <Dialog label="All keys" close={close}>
+    <Dialog label="All keys" onClose={onClose}>
       <div class="pad">
         <h2 class="big">All keys</h2>
         <dl>
-          {KEYS.map(([key, what]) => (
+          {SHORTCUTS.map(([key, description]) => (
             <div key={key}>
-              <dt>{key.split(' ').map((k) => (k === 'then' ? ' then ' : <kbd key={k}>{k}</kbd>))}</dt>
-              <dd>{what}</dd>
+              <dt>{key.split(' ').map((part) => (part === 'then' ? ' then ' : <kbd key={part}>{part}</kbd>))}</dt>
+              <dd>{description}</dd>
             </div>
           ))}
         </dl>
         <label>
-          <input type="checkbox" checked={on} onChange={() => setOn(singleKeys(!on))} /> Enable single-key shortcuts
+          <input type="checkbox" checked={isEnabled} onChange={() => setEnabled(singleKeysEnabled(!isEnabled))} /> Enable single-key
+          shortcuts
         </label>
         <div class="acts">
-          <button type="button" class="b" onClick={close}>
+          <button type="button" class="b" onClick={onClose}>
             Close
           </button>
         </div>

@@ -1,6 +1,6 @@
 /* The labels on the axes of plots. */
 import { timeTicks } from 'd3-time'
-import { clock, number } from '../lib/format'
+import { formatNumber, formatTime } from '../lib/format'
 
 const CHARACTER_PX = 7
 const GAP_PX = 16
@@ -11,7 +11,7 @@ export function labelTimes(from: number, to: number, widthPx: number): [number, 
     .map(Number)
     .filter((time) => time % 1000 === 0)
   const hasSeconds = times.some((time) => time % 60_000)
-  const labels = times.map((time): [number, string] => [time, clock(time, hasSeconds)])
+  const labels = times.map((time): [number, string] => [time, formatTime(time, hasSeconds)])
   const neededPx = Math.max(...labels.map(([, text]) => text.length)) * CHARACTER_PX + GAP_PX
   let previous = Number.NEGATIVE_INFINITY
   return labels.filter(([time]) => {
@@ -23,4 +23,4 @@ export function labelTimes(from: number, to: number, widthPx: number): [number, 
 
 /* Shortens large values to fit beside the plot, as in "1.25M". */
 export const labelValue = (value: number): string =>
-  Math.abs(value) < 100_000 ? number(value) : value.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 4 })
+  Math.abs(value) < 100_000 ? formatNumber(value) : value.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 4 })

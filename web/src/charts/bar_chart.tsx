@@ -1,12 +1,14 @@
+/* A small bar chart without axes, for counts over time. */
+
 import type { Level } from '../api/types'
 
-/* Counts side by side, as small bars; `bad`: the part of each that went wrong. */
-export function Bars({ values, label, wide, bad, level }: Props) {
-  const most = Math.max(1, ...values)
+/* `failures` has the part of each value that is drawn in red. */
+export function BarChart({ values, label, wide, failures, level }: Props) {
+  const max = Math.max(1, ...values)
   const width = wide ? 800 : 96
   const height = wide ? 42 : 16
   const step = width / values.length
-  const heightOf = (v: number) => (v ? Math.max(1.5, (v / most) * height) : 0.5)
+  const heightOf = (value: number) => (value ? Math.max(1.5, (value / max) * height) : 0.5)
   return (
     <svg
       class={`bars${wide ? ' wide' : ''}`}
@@ -16,11 +18,19 @@ export function Bars({ values, label, wide, bad, level }: Props) {
       role="img"
       aria-label={`${label}: ${values.join(', ')}`}
     >
-      {values.map((v, i) => (
-        <rect key={i} class={level && v ? `f-${level}` : ''} x={i * step} width={step - 2} y={height - heightOf(v)} height={heightOf(v)} />
+      {values.map((value, i) => (
+        <rect
+          key={i}
+          class={level && value ? `f-${level}` : ''}
+          x={i * step}
+          width={step - 2}
+          y={height - heightOf(value)}
+          height={heightOf(value)}
+        />
       ))}
-      {bad?.map(
-        (v, i) => v > 0 && <rect key={i} class="lost" x={i * step} width={step - 2} y={height - heightOf(v)} height={heightOf(v)} />
+      {failures?.map(
+        (value, i) =>
+          value > 0 && <rect key={i} class="lost" x={i * step} width={step - 2} y={height - heightOf(value)} height={heightOf(value)} />
       )}
     </svg>
   )
@@ -30,6 +40,6 @@ interface Props {
   values: number[]
   label: string
   wide?: boolean
-  bad?: number[] | undefined
+  failures?: number[] | undefined
   level?: Level | undefined
 }

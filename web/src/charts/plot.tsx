@@ -1,175 +1,202 @@
-/* What was judged, with its limits and levels. */
+/* An SVG plot of the values that an alert node has evaluated, with its limits as lines and its levels as a strip below. */
 import { ticks } from 'd3-array'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Level, Why } from '../api/types'
-import { clock, LEVELS, number, span, word } from '../lib/format'
+import type { Evaluation, Level } from '../api/types'
+import { formatDuration, formatLevelLowercase, formatNumber, formatTime, LEVELS } from '../lib/format'
 import { labelTimes, labelValue } from './axis_labels'
 
-/* Texts are as large as people have set them. */
-const size = Number.parseFloat(getComputedStyle(document.documentElement).fontSize) / 16
-const LEFT = 44 * size
-const RIGHT = 104 * size // for the names of the limits
-const NARROW = 440 // there is no room for words
-const BELOW = 14 + 16 * size // the strip of levels, and the times
-const TEXT = 13 * size // pixels between two texts
+/* The margins are in pixels, and grow with the font size that the user has set. */
+const fontScale = Number.parseFloat(getComputedStyle(document.documentElement).fontSize) / 16
+const LEFT_MARGIN = 44 * fontScale
+const RIGHT_MARGIN = 104 * fontScale // The labels of the limits go here.
+const NARROW_WIDTH = 440 // A narrower plot labels its lines only with numbers.
+const BOTTOM_MARGIN = 14 + 16 * fontScale // The strip of levels and the time axis go here.
+const LINE_HEIGHT = 13 * fontScale
 
-/* A line with holes where nothing is known. */
-function line(xs: number[], ys: (number | null)[]): string {
-  let pen = 'M'
+/* Returns the SVG path of a line, with a gap for each null. */
+function buildLinePath(xs: number[], ys: (number | null)[]): string {
+  let command = 'M'
   return ys
     .map((y, i) => {
-      const step = y === null ? '' : `${pen}${xs[i]?.toFixed(1)} ${y.toFixed(1)}`
-      pen = y === null ? 'M' : 'L'
+      const step = y === null ? '' : `${command}${xs[i]?.toFixed(1)} ${y.toFixed(1)}`
+      command = y === null ? 'M' : 'L'
       return step
     })
     .join('')
 }
 
-/* Between what a batch was, from one to the next. */
-function band(xs: number[], high: (number | null)[], low: (number | null)[], y: (v: number) => number): string {
-  const at = xs.flatMap((x, i) => {
+/* Returns the SVG path of the area between the lowest and the highest value of each batch. */
+function buildBandPath(xs: number[], high: (number | null)[], low: (number | null)[], y: (value: number) => number): string {
+  const points = xs.flatMap((x, i) => {
     const [h, l] = [high[i], low[i]]
     return h === null || h === undefined || l === null || l === undefined
       ? []
       : [{ x: x.toFixed(1), h: y(h).toFixed(1), l: y(l).toFixed(1) }]
   })
-  const back = [...at].reverse()
-  return at.length ? `M${at.map((p) => `${p.x} ${p.h}`).join('L')}L${back.map((p) => `${p.x} ${p.l}`).join('L')}Z` : ''
+  const reversed = [...points].reverse()
+  return points.length ? `M${points.map((p) => `${p.x} ${p.h}`).join('L')}L${reversed.map((p) => `${p.x} ${p.l}`).join('L')}Z` : ''
 }
 
-/* From, to and level of each stretch. */
-function stretches(times: number[], levels: number[]): [number, number, Level][] {
-  const all: [number, number, Level][] = []
+/* Returns [from, to, level] for each period in which the level stays the same. */
+function listLevelRanges(times: number[], levels: number[]): [number, number, Level][] {
+  const ranges: [number, number, Level][] = []
   levels.forEach((n, i) => {
     const level = LEVELS[3 - n] ?? 'OK'
     const from = times[i] ?? 0
-    const last = all[all.length - 1]
+    const last = ranges[ranges.length - 1]
     if (last) last[1] = from
-    if (last?.[2] !== level) all.push([from, from, level])
+    if (last?.[2] !== level) ranges.push([from, from, level])
   })
-  return all
+  return ranges
 }
 
-/* What came may be another quantity: bytes, of which a rate was judged. */
-function isAlike(judged: number[], came: (number | null)[]): boolean {
-  const known = came.filter((v) => v !== null)
-  const [low, high] = [Math.min(...judged), Math.max(...judged)]
-  const room = 3 * (high - low || Math.abs(high) || 1)
-  return known.length > 0 && Math.min(...known) >= low - room && Math.max(...known) <= high + room
+/* Returns whether the task's input fits on the axis of the evaluated values. A counter does not fit on the axis of its rate. */
+function hasSimilarScale(evaluated: number[], input: (number | null)[]): boolean {
+  const known = input.filter((value) => value !== null)
+  const [low, high] = [Math.min(...evaluated), Math.max(...evaluated)]
+  const padding = 3 * (high - low || Math.abs(high) || 1)
+  return known.length > 0 && Math.min(...known) >= low - padding && Math.max(...known) <= high + padding
 }
 
-export function Plot({ why, height = 200, pick }: { why: Why; height?: number; pick?: (at: number) => void }) {
-  const box = useRef<HTMLDivElement>(null)
+export function Plot({
+  evaluation,
+  height = 200,
+  onPickTime
+}: {
+  evaluation: Evaluation
+  height?: number
+  onPickTime?: (hoverIndex: number) => void
+}) {
+  const container = useRef<HTMLDivElement>(null)
   const [width, setWidth] = useState(0)
-  const [at, setAt] = useState<number>()
+  const [hoverIndex, setHoverIndex] = useState<number>()
   useEffect(() => {
-    if (!box.current) return
-    const watcher = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
-    watcher.observe(box.current)
-    return () => watcher.disconnect()
+    if (!container.current) return
+    const observer = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
+    observer.observe(container.current)
+    return () => observer.disconnect()
   }, [])
 
-  const { field = '', times = [], values = [], levels = [] } = why.series ?? {}
-  const limits = why.limits ?? []
-  const known = values.filter((v) => v !== null)
+  const { field = '', times = [], values = [], levels = [] } = evaluation.series ?? {}
+  const limits = evaluation.limits ?? []
+  const known = values.filter((value) => value !== null)
   const from = times[0]
   const to = times[times.length - 1]
-  const now = known[known.length - 1]
-  if (from === undefined || to === undefined || now === undefined) return <p class="muted">No values are known yet.</p>
+  const latest = known[known.length - 1]
+  if (from === undefined || to === undefined || latest === undefined) return <p class="muted">No values are known yet.</p>
 
-  const judged = [...known, ...limits.map((l) => l.value)]
-  const c = why.series?.came
-  const isUnchanged = c?.values?.join() === values.join()
-  const came = pick && !isUnchanged && isAlike(judged, [...(c?.values ?? c?.lowest ?? []), ...(c?.highest ?? [])]) ? c : undefined
-  const raw = came?.values ?? came?.highest ?? []
-  const lowest = came?.lowest ?? []
-  const all = [...judged, ...[...raw, ...lowest].filter((v) => v !== null)]
-  const room = (Math.max(...all) - Math.min(...all)) * 0.06 || 1
-  const low = Math.min(...all) - room
-  const high = Math.max(...all) + room
-  const narrow = width < NARROW
-  const right = Math.max(LEFT + 1, width - (narrow ? 56 * size : came ? 150 * size : limits.length ? RIGHT : LEFT))
-  const bottom = height - BELOW
-  const x = (t: number) => LEFT + ((t - from) / (to - from || 1)) * (right - LEFT)
-  const y = (v: number) => 6 + ((high - v) / (high - low)) * (bottom - 12)
-  const moment = Date.parse(why.at ?? '')
-  const shown = at === undefined ? undefined : values[at]
+  const evaluated = [...known, ...limits.map((limit) => limit.value)]
+  const inputSeries = evaluation.series?.came
+  const isUnchanged = inputSeries?.values?.join() === values.join()
+  const input =
+    onPickTime &&
+    !isUnchanged &&
+    hasSimilarScale(evaluated, [...(inputSeries?.values ?? inputSeries?.lowest ?? []), ...(inputSeries?.highest ?? [])])
+      ? inputSeries
+      : undefined
+  const inputValues = input?.values ?? input?.highest ?? []
+  const lowest = input?.lowest ?? []
+  const all = [...evaluated, ...[...inputValues, ...lowest].filter((value) => value !== null)]
+  const padding = (Math.max(...all) - Math.min(...all)) * 0.06 || 1
+  const low = Math.min(...all) - padding
+  const high = Math.max(...all) + padding
+  const narrow = width < NARROW_WIDTH
+  const right = Math.max(
+    LEFT_MARGIN + 1,
+    width - (narrow ? 56 * fontScale : input ? 150 * fontScale : limits.length ? RIGHT_MARGIN : LEFT_MARGIN)
+  )
+  const bottom = height - BOTTOM_MARGIN
+  const x = (t: number) => LEFT_MARGIN + ((t - from) / (to - from || 1)) * (right - LEFT_MARGIN)
+  const y = (value: number) => 6 + ((high - value) / (high - low)) * (bottom - 12)
+  const selectedTime = Date.parse(evaluation.at ?? '')
+  const hoverValue = hoverIndex === undefined ? undefined : values[hoverIndex]
 
-  // Names stand at their lines, and make room for each other.
-  const names = [
-    { text: came && !narrow ? `${field} ${labelValue(now)}` : labelValue(now), name: 'now', y: y(now) },
-    ...(came && !narrow ? [{ text: `${came.field} (input)`, name: 'as', y: y(raw.findLast((v) => v !== null) ?? now) }] : []),
-    ...limits.map((l) => ({
-      text: narrow ? labelValue(l.value) : `${word(l.level)} ${l.op} ${labelValue(l.value)}`,
-      name: `t-${l.level}`,
-      y: y(l.value)
+  // Each label is placed beside its line, and moved down if it would overlap the previous one.
+  const labels = [
+    { text: input && !narrow ? `${field} ${labelValue(latest)}` : labelValue(latest), name: 'now', y: y(latest) },
+    ...(input && !narrow
+      ? [{ text: `${input.field} (input)`, name: 'as', y: y(inputValues.findLast((value) => value !== null) ?? latest) }]
+      : []),
+    ...limits.map((limit) => ({
+      text: narrow ? labelValue(limit.value) : `${formatLevelLowercase(limit.level)} ${limit.op} ${labelValue(limit.value)}`,
+      name: `t-${limit.level}`,
+      y: y(limit.value)
     }))
   ].sort((a, b) => a.y - b.y)
-  names.forEach((n, i) => {
-    n.y = Math.max(n.y, (names[i - 1]?.y ?? -TEXT) + TEXT)
+  labels.forEach((label, i) => {
+    label.y = Math.max(label.y, (labels[i - 1]?.y ?? -LINE_HEIGHT) + LINE_HEIGHT)
   })
-  const text = `${field}, from ${number(Math.min(...known))} to ${number(Math.max(...known))} in ${span(to - from)}, now ${number(now)}${limits.map((l) => `, ${word(l.level)} at ${number(l.value)}`).join('')}`
+  const description = `${field}, from ${formatNumber(Math.min(...known))} to ${formatNumber(Math.max(...known))} in ${formatDuration(to - from)}, now ${formatNumber(latest)}${limits.map((limit) => `, ${formatLevelLowercase(limit.level)} at ${formatNumber(limit.value)}`).join('')}`
 
-  const point = (e: PointerEvent) => {
-    const t = from + ((e.offsetX - LEFT) / (right - LEFT)) * (to - from)
+  const trackPointer = (event: PointerEvent) => {
+    const t = from + ((event.offsetX - LEFT_MARGIN) / (right - LEFT_MARGIN)) * (to - from)
     const next = times.findIndex((o) => o >= t)
-    setAt(t < from || next < 0 ? undefined : next)
+    setHoverIndex(t < from || next < 0 ? undefined : next)
   }
   return (
-    <div ref={box} class="plot">
+    <div ref={container} class="plot">
       {width > 0 && (
         <svg
           width={width}
           height={height}
           role="img"
-          aria-label={text}
-          class={pick && 'picks'}
-          onPointerMove={point}
-          onPointerLeave={() => setAt(undefined)}
-          onClick={() => at !== undefined && pick?.(times[at] ?? 0)}
+          aria-label={description}
+          class={onPickTime && 'picks'}
+          onPointerMove={trackPointer}
+          onPointerLeave={() => setHoverIndex(undefined)}
+          onClick={() => hoverIndex !== undefined && onPickTime?.(times[hoverIndex] ?? 0)}
         >
-          {ticks(low, high, height / 45).map((v) => (
-            <g key={v}>
-              <line class="grid" x1={LEFT} x2={right} y1={y(v)} y2={y(v)} />
-              <text x={LEFT - 6} y={y(v) + 4} text-anchor="end">
-                {labelValue(v)}
+          {ticks(low, high, height / 45).map((value) => (
+            <g key={value}>
+              <line class="grid" x1={LEFT_MARGIN} x2={right} y1={y(value)} y2={y(value)} />
+              <text x={LEFT_MARGIN - 6} y={y(value) + 4} text-anchor="end">
+                {labelValue(value)}
               </text>
             </g>
           ))}
-          {labelTimes(from, to, (right - LEFT) / size).map(([time, label]) => (
+          {labelTimes(from, to, (right - LEFT_MARGIN) / fontScale).map(([time, label]) => (
             <text key={time} x={x(time)} y={height - 4} text-anchor="middle">
               {label}
             </text>
           ))}
-          {known.length === values.length && <path class="fill" d={`${line(times.map(x), known.map(y))}V${bottom - 4}H${LEFT}Z`} />}
-          {limits.map((l) => (
-            <line key={l.level + l.value} class={`limit s-${l.level}`} x1={LEFT} x2={right} y1={y(l.value)} y2={y(l.value)} />
+          {known.length === values.length && (
+            <path class="fill" d={`${buildLinePath(times.map(x), known.map(y))}V${bottom - 4}H${LEFT_MARGIN}Z`} />
+          )}
+          {limits.map((limit) => (
+            <line
+              key={limit.level + limit.value}
+              class={`limit s-${limit.level}`}
+              x1={LEFT_MARGIN}
+              x2={right}
+              y1={y(limit.value)}
+              y2={y(limit.value)}
+            />
           ))}
           {lowest.length > 0 ? (
-            <path class="band" d={band(times.map(x), raw, lowest, y)} />
+            <path class="band" d={buildBandPath(times.map(x), inputValues, lowest, y)} />
           ) : (
             <path
               class="raw"
-              d={line(
+              d={buildLinePath(
                 times.map(x),
-                raw.map((v) => (v === null ? null : y(v)))
+                inputValues.map((value) => (value === null ? null : y(value)))
               )}
             />
           )}
           <path
             class="val"
-            d={line(
+            d={buildLinePath(
               times.map(x),
-              values.map((v) => (v === null ? null : y(v)))
+              values.map((value) => (value === null ? null : y(value)))
             )}
           />
-          <circle cx={x(times[values.lastIndexOf(now)] ?? to)} cy={y(now)} r="3" />
-          {names.map((n) => (
-            <text key={n.name + n.text} class={n.name} x={right + 8} y={n.y + 4}>
-              {n.text}
+          <circle cx={x(times[values.lastIndexOf(latest)] ?? to)} cy={y(latest)} r="3" />
+          {labels.map((label) => (
+            <text key={label.name + label.text} class={label.name} x={right + 8} y={label.y + 4}>
+              {label.text}
             </text>
           ))}
-          {stretches(times, levels).map(([a, b, level]) => (
+          {listLevelRanges(times, levels).map(([a, b, level]) => (
             <rect
               key={a}
               class={`strip f-${level}`}
@@ -179,24 +206,24 @@ export function Plot({ why, height = 200, pick }: { why: Why; height?: number; p
               height={level === 'CRITICAL' ? 8 : level === 'OK' ? 2 : 5}
             />
           ))}
-          {moment >= from && moment < to && (
+          {selectedTime >= from && selectedTime < to && (
             <>
-              <line class="ptr" x1={x(moment)} x2={x(moment)} y1={2} y2={bottom} />
+              <line class="ptr" x1={x(selectedTime)} x2={x(selectedTime)} y1={2} y2={bottom} />
               <text
                 class="now"
-                x={x(moment) + (x(moment) > right - 80 ? -6 : 6)}
+                x={x(selectedTime) + (x(selectedTime) > right - 80 ? -6 : 6)}
                 y={13}
-                text-anchor={x(moment) > right - 80 ? 'end' : 'start'}
+                text-anchor={x(selectedTime) > right - 80 ? 'end' : 'start'}
               >
-                {clock(moment, true)}
+                {formatTime(selectedTime, true)}
               </text>
             </>
           )}
-          {at !== undefined && shown !== undefined && shown !== null && (
+          {hoverIndex !== undefined && hoverValue !== undefined && hoverValue !== null && (
             <>
-              <circle cx={x(times[at] ?? 0)} cy={y(shown)} r="3" />
-              <text class="now" x={LEFT + 6} y={28}>
-                {clock(times[at], true)}: {number(shown)}
+              <circle cx={x(times[hoverIndex] ?? 0)} cy={y(hoverValue)} r="3" />
+              <text class="now" x={LEFT_MARGIN + 6} y={28}>
+                {formatTime(times[hoverIndex], true)}: {formatNumber(hoverValue)}
               </text>
             </>
           )}

@@ -2,7 +2,7 @@
 
 import type { Level, LogEntry, Member } from '../api/types'
 import { capitalize } from '../lib/format'
-import { nameOf } from './member_names'
+import { getMemberName } from './member_names'
 
 const SAME_EVENT_MS = 30_000
 const SUBJECT_FIELDS = ['problem', 'member', 'task', 'topic', 'handler', 'template', 'id']
@@ -27,7 +27,8 @@ export interface ClusterEvent {
   reporters: string[]
 }
 
-export const replaceMemberIds = (text: string, members: Member[]): string => members.reduce((t, m) => t.replaceAll(m.id, nameOf(m)), text)
+export const replaceMemberIds = (text: string, members: Member[]): string =>
+  members.reduce((t, member) => t.replaceAll(member.id, getMemberName(member)), text)
 
 function describeEntry({ text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
   const read = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
@@ -40,19 +41,21 @@ function describeEntry({ text, level, name = '', fields = {} }: LogEntry, member
   return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', words }
 }
 
-/* The entries and the events have the latest first. */
-export function listEvents(entries: LogEntry[], members: Member[]): ClusterEvent[] {
+/* Both the entries and the returned events are ordered from newest to oldest. */
+export function listClusterEvents(entries: LogEntry[], members: Member[]): ClusterEvent[] {
   const merged: (ReturnType<typeof describeEntry> & { time: string; names: Set<string> })[] = []
   for (const entry of entries) {
     if (entry.fields?.problem === 'MemberDown') continue // The failure is an event already.
     const event = describeEntry(entry, members)
     const name = event.subject || entry.name || ''
     const same = merged.findLast(
-      (e) => e.words === event.words && Date.parse(e.time) - Date.parse(entry.time) < SAME_EVENT_MS && e.subject === event.subject
+      (other) =>
+        other.words === event.words && Date.parse(other.time) - Date.parse(entry.time) < SAME_EVENT_MS && other.subject === event.subject
     )
     // A member that went down, returned and went down again has three events.
     const isInterrupted =
-      same?.subject && merged.slice(merged.indexOf(same) + 1).some((e) => e.subject === name && [e.level, same.level].includes('CRITICAL'))
+      same?.subject &&
+      merged.slice(merged.indexOf(same) + 1).some((other) => other.subject === name && [other.level, same.level].includes('CRITICAL'))
     if (same && !isInterrupted) same.names.add(name)
     else merged.push({ ...event, time: entry.time, names: new Set([name]) })
   }

@@ -1,10 +1,12 @@
+/* Compares what two members of a cluster report: which members they reach, and how many alerts are open. */
+
 import type { Member } from '../api/types'
 
-/* What both see differently, to be compared with what it was; '' where they agree. */
-export function difference(own: Member, other: Member): string {
-  if (!own.reaches || !other.reaches) return '' // an older version, or it does not say
-  const seen = (m: Member): string => [m.id, ...(m.reaches ?? [])].sort().join()
-  if (seen(own) !== seen(other)) return `${seen(own)} ${seen(other)}`
-  const open = (m: Member): string => JSON.stringify(m.open)
-  return open(own) === open(other) ? '' : `${open(own)} ${open(other)}`
+/* Returns '' if the members agree. Otherwise it returns a fingerprint, which stays the same for as long as the difference does. */
+export function compareMembers(own: Member, other: Member): string {
+  if (!own.reaches || !other.reaches) return '' // An older or unreachable member does not report this.
+  const listReachable = (member: Member): string => [member.id, ...(member.reaches ?? [])].sort().join()
+  if (listReachable(own) !== listReachable(other)) return `${listReachable(own)} ${listReachable(other)}`
+  const listOpenCounts = (member: Member): string => JSON.stringify(member.open)
+  return listOpenCounts(own) === listOpenCounts(other) ? '' : `${listOpenCounts(own)} ${listOpenCounts(other)}`
 }

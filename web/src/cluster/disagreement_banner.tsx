@@ -1,35 +1,35 @@
-/* The head of a screen when another member sees something else: both views. */
+/* The banner that appears when two members of the cluster disagree. It shows what each of them sees. */
 
 import { useMembers } from '../api/client'
 import type { Member } from '../api/types'
-import { count, LEVELS } from '../lib/format'
-import { at } from '../lib/router'
-import { list, nameOf } from './member_names'
-import type { Views } from './use_disagreement'
+import { LEVELS, pluralize } from '../lib/format'
+import { getUrlOnMember } from '../lib/router'
+import { formatList, getMemberName } from './member_names'
+import type { Disagreement } from './use_disagreement'
 
-const WORDS = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }
+const LEVEL_NOUNS = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }
 
-function sees(m: Member): string {
-  const open = LEVELS.filter((l) => m.open?.[l]).map((l) => count(m.open?.[l] ?? 0, WORDS[l]))
-  return !m.open ? '' : open.length ? `${list(open)} open, ` : 'no open alert, '
+function describeOpenAlerts(member: Member): string {
+  const open = LEVELS.filter((l) => member.open?.[l]).map((l) => pluralize(member.open?.[l] ?? 0, LEVEL_NOUNS[l]))
+  return !member.open ? '' : open.length ? `${formatList(open)} open, ` : 'no open alert, '
 }
 
-export function Disagreement({ views: { own, other } }: { views: Views }) {
-  const all = useMembers() ?? []
-  const reaches = (m: Member): string => {
-    const names = all.filter((o) => o.id !== m.id && m.reaches?.includes(o.id)).map(nameOf)
-    return names.length ? `reaches ${list(names)}` : 'reaches nobody else'
+export function DisagreementBanner({ disagreement: { own, other } }: { disagreement: Disagreement }) {
+  const members = useMembers() ?? []
+  const describeReach = (member: Member): string => {
+    const names = members.filter((peer) => peer.id !== member.id && member.reaches?.includes(peer.id)).map(getMemberName)
+    return names.length ? `reaches ${formatList(names)}` : 'reaches nobody else'
   }
   return (
     <div class="pad" role="alert">
-      <h1 class="bad">{nameOf(other)} does not agree</h1>
+      <h1 class="bad">{getMemberName(other)} does not agree</h1>
       <dl class="views">
-        {[own, other].map((m) => (
-          <div key={m.id}>
-            <dt>{nameOf(m)}</dt>
+        {[own, other].map((member) => (
+          <div key={member.id}>
+            <dt>{getMemberName(member)}</dt>
             <dd>
-              {sees(m)}
-              {reaches(m)} {m === other && <a href={at(other['api-address'] ?? '')}>See it there</a>}
+              {describeOpenAlerts(member)}
+              {describeReach(member)} {member === other && <a href={getUrlOnMember(other['api-address'] ?? '')}>See it there</a>}
             </dd>
           </div>
         ))}

@@ -1,29 +1,32 @@
+/* Gives the members of a cluster readable names, in place of their IDs and addresses. */
+
 import type { Member } from '../api/types'
 
-/* Of one that is away only the address may be known. */
-export const nameOf = (m: Member): string => m.name ?? m['api-address']?.replace(/:\d+$/, '') ?? m.id
+/* Falls back to the address, which may be all that is known of a member that is down. */
+export const getMemberName = (member: Member): string => member.name ?? member['api-address']?.replace(/:\d+$/, '') ?? member.id
 
-let latest: Member[] = []
+let knownMembers: Member[] = []
 
 export function rememberMembers(members: Member[] | undefined): Member[] | undefined {
-  latest = members ?? latest
+  knownMembers = members ?? knownMembers
   return members
 }
 
 /* The server's own alerts name a member by its RPC address, without the default port. This puts the member's name in its place. */
-export const nameMembers = (text = ''): string =>
+export const replaceMemberAddresses = (text = ''): string =>
   text.replace(/\S+/g, (word) => {
-    const member = latest.find((m) => [word, `${word}:9091`].includes(m['rpc-address'] ?? ''))
-    return member ? nameOf(member) : word
+    const member = knownMembers.find((member) => [word, `${word}:9091`].includes(member['rpc-address'] ?? ''))
+    return member ? getMemberName(member) : word
   })
 
 /* Leaves out the ID and the address with which the text of a member's problem begins, and the labels of alerts that it mentions. */
 export const shortenProblem = (text: string): string =>
   text.replace(/^member [\da-f-]{36} \(.*?\)( is failed)?/, (_, down) => (down ? 'Down' : 'It')).replace(/\{\w+=".*?"\}/g, '')
 
-/* "a, b and 9 more" */
-export const some = (names: string[]): string => list(names.length > 4 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)
+/* Joins names, and abbreviates more than four of them, as in "a, b and 9 more". */
+export const formatShortList = (names: string[]): string =>
+  formatList(names.length > 4 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)
 
-/* "a, b and c" */
-export const list = (names: string[]): string =>
+/* Joins names, as in "a, b and c". */
+export const formatList = (names: string[]): string =>
   names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`

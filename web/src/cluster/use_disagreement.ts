@@ -1,59 +1,63 @@
-/* Do all members see the same? During a partition each continues with its own data; a browser that reaches both sides can compare them. */
+/* Detects a network partition. Each side of a partition continues with its own data, and a browser that reaches both can compare them. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { API, refresh, useMembers } from '../api/client'
+import { API_PATH, refetch, useMembers } from '../api/client'
 import type { Member } from '../api/types'
-import { difference } from './compare_members'
+import { compareMembers } from './compare_members'
 
-const HELD_MS = 6000 // they may differ for this long: changes are being sent
+const GRACE_MS = 6000 // Members may differ for this long while a change is being replicated.
 
-/* A member that the one asked does not reach, asked by the browser itself. */
-async function ask(m: Member): Promise<Member | undefined> {
+/* Fetches the state of a member that this page's server cannot reach. Returns undefined if the browser cannot reach it either. */
+async function fetchMemberDirectly(member: Member): Promise<Member | undefined> {
   try {
-    const answer = await fetch(`${location.protocol}//${m['api-address']}${API}/cluster/figures`, {
+    const response = await fetch(`${location.protocol}//${member['api-address']}${API_PATH}/cluster/figures`, {
       credentials: 'omit',
       signal: AbortSignal.timeout(3000)
     })
-    const all = answer.ok ? ((await answer.json()) as { members: Member[] }).members : []
-    return all.find((o) => o.asked) ?? { ...m, reaches: [] } // it runs, and returns no figures to this browser
+    const all = response.ok ? ((await response.json()) as { members: Member[] }).members : []
+    return all.find((other) => other.asked) ?? { ...member, reaches: [] } // The member runs, but refuses its statistics to this browser.
   } catch {
     return undefined
   }
 }
 
-export interface Views {
+export interface Disagreement {
   own: Member
   other: Member
 }
 
-/* Nothing: they agree, as far as can be seen from here. */
-export function useViews(): Views | undefined {
+/* Returns this page's member and one that disagrees with it, or undefined if all reachable members agree. */
+export function useDisagreement(): Disagreement | undefined {
   const members = useMembers(10_000)
-  const since = useRef(new Map<string, { what: string; at: number }>())
-  const [views, setViews] = useState<Views>()
+  const differences = useRef(new Map<string, { fingerprint: string; firstSeenAt: number }>())
+  const [disagreement, setDisagreement] = useState<Disagreement>()
   useEffect(() => {
-    const own = members?.find((m) => m.asked)
+    const own = members?.find((member) => member.asked)
     if (!members || !own) return
-    let over = false
-    let again = 0
+    let isCancelled = false
+    let timer = 0
     const compare = async () => {
-      const others = await Promise.all(members.filter((m) => m !== own).map((m) => (m.answers ? m : m['api-address'] ? ask(m) : undefined)))
-      if (over) return
+      const others = await Promise.all(
+        members
+          .filter((member) => member !== own)
+          .map((member) => (member.answers ? member : member['api-address'] ? fetchMemberDirectly(member) : undefined))
+      )
+      if (isCancelled) return
       const differing = others.filter((other): other is Member => {
-        const what = other ? difference(own, other) : ''
+        const fingerprint = other ? compareMembers(own, other) : ''
         const id = other?.id ?? ''
-        const before = since.current.get(id)
-        if (!what) since.current.delete(id)
-        else if (before?.what !== what) since.current.set(id, { what, at: Date.now() })
-        return !!what && before?.what === what && Date.now() - before.at >= HELD_MS
+        const before = differences.current.get(id)
+        if (!fingerprint) differences.current.delete(id)
+        else if (before?.fingerprint !== fingerprint) differences.current.set(id, { fingerprint, firstSeenAt: Date.now() })
+        return !!fingerprint && before?.fingerprint === fingerprint && Date.now() - before.firstSeenAt >= GRACE_MS
       })
-      setViews(differing[0] && { own, other: differing[0] })
-      if (since.current.size) again = setTimeout(() => refresh('members'), HELD_MS)
+      setDisagreement(differing[0] && { own, other: differing[0] })
+      if (differences.current.size) timer = setTimeout(() => refetch('members'), GRACE_MS)
     }
     compare()
     return () => {
-      over = true
-      clearTimeout(again)
+      isCancelled = true
+      clearTimeout(timer)
     }
   }, [members])
-  return views
+  return disagreement
 }

@@ -1,28 +1,27 @@
-/* What several screens are made of. */
+/* A button with an optional keyboard shortcut. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { taskOf } from '../alerts/alert_names'
-import { type Answer, askWho, me, type Refused, refresh, signIn, useMembers } from '../api/client'
-import { type AlertRow, isMany, type Level, type Missing } from '../api/types'
-import { nameOf } from '../cluster/member_names'
-import { noteAction } from '../lib/double_press'
-import { clock, number, serverTime, span, word } from '../lib/format'
-import { go, path, withQuery } from '../lib/router'
-import { useKeys } from '../lib/shortcuts'
-import { cell } from '../lib/store'
+import { getTaskId } from '../alerts/alert_names'
+import { type ApiError, currentUser, loginRequired, type ResponseState, refetch, requireLoginOn401, useMembers } from '../api/client'
+import { type AlertRow, isIncidentRow, type Level, type MissingMembers } from '../api/types'
+import { getMemberName } from '../cluster/member_names'
+import { recordAction } from '../lib/double_press'
+import { formatDuration, formatLevelLowercase, formatNumber, formatTime, toServerTime } from '../lib/format'
+import { buildPath, navigate, withQuery } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { createStore } from '../lib/store'
 
-/* Two things stand side by side; else one at a time. */
-export const wide = matchMedia('(min-width: 62.5em)')
+/* A wide screen shows two panes side by side, and a narrow one shows one at a time. */
+export const wideScreenQuery = matchMedia('(min-width: 62.5em)')
 
-/* A shape for each level, so that colour is never alone. */
-export function Mark({ level, size = 14, plain }: { level: Level; size?: number; plain?: boolean }) {
+export function LevelIcon({ level, size = 14, decorative }: { level: Level; size?: number; decorative?: boolean }) {
   return (
     <svg
       class="mk"
       width={`${size / 16}rem`}
       height={`${size / 16}rem`}
       viewBox="0 0 16 16"
-      {...(plain ? { 'aria-hidden': true } : { role: 'img', 'aria-label': word(level) })}
+      {...(decorative ? { 'aria-hidden': true } : { role: 'img', 'aria-label': formatLevelLowercase(level) })}
     >
       {level === 'CRITICAL' ? (
         <>
@@ -41,27 +40,27 @@ export function Mark({ level, size = 14, plain }: { level: Level; size?: number;
 }
 
 export function Section({
-  name,
-  n,
-  more,
-  cols,
+  title,
+  count,
+  note,
+  columns,
   children
 }: {
-  name: string
-  n?: number | string | undefined
-  more?: ComponentChildren
-  cols?: [string, string]
+  title: string
+  count?: number | string | undefined
+  note?: ComponentChildren
+  columns?: [string, string]
   children?: ComponentChildren
 }) {
   return (
     <>
-      <div class={cols ? 'sec cols' : 'sec'}>
+      <div class={columns ? 'sec cols' : 'sec'}>
         <h2>
-          {name} {n !== undefined && <span class="muted">{typeof n === 'number' ? number(n) : n}</span>}
-          {more && <span class="muted"> {more}</span>}
+          {title} {count !== undefined && <span class="muted">{typeof count === 'number' ? formatNumber(count) : count}</span>}
+          {note && <span class="muted"> {note}</span>}
         </h2>
-        {cols?.map((c) => (
-          <span key={c}>{c}</span>
+        {columns?.map((column) => (
+          <span key={column}>{column}</span>
         ))}
       </div>
       {children}
@@ -69,40 +68,45 @@ export function Section({
   )
 }
 
-const unheard = { 'aria-hidden': true } // it is no part of the button's name
-export const Key = ({ name }: { name: string }) => <kbd {...unheard}>{name}</kbd>
+const ARIA_HIDDEN = { 'aria-hidden': true } // Screen readers should not read the key as part of the button's name.
+export const KeyHint = ({ name }: { name: string }) => <kbd {...ARIA_HIDDEN}>{name}</kbd>
 
-/* A button with the key that does the same. */
+/* `shortcut` is a key such as "a" or "Ctrl Enter". It is shown in the button, and bound while the button is enabled. */
 export function Button({
   label,
-  hint,
-  act,
-  main,
-  on,
+  shortcut,
+  onClick,
+  primary,
+  pressed,
   disabled
 }: {
   label: ComponentChildren
-  hint?: string
-  act: () => void
-  main?: boolean
-  on?: boolean | undefined
+  shortcut?: string
+  onClick: () => void
+  primary?: boolean
+  pressed?: boolean | undefined
   disabled?: boolean
 }) {
-  useKeys(hint && !disabled ? { [hint]: act } : {})
+  useShortcuts(shortcut && !disabled ? { [shortcut]: onClick } : {})
   return (
-    <button type="button" class={`b${main ? ' main' : ''}${on ? ' on' : ''}`} aria-pressed={on} disabled={disabled} onClick={act}>
+    <button
+      type="button"
+      class={`b${primary ? ' main' : ''}${pressed ? ' on' : ''}`}
+      aria-pressed={pressed}
+      disabled={disabled}
+      onClick={onClick}
+    >
       {label}
-      {hint?.split(' ').map((k) => (
-        <Key key={k} name={k} />
+      {shortcut?.split(' ').map((key) => (
+        <KeyHint key={key} name={key} />
       ))}
     </button>
   )
 }
 
-/* The part of the address that narrows a list down. */
-export function Narrow({ value, hint = '' }: { value: string; hint?: string }) {
+export function FilterInput({ value, hint = '' }: { value: string; hint?: string }) {
   const field = useRef<HTMLInputElement>(null)
-  useKeys({ f: () => field.current?.focus() })
+  useShortcuts({ f: () => field.current?.focus() })
   return (
     <label class="field narrow">
       <input
@@ -110,8 +114,8 @@ export function Narrow({ value, hint = '' }: { value: string; hint?: string }) {
         aria-label="Filter"
         placeholder={`Filter${hint}`}
         value={value}
-        onInput={(e) => go(withQuery({ filter: e.currentTarget.value, page: '' }), true)}
-        onKeyDown={(e) => e.key === 'Escape' && e.currentTarget.blur()}
+        onInput={(event) => navigate(withQuery({ filter: event.currentTarget.value, page: '' }), true)}
+        onKeyDown={(event) => event.key === 'Escape' && event.currentTarget.blur()}
       />
       <kbd>f</kbd>
     </label>
@@ -119,76 +123,74 @@ export function Narrow({ value, hint = '' }: { value: string; hint?: string }) {
 }
 
 /* As the `ref` of an element, it moves the focus there when the element appears. */
-export const moveFocus = (e?: HTMLElement | null): void => e?.focus()
+export const focusElement = (element?: HTMLElement | null): void => element?.focus()
 
-/* After the list has been drawn, and before the next key. */
-export const focusSelectedRow = (): void => queueMicrotask(() => moveFocus(document.querySelector<HTMLElement>('.sel > a')))
+/* Moves the focus after the list has rendered, but before the next key press. */
+export const focusSelectedRow = (): void => queueMicrotask(() => focusElement(document.querySelector<HTMLElement>('.sel > a')))
 
-/* --- addresses of alerts --- */
+export const getRowKey = (alert: AlertRow): string => (isIncidentRow(alert) && alert.incident?.id) || `${alert.topic}/${alert.id}`
+export const getAlertUrl = (alert: AlertRow, search = ''): string =>
+  isIncidentRow(alert) ? withQuery({ fold: getRowKey(alert) }, '/') : buildPath('alerts', alert.topic, alert.id) + search
 
-export const keyOf = (e: AlertRow): string => (isMany(e) && e.incident?.id) || `${e.topic}/${e.id}`
-export const addressOf = (e: AlertRow, search = ''): string =>
-  isMany(e) ? withQuery({ fold: keyOf(e) }, '/') : path('alerts', e.topic, e.id) + search
+/* The path includes the node, because two alert nodes of a task may have the same event ID. */
+export const getExplanationPath = (alert: AlertRow): string =>
+  `${buildPath('explain', getTaskId(alert))}?${new URLSearchParams({ event: alert.id, node: alert.node ?? '' })}`
 
-/* Two alert nodes of a task may have the same event ID. */
-export const locateExplanation = (e: AlertRow): string =>
-  `${path('explain', taskOf(e))}?${new URLSearchParams({ event: e.id, node: e.node ?? '' })}`
-
-/* --- what went wrong --- */
-
-export const bringIntoView = (e: Element | null): void => e?.scrollIntoView({ block: 'nearest' })
+export const scrollIntoView = (element: Element | null): void => element?.scrollIntoView({ block: 'nearest' })
 
 /* Shows the server's message. The status is added where a proxy may have caused it. */
-export const Refusal = ({ error, what }: { error: Refused | undefined; what?: string }) =>
+export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
   error ? (
-    <p ref={bringIntoView} class="say bad-w" role="alert">
-      <Mark level="CRITICAL" plain />
+    <p ref={scrollIntoView} class="say bad-w" role="alert">
+      <LevelIcon level="CRITICAL" decorative />
       <span>
-        {what && <b>{what} </b>}
+        {title && <b>{title} </b>}
         {error.message}
         {error.status >= 500 && ` (${error.status})`}
       </span>
-      {error.status === 403 && me.value?.authentication && <Button label="Sign in as another user" act={() => signIn.set(true)} />}
+      {error.status === 403 && currentUser.value?.authentication && (
+        <Button label="Sign in as another user" onClick={() => loginRequired.set(true)} />
+      )}
     </p>
   ) : null
 
-/* What is over before one can read it is not shown. */
-function useLasting(on: boolean): boolean {
-  const [lasts, setLasts] = useState(false)
+/* Returns true once the flag has been set for 300 ms, so that a brief state does not flicker. */
+function useDelayedFlag(isSet: boolean): boolean {
+  const [hasLasted, setHasLasted] = useState(false)
   useEffect(() => {
-    const timer = setTimeout(() => setLasts(on), on ? 300 : 0)
+    const timer = setTimeout(() => setHasLasted(isSet), isSet ? 300 : 0)
     return () => clearTimeout(timer)
-  }, [on])
-  return on && lasts
+  }, [isSet])
+  return isSet && hasLasted
 }
 
-/* An answer that is old, that was refused, or that lacks what some member knows. */
-export function State({ of }: { of: Answer<Missing> }) {
-  const missing = of.value?.missing
-  const old = useLasting(of.old)
+/* Shows a banner if a response is stale, has failed, or lacks the data of some members. */
+export function ResponseStatus({ response }: { response: ResponseState<MissingMembers> }) {
+  const missing = response.value?.missing
+  const isStale = useDelayedFlag(response.isStale)
   const members = useMembers(missing ? 60_000 : 0)
   const name = (id: string): string => {
-    const m = members?.find((o) => o.id === id)
-    return m ? nameOf(m) : 'A member'
+    const member = members?.find((other) => other.id === id)
+    return member ? getMemberName(member) : 'A member'
   }
   return (
     <>
-      {old && (
+      {isStale && (
         <p class="say" role="status">
           <span>
             <b>
-              Showing data from {clock(serverTime(of.at))}, {span(Date.now() - of.at)} ago.
+              Showing data from {formatTime(toServerTime(response.receivedAt))}, {formatDuration(Date.now() - response.receivedAt)} ago.
             </b>{' '}
             Updating…
           </span>
         </p>
       )}
-      <Refusal error={of.error} />
-      {missing?.map((m) => (
-        <p class="say" role="status" key={m.member} title={m.error}>
-          <Mark level="WARNING" plain />
+      <ErrorBanner error={response.error} />
+      {missing?.map((failure) => (
+        <p class="say" role="status" key={failure.member} title={failure.error}>
+          <LevelIcon level="WARNING" decorative />
           <span>
-            <b>{name(m.member)} does not answer.</b> This list may be incomplete.
+            <b>{name(failure.member)} does not answer.</b> This list may be incomplete.
           </span>
         </p>
       ))}
@@ -196,78 +198,76 @@ export function State({ of }: { of: Answer<Missing> }) {
   )
 }
 
-/* --- what was done --- */
+export const toast = createStore<{ text: string; undo?: (() => Promise<unknown>) | undefined } | undefined>(undefined)
+let hideTimer = 0
+let shownAt = 0
 
-export const done = cell<{ text: string; undo?: (() => Promise<unknown>) | undefined } | undefined>(undefined)
-let hide = 0
-let doneAt = 0
+/* Returns whether the user has just completed an action. Lists then update at once, to show its result. */
+export const hasJustActed = (): boolean => Date.now() - shownAt < 3000
 
-/* What one has done oneself is to be seen at once. */
-export const justDone = (): boolean => Date.now() - doneAt < 3000
-
-export function say(text: string, undo?: () => Promise<unknown>): void {
-  done.set({ text, undo })
-  doneAt = Date.now()
-  clearTimeout(hide)
-  hide = setTimeout(() => done.set(undefined), 10_000)
+export function showMessage(text: string, undo?: () => Promise<unknown>): void {
+  toast.set({ text, undo })
+  shownAt = Date.now()
+  clearTimeout(hideTimer)
+  hideTimer = setTimeout(() => toast.set(undefined), 10_000)
 }
 
-/* An action with its refusal beside it. */
-export function useAction(): [(what: () => Promise<unknown>) => Promise<void>, Refused | undefined] {
-  const [error, setError] = useState<Refused>()
-  const busy = useRef(false) // what is pressed twice is done once
-  const run = async (what: () => Promise<unknown>) => {
-    if (busy.current) return
-    busy.current = true
-    noteAction(true)
+/* Returns a function that runs an action and then refetches all responses, and the error of the latest action. */
+export function useAction(): [(action: () => Promise<unknown>) => Promise<void>, ApiError | undefined] {
+  const [error, setError] = useState<ApiError>()
+  const isRunning = useRef(false) // A second press is ignored while the action runs.
+  const run = async (action: () => Promise<unknown>) => {
+    if (isRunning.current) return
+    isRunning.current = true
+    recordAction(true)
     setError(undefined)
     try {
-      await what().catch(askWho)
-      refresh()
-    } catch (e) {
-      setError(e as Refused)
+      await action().catch(requireLoginOn401)
+      refetch()
+    } catch (error) {
+      setError(error as ApiError)
     }
-    noteAction()
-    busy.current = false
+    recordAction()
+    isRunning.current = false
   }
   return [run, error]
 }
 
-/* The clipboard's own call is there with HTTPS only. `html`: for a chat or a mail. */
-export function copy(text: string, what: string, html = ''): void {
+/* Uses execCommand(), because navigator.clipboard needs HTTPS. `html` is an alternative for programs that accept rich text. */
+export function copyToClipboard(text: string, description: string, html = ''): void {
   const area = document.createElement('textarea')
   area.value = text
   document.body.append(area)
   area.select()
-  area.oncopy = (e) => {
+  area.oncopy = (event) => {
     if (!html) return
-    e.preventDefault()
-    e.clipboardData?.setData('text/plain', text)
-    e.clipboardData?.setData('text/html', html)
+    event.preventDefault()
+    event.clipboardData?.setData('text/plain', text)
+    event.clipboardData?.setData('text/html', html)
   }
   document.execCommand('copy')
   area.remove()
-  say(`${what} was copied.`)
+  showMessage(`${description} was copied.`)
 }
 
-/* Named by what it leads to. */
+/* Copies the URL of the current screen, with the page's title as the text of the link. */
 export function copyLink(): void {
-  const a = document.createElement('a')
-  a.href = location.href
-  a.textContent = document.title.replace(/^\(\d+\) | · Kapacitor$/g, '')
-  copy(a.href, 'The link', a.outerHTML)
+  const link = document.createElement('a')
+  link.href = location.href
+  link.textContent = document.title.replace(/^\(\d+\) | · Kapacitor$/g, '')
+  copyToClipboard(link.href, 'The link', link.outerHTML)
 }
 
-/* For those who do not see that there is another screen, or another alert. */
-export const heard = cell('')
+/* Screen readers read this text aloud when it changes. */
+export const announcement = createStore('')
 
 export const useTitle = (text: string): void => {
   useEffect(() => {
-    const before = document.title // behind a login
+    const previousTitle = document.title // It is restored when the login form closes.
     document.title = `${text} · Kapacitor`
-    heard.set(text)
+    announcement.set(text)
     return () => {
-      document.title = before
+      document.title = previousTitle
     }
   }, [text])
 }

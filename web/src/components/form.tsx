@@ -1,69 +1,70 @@
-/* The parts of the dialogs in which definitions are created and changed. */
+/* The dialog and the fields with which handlers, contacts and schedules are edited. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { call, type Refused } from '../api/client'
-import { cell } from '../lib/store'
-import { Refusal } from './button'
+import { type ApiError, request } from '../api/client'
+import { createStore } from '../lib/store'
+import { ErrorBanner } from './button'
 import { type FieldError, locateError } from './field_errors'
 import { Dialog } from './prompt'
 
-/* Reads a definition once. A form must not begin with a cached copy, and the browser must not store its secrets. '' reads nothing. */
-export function useStored<T>(path: string): { value?: T; error?: Refused } {
-  const [responses, set] = useState<Record<string, { value?: T; error?: Refused }>>({})
+/* Fetches a definition without the cache, because a form must not begin with an old copy and the browser must not store secrets. An
+ * empty path fetches nothing. */
+export function useFetchOnce<T>(path: string): { value?: T; error?: ApiError } {
+  const [responses, setResponses] = useState<Record<string, { value?: T; error?: ApiError }>>({})
   useEffect(() => {
     if (!path) return
-    call<T>('GET', path)
+    request<T>('GET', path)
       .then(
         (value) => ({ value }),
         (error) => ({ error })
       )
-      .then((response) => set((all) => ({ ...all, [path]: response })))
+      .then((response) => setResponses((all) => ({ ...all, [path]: response })))
   }, [path])
   return responses[path] ?? {}
 }
 
-const focusFirstField = (e: HTMLElement | null): void => e?.querySelector<HTMLElement>('input, select, textarea')?.focus()
+const focusFirstField = (element: HTMLElement | null): void => element?.querySelector<HTMLElement>('input, select, textarea')?.focus()
 
 /* The error that the open dialog shows at one of its fields. */
-const fieldError = cell<FieldError | undefined>(undefined)
+const fieldError = createStore<FieldError | undefined>(undefined)
 
-/* The fields appear when `isReady`, and the first one gets the focus. `end` has the warnings and buttons.
- * An error is shown at the field that it names, or else below the fields. */
+/* The fields appear when `isReady`, and the first one gets the focus. An error is shown at the field that it names, or else below the
+ * fields. */
 export function FormDialog(props: {
   title: string
   isReady: boolean
-  submit: () => void
-  close: () => void
+  onSubmit: () => void
+  onClose: () => void
   children: ComponentChildren
-  end: ComponentChildren
-  error: Refused | undefined
+  footer: ComponentChildren
+  error: ApiError | undefined
 }) {
   const form = useRef<HTMLFormElement>(null)
-  const [generalError, setGeneralError] = useState<Refused>()
+  const [generalError, setGeneralError] = useState<ApiError>()
   useLayoutEffect(() => {
     const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
     const located =
       props.error &&
       locateError(
         props.error.message,
-        controls.map((c) => c.name)
+        controls.map((input) => input.name)
       )
-    const control = controls.find((c) => c.name === located?.field)
-    for (let fold = control?.closest('details'); fold; fold = fold.parentElement?.closest('details')) fold.open = true
+    const control = controls.find((input) => input.name === located?.field)
+    for (let details = control?.closest('details'); details; details = details.parentElement?.closest('details')) details.open = true
     control?.focus()
     fieldError.set(located)
     setGeneralError(located ? undefined : props.error)
     return () => fieldError.set(undefined)
   }, [props.error])
   return (
-    <Dialog label={props.title} close={props.close} wide stays>
+    <Dialog label={props.title} onClose={props.onClose} wide ignoresBackdropClick>
       <form
         ref={form}
         class="pad settings"
-        onInput={(e) => (e.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
-        onSubmit={(e) => {
-          e.preventDefault()
-          props.submit()
+        onInput={(event) => (event.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
+        onSubmit={(event) => {
+          event.preventDefault()
+          props.onSubmit()
         }}
       >
         <h2 class="big">{props.title}</h2>
@@ -72,23 +73,23 @@ export function FormDialog(props: {
             {props.children}
           </div>
         )}
-        <Refusal error={generalError} />
-        {props.end}
+        <ErrorBanner error={generalError} />
+        {props.footer}
       </form>
     </Dialog>
   )
 }
 
-/* A control with its label, and a sentence that screen readers read with it. */
-export function Labelled({
+/* Renders a control with its label and its help text, which an error of the field replaces. */
+export function LabelledControl({
   name,
   label,
-  about,
+  help,
   children
 }: {
   name?: string
   label: string
-  about?: ComponentChildren
+  help?: ComponentChildren
   children: (props: { id: string; class: string; 'aria-describedby': string; 'aria-invalid'?: boolean }) => ComponentChildren
 }) {
   const id = useId()
@@ -104,35 +105,42 @@ export function Labelled({
             {error}
           </span>
         ) : (
-          about
+          help
         )}
       </span>
     </div>
   )
 }
 
-interface Field<T> {
+interface FieldProps<T> {
   name: string
   label: string
-  about?: string
+  help?: string
   value: T
-  set: (value: T) => void
+  onChange: (value: T) => void
 }
 
-export const TextField = ({ label, about, set, ...own }: Field<string> & { required?: boolean; placeholder?: string }) => (
-  <Labelled name={own.name} label={label} about={about}>
+export const TextField = ({ label, help, onChange, ...inputProps }: FieldProps<string> & { required?: boolean; placeholder?: string }) => (
+  <LabelledControl name={inputProps.name} label={label} help={help}>
     {(props) => (
-      <input {...props} {...own} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => set(e.currentTarget.value)} />
+      <input
+        {...props}
+        {...inputProps}
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
     )}
-  </Labelled>
+  </LabelledControl>
 )
 
 export type Choice = [value: string, label: string]
 
-export const ChoiceField = ({ label, about, set, choices, ...own }: Field<string> & { choices: Choice[] }) => (
-  <Labelled name={own.name} label={label} about={about}>
+export const SelectField = ({ label, help, onChange, choices, ...inputProps }: FieldProps<string> & { choices: Choice[] }) => (
+  <LabelledControl name={inputProps.name} label={label} help={help}>
     {(props) => (
-      <select {...props} {...own} onChange={(e) => set(e.currentTarget.value)}>
+      <select {...props} {...inputProps} onChange={(event) => onChange(event.currentTarget.value)}>
         {choices.map(([value, text]) => (
           <option key={value} value={value}>
             {text}
@@ -140,12 +148,12 @@ export const ChoiceField = ({ label, about, set, choices, ...own }: Field<string
         ))}
       </select>
     )}
-  </Labelled>
+  </LabelledControl>
 )
 
-export const FlagField = ({ name, label, about, value, set }: Field<boolean>) => (
+export const CheckboxField = ({ name, label, help, value, onChange }: FieldProps<boolean>) => (
   <label>
-    <input type="checkbox" name={name} checked={value} onChange={(e) => set(e.currentTarget.checked)} /> {label}{' '}
-    {about && <span class="muted">{about}</span>}
+    <input type="checkbox" name={name} checked={value} onChange={(event) => onChange(event.currentTarget.checked)} /> {label}{' '}
+    {help && <span class="muted">{help}</span>}
   </label>
 )

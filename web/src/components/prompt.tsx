@@ -1,87 +1,91 @@
-/* Dialogs: the browser keeps the focus inside, and Escape closes them. */
+/* Asks the user for a text or a confirmation in a dialog, and returns the reply as a promise. The app renders one PromptDialog. */
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { cell } from '../lib/store'
+import { createStore } from '../lib/store'
 
 export function Dialog({
   label,
-  close,
+  onClose,
   children,
   wide,
-  stays
+  ignoresBackdropClick
 }: {
   label: string
-  close: () => void
+  onClose: () => void
   children: ComponentChildren
   wide?: boolean
-  stays?: boolean // after a click beside it, which would discard what was typed
+  ignoresBackdropClick?: boolean // Forms set this, because closing would discard what was typed.
 }) {
   const ref = useRef<HTMLDialogElement>(null)
-  // At once: the next key is for the dialog.
+  // A layout effect opens the dialog before the next key press.
   useLayoutEffect(() => ref.current?.showModal(), [])
   return (
     <dialog
       ref={ref}
       class={wide ? 'wide' : ''}
       aria-label={label}
-      onClose={close}
-      onClick={(e) => !stays && e.target === ref.current && close()}
+      onClose={onClose}
+      onClick={(event) => !ignoresBackdropClick && event.target === ref.current && onClose()}
     >
       {children}
     </dialog>
   )
 }
 
-interface Question {
+interface PromptRequest {
   title: string
   text: string
-  must?: string | undefined // be typed: what cannot be undone
-  plain?: boolean // yes or no
-  answer: (text?: string) => void
+  requiredText?: string | undefined // The user must type this text to confirm a destructive action.
+  isYesOrNo?: boolean
+  resolve: (text?: string) => void
 }
 
-export const question = cell<Question | undefined>(undefined)
+export const activePrompt = createStore<PromptRequest | undefined>(undefined)
 
-/* A text; nothing: cancelled. */
-export const ask = (title: string, text: string, must?: string): Promise<string | undefined> =>
-  new Promise((answer) => question.set({ title, text, must, answer }))
+/* Resolves to the typed text, or to undefined if the user cancels. */
+export const promptForText = (title: string, text: string, requiredText?: string): Promise<string | undefined> =>
+  new Promise((resolve) => activePrompt.set({ title, text, requiredText, resolve }))
 
-/* Of what cannot be undone, and is small. */
-export const confirm = async (title: string, text: string): Promise<boolean> =>
-  (await new Promise<string | undefined>((answer) => question.set({ title, text, plain: true, answer }))) !== undefined
+/* Resolves to whether the user has confirmed the action. */
+export const confirmAction = async (title: string, text: string): Promise<boolean> =>
+  (await new Promise<string | undefined>((resolve) => activePrompt.set({ title, text, isYesOrNo: true, resolve }))) !== undefined
 
-export function Ask() {
-  const q = question.use()
+export function PromptDialog() {
+  const prompt = activePrompt.use()
   const [text, setText] = useState('')
-  if (!q) return null
-  const end = (answer?: string) => {
-    question.set(undefined)
+  if (!prompt) return null
+  const finish = (reply?: string) => {
+    activePrompt.set(undefined)
     setText('')
-    q.answer(answer)
+    prompt.resolve(reply)
   }
   return (
-    <Dialog label={q.title} close={() => end()}>
+    <Dialog label={prompt.title} onClose={() => finish()}>
       <form
         class="pad ask"
-        onSubmit={(e) => {
-          e.preventDefault()
-          end(text.trim())
+        onSubmit={(event) => {
+          event.preventDefault()
+          finish(text.trim())
         }}
       >
-        {q.plain ? (
-          <b>{q.title}</b>
+        {prompt.isYesOrNo ? (
+          <b>{prompt.title}</b>
         ) : (
           <label>
-            <b>{q.title}</b>
-            <input class="field" value={text} onInput={(e) => setText(e.currentTarget.value)} />
+            <b>{prompt.title}</b>
+            <input class="field" value={text} onInput={(event) => setText(event.currentTarget.value)} />
           </label>
         )}
-        <p class="muted">{q.text}</p>
+        <p class="muted">{prompt.text}</p>
         <div class="acts">
-          <button class="b main" type="submit" disabled={!q.plain && (q.must ? text.trim() !== q.must : !text.trim())}>
-            {q.must || q.plain ? q.title : 'Continue'}
+          <button
+            class="b main"
+            type="submit"
+            disabled={!prompt.isYesOrNo && (prompt.requiredText ? text.trim() !== prompt.requiredText : !text.trim())}
+          >
+            {prompt.requiredText || prompt.isYesOrNo ? prompt.title : 'Continue'}
           </button>
-          <button class="b" type="button" onClick={() => end()}>
+          <button class="b" type="button" onClick={() => finish()}>
             Cancel
           </button>
         </div>

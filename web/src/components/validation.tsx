@@ -1,48 +1,49 @@
-/* What the server's validation finds in a definition while it is written. */
+/* Has the server validate a definition while the user edits it, and shows the warnings. A proposal is a set of unsaved definitions. */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { call } from '../api/client'
+import { request } from '../api/client'
 import type { Responses } from '../api/types'
 import { capitalize } from '../lib/format'
-import { Mark } from './button'
+import { LevelIcon } from './button'
 
-const PAUSE = 300
+const DEBOUNCE_MS = 300
 
 export type Finding = Responses['checkDefinitions']['findings'][number]
 
-export const validate = async (proposal: object): Promise<Finding[]> =>
-  (await call<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)).findings
+export const validateDefinitions = async (proposal: object): Promise<Finding[]> =>
+  (await request<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)).findings
 
-/* The server is asked again when `stored` changes, which stands for its other definitions. */
+/* Returns the warnings about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
+ * on. */
 export function useWarnings(proposal: object | undefined, stored?: unknown): Finding[] {
-  const [found, setFound] = useState<Finding[]>([])
+  const [warnings, setWarnings] = useState<Finding[]>([])
   useEffect(() => {
     if (!proposal) return
-    let latest = true
-    const ask = () =>
-      validate(proposal).then(
-        (all) => latest && setFound(all.filter((f) => f.severity === 'warning')),
-        () => {} // the bar says that the server does not answer
+    let isCurrent = true
+    const check = () =>
+      validateDefinitions(proposal).then(
+        (all) => isCurrent && setWarnings(all.filter((finding) => finding.severity === 'warning')),
+        () => {} // The connection banner reports a server that does not respond.
       )
-    const timer = setTimeout(ask, PAUSE)
+    const timer = setTimeout(check, DEBOUNCE_MS)
     return () => {
-      latest = false
+      isCurrent = false
       clearTimeout(timer)
     }
   }, [JSON.stringify([proposal, stored])])
-  return found
+  return warnings
 }
 
 export const Warning = ({ children }: { children: ComponentChildren }) => (
   <div class="say" role="status">
-    <Mark level="WARNING" plain />
+    <LevelIcon level="WARNING" decorative />
     {children}
   </div>
 )
 
-export const Warnings = ({ of }: { of: Finding[] }) => (
+export const Warnings = ({ findings }: { findings: Finding[] }) => (
   <>
-    {of.map(({ message, line }) => (
+    {findings.map(({ message, line }) => (
       <Warning key={`${line} ${message}`}>
         <span>{capitalize(message)}.</span>
       </Warning>
@@ -52,9 +53,9 @@ export const Warnings = ({ of }: { of: Finding[] }) => (
 
 /* Returns the warnings about definitions that were just saved as sentences, or ''. */
 export async function describeWarnings(saved: object): Promise<string> {
-  const findings = await validate(saved).catch(() => [])
+  const findings = await validateDefinitions(saved).catch(() => [])
   return findings
-    .filter((f) => f.severity === 'warning')
-    .map((f) => ` Warning: ${f.message}.`)
+    .filter((finding) => finding.severity === 'warning')
+    .map((finding) => ` Warning: ${finding.message}.`)
     .join('')
 }

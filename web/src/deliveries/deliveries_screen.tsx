@@ -1,130 +1,153 @@
-/* Did the notification arrive? */
+/* The screen "Deliveries": the state of each handler, and the pending, failed and delivered notifications. A dead letter is a failed
+ * notification that the server has kept, so that it can be sent again. */
 import { useRef, useState } from 'preact/hooks'
-import { nameId } from '../alerts/history_texts'
-import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../api/client'
-import type { Delivery, Handler, Missing, Receiver } from '../api/types'
-import { Bars } from '../charts/bar_chart'
-import { nameOf, shortenProblem } from '../cluster/member_names'
-import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide } from '../components/button'
-import { Empty } from '../components/empty_state'
-import { confirm } from '../components/prompt'
+import { formatAlertId } from '../alerts/history_texts'
+import { deleteResource, ignoreNotFound, mayChange, request, useMembers, useResponse } from '../api/client'
+import type { Delivery, Handler, MissingMembers, Receiver } from '../api/types'
+import { BarChart } from '../charts/bar_chart'
+import { getMemberName, shortenProblem } from '../cluster/member_names'
+import {
+  Button,
+  ErrorBanner,
+  LevelIcon,
+  ResponseStatus,
+  Section,
+  showMessage,
+  useAction,
+  useTitle,
+  wideScreenQuery
+} from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { confirmAction } from '../components/prompt'
 import { HandlerDialog, sendTest } from '../handlers/handler_dialog'
-import { useKinds } from '../handlers/option_fields'
-import { describeConditions, describeDestination, taskOfTopic, useReceivers } from '../handlers/receivers'
+import { useHandlerKinds } from '../handlers/option_fields'
+import { describeConditions, describeDestination, getTaskOfTopic, useReceivers } from '../handlers/receivers'
 import { RouteDialog } from '../handlers/route_dialog'
-import { clock, count, number, took } from '../lib/format'
-import { go, path, place, withQuery } from '../lib/router'
+import { formatLatency, formatNumber, formatTime, pluralize } from '../lib/format'
+import { buildPath, navigate, route, withQuery } from '../lib/router'
 import { isReceipt } from './receipt'
 
-function describeResult(d: Delivery) {
-  if (isReceipt(d)) return d.state === 'sent' ? 'reached' : 'not reached'
-  return d.state === 'sent' ? `${(d.attempts ?? 1) > 1 ? `${d.attempts} tries, ` : ''}${took(d.duration)}` : (d.status ?? d.state)
+function describeResult(delivery: Delivery) {
+  if (isReceipt(delivery)) return delivery.state === 'sent' ? 'reached' : 'not reached'
+  return delivery.state === 'sent'
+    ? `${(delivery.attempts ?? 1) > 1 ? `${delivery.attempts} tries, ` : ''}${formatLatency(delivery.duration)}`
+    : (delivery.status ?? delivery.state)
 }
 
 const summarizeMessage = ({ topic, message = '' }: Delivery): string =>
   topic === 'kapacitor' ? shortenProblem(message.replace(/^at \S+: /, '')) : message
 
-const SHOWN = 50
-const TOPIC = 'ops' // that of new rules
+const MAX_FAILED = 50
+const DEFAULT_TOPIC = 'ops' // New rules use this topic too.
 
-const STATES = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Nothing sent yet' }
+const STATE_LABELS = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Nothing sent yet' }
 const STATE_CLASSES = { failing: 'is-CRITICAL bad', slow: 'is-WARNING', works: 'is-OK', idle: 'muted' }
 
-function verdict(handlers: Handler[], lost = 0): string {
-  const bad = handlers.filter((h) => h.state === 'failing')
-  const first = bad[0]
-  const gone = lost ? `. ${count(lost, 'dead letter')}.` : ''
-  if (!first) return handlers.length ? `All handlers work${gone}` : 'There are no handlers: nobody is notified'
+function formatHeadline(handlers: Handler[], deadLetters = 0): string {
+  const failing = handlers.filter((handler) => handler.state === 'failing')
+  const first = failing[0]
+  const suffix = deadLetters ? `. ${pluralize(deadLetters, 'dead letter')}.` : ''
+  if (!first) return handlers.length ? `All handlers work${suffix}` : 'There are no handlers: nobody is notified'
   return (
-    (bad.length > 1 ? `${bad.length} handlers are failing` : `${first.handler} has been failing since ${clock(first['failing-since'])}`) +
-    gone
+    (failing.length > 1
+      ? `${failing.length} handlers are failing`
+      : `${first.handler} has been failing since ${formatTime(first['failing-since'])}`) + suffix
   )
 }
 
-function lastAnswer(h: Handler): string {
-  if (!h.last) return ''
-  const { status, answer, error = '' } = h.last
-  return h.state !== 'failing' ? took(h.last.duration) : status ? `${status} ${answer ?? ''}` : error
+function describeLastResponse(handler: Handler): string {
+  if (!handler.last) return ''
+  const { status, answer, error = '' } = handler.last
+  return handler.state !== 'failing' ? formatLatency(handler.last.duration) : status ? `${status} ${answer ?? ''}` : error
 }
 
-type Row = Handler & { topics: string[]; gets: string; to: string }
+type HandlerRow = Handler & { topics: string[]; conditions: string; destination: string }
 
-/* What serves several topics is one row, as long as it does the same for all. */
-function together(handlers: Handler[], receivers: Receiver[]): Row[] {
-  const byName = new Map(receivers.map((r) => [`${r.topic}/${r.handler}`, r]))
-  const rows = new Map<string, Row>()
-  for (const h of handlers) {
-    const name = `${h.topic}/${h.handler}`
-    const r = byName.get(name)
-    const [gets, to] = r ? [describeConditions(r) || 'all alerts', describeDestination(r)] : ['', h.kind]
-    const key = h.state === 'failing' ? name : `${h.handler} ${gets} ${to} ${h.state === 'slow'}`
+/* Merges the handlers of several topics into one row if they have the same name, conditions and destination. A failing one stays
+ * separate. */
+function mergeHandlers(handlers: Handler[], receivers: Receiver[]): HandlerRow[] {
+  const byName = new Map(receivers.map((receiver) => [`${receiver.topic}/${receiver.handler}`, receiver]))
+  const rows = new Map<string, HandlerRow>()
+  for (const handler of handlers) {
+    const name = `${handler.topic}/${handler.handler}`
+    const receiver = byName.get(name)
+    const [conditions, destination] = receiver
+      ? [describeConditions(receiver) || 'all alerts', describeDestination(receiver)]
+      : ['', handler.kind]
+    const key = handler.state === 'failing' ? name : `${handler.handler} ${conditions} ${destination} ${handler.state === 'slow'}`
     const row = rows.get(key)
     if (!row) {
-      rows.set(key, { ...h, topics: [h.topic], gets, to })
+      rows.set(key, { ...handler, topics: [handler.topic], conditions, destination })
       continue
     }
-    row.topics.push(h.topic)
-    row.waiting = (row.waiting ?? 0) + (h.waiting ?? 0)
-    if ((h.last?.time ?? '') > (row.last?.time ?? '') && h.last) row.last = h.last
-    const [a, b] = [row.day, h.day]
+    row.topics.push(handler.topic)
+    row.waiting = (row.waiting ?? 0) + (handler.waiting ?? 0)
+    if ((handler.last?.time ?? '') > (row.last?.time ?? '') && handler.last) row.last = handler.last
+    const [a, b] = [row.day, handler.day]
     if (a && b)
       row.day = {
         sent: a.sent + b.sent,
         'given-up': a['given-up'] + b['given-up'],
-        hours: (a.hours?.length ? a.hours : (b.hours ?? [])).map(([s, g], i) =>
-          a.hours?.length ? [s + (b.hours?.[i]?.[0] ?? 0), g + (b.hours?.[i]?.[1] ?? 0)] : [s, g]
+        hours: (a.hours?.length ? a.hours : (b.hours ?? [])).map(([sent, failed], i) =>
+          a.hours?.length ? [sent + (b.hours?.[i]?.[0] ?? 0), failed + (b.hours?.[i]?.[1] ?? 0)] : [sent, failed]
         )
       }
   }
   return [...rows.values()]
 }
 
-const listTopics = ({ topics }: Row): string => (topics.length > 4 ? `${topics.length} topics` : topics.join(', '))
+const listTopics = ({ topics }: HandlerRow): string => (topics.length > 4 ? `${topics.length} topics` : topics.join(', '))
 
-const settingsOf = ({ topic, handler }: { topic: string; handler: string }): string => withQuery({ topic, handler })
+const getHandlerSettingsUrl = ({ topic, handler }: { topic: string; handler: string }): string => withQuery({ topic, handler })
 
-const idOf = (d: Delivery): number => d['dead-letter'] ?? 0
-const keyOf = (d: Delivery): string => `${d.topic}/${d.handler}/${d.event}/${d.since}/${d.member}`
+const getDeadLetterId = (delivery: Delivery): number => delivery['dead-letter'] ?? 0
+const getDeliveryKey = (delivery: Delivery): string =>
+  `${delivery.topic}/${delivery.handler}/${delivery.event}/${delivery.since}/${delivery.member}`
 
-function Rows({
+function DeliveryTable({
   rows,
-  chosen,
-  choose,
+  selected,
+  onSelect,
   marked,
-  mark
+  onToggleMark
 }: {
   rows: Delivery[]
-  chosen: Delivery | undefined
-  choose: (d: Delivery) => void
+  selected: Delivery | undefined
+  onSelect: (delivery: Delivery) => void
   marked?: ReadonlySet<number>
-  mark?: (id: number) => void
+  onToggleMark?: (id: number) => void
 }) {
   return (
     <table class="dels">
       <tbody>
-        {rows.map((d) => {
-          const id = d['dead-letter']
+        {rows.map((delivery) => {
+          const id = delivery['dead-letter']
           return (
-            <tr key={keyOf(d)} class={chosen && keyOf(d) === keyOf(chosen) ? 'on' : ''}>
+            <tr key={getDeliveryKey(delivery)} class={selected && getDeliveryKey(delivery) === getDeliveryKey(selected) ? 'on' : ''}>
               <td>
-                {id !== undefined && mark && (
-                  <input type="checkbox" aria-label={`${d.event} to ${d.handler}`} checked={!!marked?.has(id)} onChange={() => mark(id)} />
+                {id !== undefined && onToggleMark && (
+                  <input
+                    type="checkbox"
+                    aria-label={`${delivery.event} to ${delivery.handler}`}
+                    checked={!!marked?.has(id)}
+                    onChange={() => onToggleMark(id)}
+                  />
                 )}
               </td>
               <td>
-                <time dateTime={d.since}>{clock(d.since, true)}</time>
+                <time dateTime={delivery.since}>{formatTime(delivery.since, true)}</time>
               </td>
               <td>
-                <Mark level={d.level} size={13} />
+                <LevelIcon level={delivery.level} size={13} />
               </td>
               <td>
-                <button type="button" class="text id" onClick={() => choose(d)}>
-                  {nameId(d.event)}
+                <button type="button" class="text id" onClick={() => onSelect(delivery)}>
+                  {formatAlertId(delivery.event)}
                 </button>
-                {!d.message?.startsWith(`${d.event} is `) && <small class="desk muted">{summarizeMessage(d)}</small>}
+                {!delivery.message?.startsWith(`${delivery.event} is `) && <small class="desk muted">{summarizeMessage(delivery)}</small>}
               </td>
-              <td>{d.handler}</td>
-              <td class="r muted">{describeResult(d)}</td>
+              <td>{delivery.handler}</td>
+              <td class="r muted">{describeResult(delivery)}</td>
             </tr>
           )
         })}
@@ -133,204 +156,221 @@ function Rows({
   )
 }
 
-/* What fits into a line is one; long texts, such as details in HTML, are cut. */
-function lines(v: unknown, pad = '\n '): string {
-  if (typeof v === 'string' && v.length > 200) return `${JSON.stringify(v.slice(0, 100))} …`
-  const flat = JSON.stringify(v)
-  if (flat.length < 70 || !(v instanceof Object)) return flat
-  const isList = Array.isArray(v)
-  const parts = Object.entries(v).map(([k, x]) => (isList ? '' : `${JSON.stringify(k)}: `) + lines(x, `${pad} `))
-  return (isList ? '[' : '{') + parts.join(`,${pad}`) + (isList ? ']' : '}')
+/* Formats JSON compactly: a value that fits on one line stays there, and long strings are cut. */
+function formatJson(value: unknown, indent = '\n '): string {
+  if (typeof value === 'string' && value.length > 200) return `${JSON.stringify(value.slice(0, 100))} …`
+  const flat = JSON.stringify(value)
+  if (flat.length < 70 || !(value instanceof Object)) return flat
+  const isList = Array.isArray(value)
+  const parts = Object.entries(value).map(([k, x]) => (isList ? '' : `${JSON.stringify(k)}: `) + formatJson(x, `${indent} `))
+  return (isList ? '[' : '{') + parts.join(`,${indent}`) + (isList ? ']' : '}')
 }
 
-const pretty = (text: string): string => {
+const formatBody = (text: string): string => {
   try {
-    return lines(JSON.parse(text))
+    return formatJson(JSON.parse(text))
   } catch {
     return text
   }
 }
 
-/* Users who may only look do not get it. */
-function Sent({ d }: { d: Delivery }) {
-  const which = { body: 'true', done: 'true', topic: d.topic, event: d.event, handler: d.handler }
-  const all = useAnswer<{ deliveries: Delivery[] }>(`/alerts/deliveries?${new URLSearchParams(which)}`, 'deliveries').value?.deliveries
-  const own = all?.find((o) => o.since === d.since && o.ended === d.ended)
-  const [whole, setWhole] = useState(false)
-  if (own?.body === undefined) return null
-  const short = pretty(own.body)
+/* Shows the body of the notification. The server withholds it from read-only users. */
+function SentBody({ delivery }: { delivery: Delivery }) {
+  const query = { body: 'true', done: 'true', topic: delivery.topic, event: delivery.event, handler: delivery.handler }
+  const all = useResponse<{ deliveries: Delivery[] }>(`/alerts/deliveries?${new URLSearchParams(query)}`, 'deliveries').value?.deliveries
+  const withBody = all?.find((other) => other.since === delivery.since && other.ended === delivery.ended)
+  const [isExpanded, setExpanded] = useState(false)
+  if (withBody?.body === undefined) return null
+  const short = formatBody(withBody.body)
   return (
     <div class="part">
       <h2>What was sent</h2>
-      <p class="muted">{own.to}</p>
-      <pre>{whole ? own.body : short}</pre>
-      {short.includes(' …') && <Button label="Show in full" on={whole} act={() => setWhole(!whole)} />}
-      {own['body-bytes'] && <p class="muted">This is the beginning of {number(own['body-bytes'])} bytes.</p>}
+      <p class="muted">{withBody.to}</p>
+      <pre>{isExpanded ? withBody.body : short}</pre>
+      {short.includes(' …') && <Button label="Show in full" pressed={isExpanded} onClick={() => setExpanded(!isExpanded)} />}
+      {withBody['body-bytes'] && <p class="muted">This is the beginning of {formatNumber(withBody['body-bytes'])} bytes.</p>}
     </div>
   )
 }
 
-function One({ d }: { d: Delivery }) {
+function DeliveryDetails({ delivery }: { delivery: Delivery }) {
   const members = useMembers()
-  const by = members?.find((m) => m.id === d.member)
-  const testable = useKinds()?.find((k) => k.kind === d.kind)?.testable
-  const [act, error] = useAction()
+  const sender = members?.find((member) => member.id === delivery.member)
+  const testable = useHandlerKinds()?.find((kind) => kind.kind === delivery.kind)?.testable
+  const [runAction, error] = useAction()
   const test = async () => {
-    await sendTest(d)
-    say(`${d.handler} accepted a test message.`)
+    await sendTest(delivery)
+    showMessage(`${delivery.handler} accepted a test message.`)
   }
   return (
     <>
       <div class="part">
         <h2>
           <span>
-            <bdi>{nameId(d.event)}</bdi>, {clock(d.since, true)}
+            <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, true)}
           </span>{' '}
-          <a href={path('alerts', d.topic, d.event)}>Open the alert</a>
+          <a href={buildPath('alerts', delivery.topic, delivery.event)}>Open the alert</a>
         </h2>
         <div class="log two">
           <div>
-            <time>{clock(d.since, true)}</time>
+            <time>{formatTime(delivery.since, true)}</time>
             <span>
-              {isReceipt(d) ? 'Receipt for a message' : by ? `${nameOf(by)} sent it` : 'Sent'} to {d.handler} {d.kind && `(${d.kind})`}
-              {(d.attempts ?? 1) > 1 && `, ${d.attempts} tries`}
+              {isReceipt(delivery) ? 'Receipt for a message' : sender ? `${getMemberName(sender)} sent it` : 'Sent'} to {delivery.handler}{' '}
+              {delivery.kind && `(${delivery.kind})`}
+              {(delivery.attempts ?? 1) > 1 && `, ${delivery.attempts} tries`}
             </span>
           </div>
-          {d.ended && (
+          {delivery.ended && (
             <div>
-              <time>{clock(d.ended, true)}</time>
+              <time>{formatTime(delivery.ended, true)}</time>
               <span>
-                {d.status && (
+                {delivery.status && (
                   <>
-                    Answer <b>{d.status}</b>{' '}
+                    Answer <b>{delivery.status}</b>{' '}
                   </>
                 )}
-                <code>{d.answer || (!d.status && d.error)}</code>
-                {!isReceipt(d) && (d.state === 'given-up' ? ' Dead letter.' : ` after ${took(d.duration)}`)}
+                <code>{delivery.answer || (!delivery.status && delivery.error)}</code>
+                {!isReceipt(delivery) && (delivery.state === 'given-up' ? ' Dead letter.' : ` after ${formatLatency(delivery.duration)}`)}
               </span>
             </div>
           )}
         </div>
-        <Refusal error={error} />
-        {d.handler.includes('/') ? (
+        <ErrorBanner error={error} />
+        {delivery.handler.includes('/') ? (
           <a class="go" href="/oncall">
-            Test the contacts of {d.handler.split('/')[0]}
+            Test the contacts of {delivery.handler.split('/')[0]}
           </a>
         ) : (
-          d.kind &&
+          delivery.kind &&
           mayChange() && (
             <div class="acts">
-              {testable && <Button label={`Try ${d.handler} with a test message`} act={() => act(test)} />}
-              <Button label="Change its settings" act={() => go(settingsOf(d), true)} />
+              {testable && <Button label={`Try ${delivery.handler} with a test message`} onClick={() => runAction(test)} />}
+              <Button label="Change its settings" onClick={() => navigate(getHandlerSettingsUrl(delivery), true)} />
             </div>
           )
         )}
       </div>
-      {d.error && d.answer && (
+      {delivery.error && delivery.answer && (
         <div class="part">
           <h2>What went wrong</h2>
-          <p>{d.error}</p>
+          <p>{delivery.error}</p>
         </div>
       )}
-      <Sent d={d} />
+      <SentBody delivery={delivery} />
     </>
   )
 }
 
-/* A row for several topics has a handler of each. */
-function Name({ h }: { h: Row }) {
-  const topics = mayChange() ? h.topics.filter((topic) => topic && !taskOfTopic(topic)) : []
+/* Links to the settings of a handler. A merged row has a link for each topic. */
+function HandlerName({ row }: { row: HandlerRow }) {
+  const topics = mayChange() ? row.topics.filter((topic) => topic && !getTaskOfTopic(topic)) : []
   const link = (topic: string, text: string) => (
-    <button key={topic} type="button" class="text go" onClick={() => go(settingsOf({ ...h, topic }), true)}>
+    <button key={topic} type="button" class="text go" onClick={() => navigate(getHandlerSettingsUrl({ ...row, topic }), true)}>
       {text}
     </button>
   )
-  if (!topics[0]) return <b>{h.handler}</b>
-  if (h.topics.length === 1) return <b>{link(topics[0], h.handler)}</b>
+  if (!topics[0]) return <b>{row.handler}</b>
+  if (row.topics.length === 1) return <b>{link(topics[0], row.handler)}</b>
   return (
     <details>
       <summary>
-        <b>{h.handler}</b>
+        <b>{row.handler}</b>
       </summary>
       {topics.map((topic) => link(topic, `of ${topic}`))}
     </details>
   )
 }
 
-export function Deliveries() {
-  const { query } = place.use()
+export function DeliveriesScreen() {
+  const { query } = route.use()
   const event = query.get('event') ?? ''
-  const ask = (result: string, limit: number) =>
+  const getListPath = (result: string, limit: number) =>
     `/alerts/deliveries?${new URLSearchParams({ done: 'true', result, limit: `${limit}`, ...(event ? { event } : {}) })}`
-  const handlers = useAnswer<{ handlers: Handler[]; 'dead-letters'?: number }>('/alerts/handlers', 'handlers deliveries')
-  const lost = useAnswer<{ deliveries: Delivery[]; total: number } & Missing>(ask('given-up', SHOWN), 'deliveries')
-  const sent = useAnswer<{ deliveries: Delivery[]; total: number }>(ask('sent', 25), 'deliveries')
-  // What is under way stands before all that has ended.
-  const waiting = useAnswer<{ deliveries: Delivery[] }>(ask('', 50), 'deliveries').value?.deliveries.filter((d) => !d.ended) ?? []
-  const letters = (lost.value?.deliveries ?? []).filter((d) => d['dead-letter'] !== undefined)
-  const unreached = (lost.value?.deliveries ?? []).filter(isReceipt)
+  const handlers = useResponse<{ handlers: Handler[]; 'dead-letters'?: number }>('/alerts/handlers', 'handlers deliveries')
+  const failed = useResponse<{ deliveries: Delivery[]; total: number } & MissingMembers>(getListPath('given-up', MAX_FAILED), 'deliveries')
+  const sent = useResponse<{ deliveries: Delivery[]; total: number }>(getListPath('sent', 25), 'deliveries')
+  // The server lists pending deliveries before finished ones.
+  const waiting =
+    useResponse<{ deliveries: Delivery[] }>(getListPath('', 50), 'deliveries').value?.deliveries.filter((delivery) => !delivery.ended) ?? []
+  const deadLetters = (failed.value?.deliveries ?? []).filter((delivery) => delivery['dead-letter'] !== undefined)
+  const unreached = (failed.value?.deliveries ?? []).filter(isReceipt)
   // The history of a member that is down has been copied, but its dead letters are out of reach.
-  const stranded = lost.value?.missing?.length ? lost.value.deliveries.filter((d) => !letters.includes(d) && !isReceipt(d)) : []
-  const one = useRef<HTMLElement>(null)
-  // On a phone it is below the lists.
-  const choose = (d: Delivery) => {
-    go(withQuery({ one: keyOf(d) }), true)
-    if (!wide.matches) one.current?.scrollIntoView()
+  const stranded = failed.value?.missing?.length
+    ? failed.value.deliveries.filter((delivery) => !deadLetters.includes(delivery) && !isReceipt(delivery))
+    : []
+  const detailsPane = useRef<HTMLElement>(null)
+  // On a phone, the details are below the lists.
+  const onSelect = (delivery: Delivery) => {
+    navigate(withQuery({ one: getDeliveryKey(delivery) }), true)
+    if (!wideScreenQuery.matches) detailsPane.current?.scrollIntoView()
   }
-  const [changed, setChanged] = useState<ReadonlySet<number>>(new Set()) // marked or unmarked by hand
-  const [act, error] = useAction()
-  // Of each alert the latest state is marked. Older ones are outdated: they go when the latest is sent. The newest stand first.
-  const latestOf = (d: Delivery) => letters.find((o) => o.topic === d.topic && o.handler === d.handler && o.event === d.event) ?? d
-  const marked = new Set(letters.filter((d) => (latestOf(d) === d) !== changed.has(idOf(d))).map(idOf))
-  const mark = (id: number) => {
-    const next = new Set(changed)
+  // The user has inverted the default mark of these dead letters.
+  const [toggled, setToggled] = useState<ReadonlySet<number>>(new Set())
+  const [runAction, error] = useAction()
+  // By default, the latest dead letter of each alert is marked, which is the first in the list. Sending it discards the older ones.
+  const findLatest = (delivery: Delivery) =>
+    deadLetters.find((other) => other.topic === delivery.topic && other.handler === delivery.handler && other.event === delivery.event) ??
+    delivery
+  const marked = new Set(
+    deadLetters.filter((delivery) => (findLatest(delivery) === delivery) !== toggled.has(getDeadLetterId(delivery))).map(getDeadLetterId)
+  )
+  const onToggleMark = (id: number) => {
+    const next = new Set(toggled)
     if (!next.delete(id)) next.add(id)
-    setChanged(next)
+    setToggled(next)
   }
-  const all = handlers.value?.handlers ?? []
+  const allHandlers = handlers.value?.handlers ?? []
   const receivers = useReceivers()
-  const changing = all.find((h) => h.topic === query.get('topic') && h.handler === query.get('handler'))
-  const closeDialog = () => go(withQuery({ new: '', topic: '', handler: '' }), true)
-  const behind = all.reduce((sum, h) => sum + (h.waiting ?? 0), 0)
-  const rows = [...waiting, ...(lost.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
-  const shown = rows.find((d) => keyOf(d) === query.get('one')) ?? letters[0] ?? stranded[0] ?? sent.value?.deliveries[0]
+  const editedHandler = allHandlers.find((handler) => handler.topic === query.get('topic') && handler.handler === query.get('handler'))
+  const closeDialog = () => navigate(withQuery({ new: '', topic: '', handler: '' }), true)
+  const queuedCount = allHandlers.reduce((sum, handler) => sum + (handler.waiting ?? 0), 0)
+  const rows = [...waiting, ...(failed.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
+  const selected =
+    rows.find((delivery) => getDeliveryKey(delivery) === query.get('one')) ?? deadLetters[0] ?? stranded[0] ?? sent.value?.deliveries[0]
   useTitle('Deliveries')
-  const again = async () => {
-    const outdated = letters.filter((d) => !marked.has(idOf(d)) && !changed.has(idOf(d)) && marked.has(idOf(latestOf(d))))
+  const resendMarked = async () => {
+    const outdated = deadLetters.filter(
+      (delivery) =>
+        !marked.has(getDeadLetterId(delivery)) &&
+        !toggled.has(getDeadLetterId(delivery)) &&
+        marked.has(getDeadLetterId(findLatest(delivery)))
+    )
     let sent = 0
-    for (const id of marked) sent += (await call('POST', `/alerts/dead-letters/${id}/replay`).catch(isGone)) ? 0 : 1
-    for (const d of outdated) await drop(`/alerts/dead-letters/${idOf(d)}`)
-    say(
-      `${count(sent, 'notification')} sent again.${sent < marked.size ? ' The others were already sent or removed.' : ''}` +
-        (outdated.length ? ` ${count(outdated.length, 'outdated one')} removed.` : '')
+    for (const id of marked) sent += (await request('POST', `/alerts/dead-letters/${id}/replay`).catch(ignoreNotFound)) ? 0 : 1
+    for (const delivery of outdated) await deleteResource(`/alerts/dead-letters/${getDeadLetterId(delivery)}`)
+    showMessage(
+      `${pluralize(sent, 'notification')} sent again.${sent < marked.size ? ' The others were already sent or removed.' : ''}` +
+        (outdated.length ? ` ${pluralize(outdated.length, 'outdated one')} removed.` : '')
     )
   }
-  const forget = async () => {
-    if (!(await confirm(`Discard ${count(marked.size, 'notification')}`, 'They are deleted and will not be sent.'))) return
-    for (const id of marked) await drop(`/alerts/dead-letters/${id}`)
+  const discardMarked = async () => {
+    if (!(await confirmAction(`Discard ${pluralize(marked.size, 'notification')}`, 'They are deleted and will not be sent.'))) return
+    for (const id of marked) await deleteResource(`/alerts/dead-letters/${id}`)
   }
   return (
     <main>
-      <State of={{ ...handlers, value: lost.value }} />
+      <ResponseStatus response={{ ...handlers, value: failed.value }} />
       <div class="verdict">
-        <h1>{handlers.value ? verdict(all, handlers.value['dead-letters']) : 'Deliveries'}</h1>
-        {all.some((h) => h.topic && !taskOfTopic(h.topic)) && (
-          <Button label="Who would be notified?" act={() => go(withQuery({ route: 'yes' }), true)} />
+        <h1>{handlers.value ? formatHeadline(allHandlers, handlers.value['dead-letters']) : 'Deliveries'}</h1>
+        {allHandlers.some((handler) => handler.topic && !getTaskOfTopic(handler.topic)) && (
+          <Button label="Who would be notified?" onClick={() => navigate(withQuery({ route: 'yes' }), true)} />
         )}
         {mayChange() && handlers.value && (
-          <Button main={!all.length} label="New handler…" act={() => go(withQuery({ new: TOPIC }), true)} />
+          <Button primary={!allHandlers.length} label="New handler…" onClick={() => navigate(withQuery({ new: DEFAULT_TOPIC }), true)} />
         )}
       </div>
-      {handlers.value && !all.length && (
-        <Empty icon="Deliveries">
+      {handlers.value && !allHandlers.length && (
+        <EmptyState icon="Deliveries">
           A handler sends the alerts of a topic to a webhook, a chat, a mailbox or a pager. A <a href="/oncall">schedule</a> notifies the
           people who are on call, one after the other.
-        </Empty>
+        </EmptyState>
       )}
-      {query.has('route') && <RouteDialog close={() => go(withQuery({ route: '' }), true)} />}
-      {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? TOPIC} close={closeDialog} />}
-      {mayChange() && changing && <HandlerDialog key={settingsOf(changing)} of={changing} close={closeDialog} />}
-      {all.length > 0 && !event && (
+      {query.has('route') && <RouteDialog onClose={() => navigate(withQuery({ route: '' }), true)} />}
+      {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? DEFAULT_TOPIC} onClose={closeDialog} />}
+      {mayChange() && editedHandler && (
+        <HandlerDialog key={getHandlerSettingsUrl(editedHandler)} existing={editedHandler} onClose={closeDialog} />
+      )}
+      {allHandlers.length > 0 && !event && (
         <div>
           <table class="wide-rows handlers" aria-label="Who gets what">
             <thead>
@@ -348,83 +388,106 @@ export function Deliveries() {
               </tr>
             </thead>
             <tbody>
-              {together(all, receivers).map((h) => (
-                <tr key={`${h.topic}/${h.handler}`}>
+              {mergeHandlers(allHandlers, receivers).map((handler) => (
+                <tr key={`${handler.topic}/${handler.handler}`}>
                   <td>
-                    <Name h={h} />
+                    <HandlerName row={handler} />
                     <p class="phone muted">
-                      {listTopics(h)}: {h.gets} → {h.to}
+                      {listTopics(handler)}: {handler.conditions} → {handler.destination}
                     </p>
                   </td>
-                  <td class="desk wraps">{listTopics(h)}</td>
-                  <td class="desk wraps">{h.gets}</td>
-                  <td class="desk wraps">{h.to}</td>
-                  <td class={`status ${STATE_CLASSES[h.state]}`}>
-                    {h.kind === 'oncall' && h.state === 'idle' ? <a href="/oncall">notifies a schedule</a> : STATES[h.state]}{' '}
-                    {h.state === 'failing' && `since ${clock(h['failing-since'])}`}
+                  <td class="desk wraps">{listTopics(handler)}</td>
+                  <td class="desk wraps">{handler.conditions}</td>
+                  <td class="desk wraps">{handler.destination}</td>
+                  <td class={`status ${STATE_CLASSES[handler.state]}`}>
+                    {handler.kind === 'oncall' && handler.state === 'idle' ? (
+                      <a href="/oncall">notifies a schedule</a>
+                    ) : (
+                      STATE_LABELS[handler.state]
+                    )}{' '}
+                    {handler.state === 'failing' && `since ${formatTime(handler['failing-since'])}`}
                   </td>
-                  <td class="msg">{lastAnswer(h)}</td>
-                  <td class="desk">{h.waiting ? number(h.waiting) : ''}</td>
+                  <td class="msg">{describeLastResponse(handler)}</td>
+                  <td class="desk">{handler.waiting ? formatNumber(handler.waiting) : ''}</td>
                   <td class="desk">
-                    {h.day?.hours?.length ? (
-                      <Bars values={h.day.hours.map(([a, b]) => a + b)} bad={h.day.hours.map(([, b]) => b)} label="Notifications an hour" />
+                    {handler.day?.hours?.length ? (
+                      <BarChart
+                        values={handler.day.hours.map(([a, b]) => a + b)}
+                        failures={handler.day.hours.map(([, b]) => b)}
+                        label="Notifications an hour"
+                      />
                     ) : null}
                   </td>
-                  <td class="r desk">{h.kind !== 'oncall' && number(h.day?.sent ?? 0)}</td>
-                  <td class={h.day?.['given-up'] ? 'r desk bad' : 'r desk'}>{h.kind !== 'oncall' && number(h.day?.['given-up'] ?? 0)}</td>
+                  <td class="r desk">{handler.kind !== 'oncall' && formatNumber(handler.day?.sent ?? 0)}</td>
+                  <td class={handler.day?.['given-up'] ? 'r desk bad' : 'r desk'}>
+                    {handler.kind !== 'oncall' && formatNumber(handler.day?.['given-up'] ?? 0)}
+                  </td>
                 </tr>
               ))}
             </tbody>
           </table>
         </div>
       )}
-      <div class={shown ? 'split' : ''}>
+      <div class={selected ? 'split' : ''}>
         <section class="pane" aria-label="Notifications">
           {event && (
             <p class="pad muted">
-              Showing the notifications of <bdi>{nameId(event)}</bdi>. <a href="/deliveries">Show all</a>
+              Showing the notifications of <bdi>{formatAlertId(event)}</bdi>. <a href="/deliveries">Show all</a>
             </p>
           )}
           {waiting.length > 0 && (
-            <Section name="Pending" n={event ? waiting.length : Math.max(behind, waiting.length)}>
-              <Rows rows={waiting} chosen={shown} choose={choose} />
+            <Section title="Pending" count={event ? waiting.length : Math.max(queuedCount, waiting.length)}>
+              <DeliveryTable rows={waiting} selected={selected} onSelect={onSelect} />
             </Section>
           )}
-          {letters.length > 0 && (
+          {deadLetters.length > 0 && (
             <>
               <div class="verdict">
                 <h2>Dead letters</h2>
                 {mayChange() && (
                   <>
-                    <Button main hint="r" label={`Send ${marked.size} again`} disabled={!marked.size} act={() => act(again)} />
-                    <Button label="Discard…" disabled={!marked.size} act={() => act(forget)} />
+                    <Button
+                      primary
+                      shortcut="r"
+                      label={`Send ${marked.size} again`}
+                      disabled={!marked.size}
+                      onClick={() => runAction(resendMarked)}
+                    />
+                    <Button label="Discard…" disabled={!marked.size} onClick={() => runAction(discardMarked)} />
                   </>
                 )}
               </div>
-              <Refusal error={error} what="Not sent." />
-              {(handlers.value?.['dead-letters'] ?? 0) > letters.length && <p class="pad muted">These are the latest {letters.length}.</p>}
-              <Rows rows={letters} chosen={shown} choose={choose} {...(mayChange() ? { marked, mark } : {})} />
+              <ErrorBanner error={error} title="Not sent." />
+              {(handlers.value?.['dead-letters'] ?? 0) > deadLetters.length && (
+                <p class="pad muted">These are the latest {deadLetters.length}.</p>
+              )}
+              <DeliveryTable
+                rows={deadLetters}
+                selected={selected}
+                onSelect={onSelect}
+                {...(mayChange() ? { marked, onToggleMark } : {})}
+              />
             </>
           )}
           {stranded.length > 0 && (
-            <Section name="Failed" n={stranded.length}>
-              <Rows rows={stranded} chosen={shown} choose={choose} />
+            <Section title="Failed" count={stranded.length}>
+              <DeliveryTable rows={stranded} selected={selected} onSelect={onSelect} />
             </Section>
           )}
           {unreached.length > 0 && (
-            <Section name="Calls and SMS that reached nobody" n={unreached.length}>
-              <Rows rows={unreached} chosen={shown} choose={choose} />
+            <Section title="Calls and SMS that reached nobody" count={unreached.length}>
+              <DeliveryTable rows={unreached} selected={selected} onSelect={onSelect} />
             </Section>
           )}
-          <Refusal error={sent.error} />
-          {sent.value && (all.length > 0 || sent.value.total > 0) && (
-            <Section name="Delivered" n={sent.value.total}>
-              <Rows rows={sent.value.deliveries} chosen={shown} choose={choose} />
+          <ErrorBanner error={sent.error} />
+          {sent.value && (allHandlers.length > 0 || sent.value.total > 0) && (
+            <Section title="Delivered" count={sent.value.total}>
+              <DeliveryTable rows={sent.value.deliveries} selected={selected} onSelect={onSelect} />
             </Section>
           )}
         </section>
-        <section ref={one} class="pane" aria-label="One notification">
-          {shown && <One key={keyOf(shown)} d={shown} />}
+        <section ref={detailsPane} class="pane" aria-label="One notification">
+          {selected && <DeliveryDetails key={getDeliveryKey(selected)} delivery={selected} />}
         </section>
       </div>
     </main>

@@ -1,6 +1,6 @@
 /* The settings that only chats have. They are on in a new handler. */
 import { useState } from 'preact/hooks'
-import { FlagField } from '../components/form'
+import { CheckboxField } from '../components/form'
 import type { Options } from './options'
 
 const CHATS = ['discord', 'googlechat', 'mattermost', 'rocketchat', 'slack', 'teams', 'telegram']
@@ -12,11 +12,13 @@ const SETTINGS = [
 /* `stored` is undefined for a new handler. `changes` has the keys to save. */
 export function useChatSettings(kind: string, stored: Options | undefined) {
   const [typed, setTyped] = useState<Record<string, boolean>>({})
-  const offered = SETTINGS.filter((s) => s.kinds.includes(kind))
+  const offered = SETTINGS.filter((setting) => setting.kinds.includes(kind))
   const isOn = (name: string) => typed[name] ?? (!stored || !!stored[name])
-  const changes: Options = Object.fromEntries(offered.filter((s) => !stored || s.name in typed).map((s) => [s.name, isOn(s.name)]))
+  const changes: Options = Object.fromEntries(
+    offered.filter((setting) => !stored || setting.name in typed).map((setting) => [setting.name, isOn(setting.name)])
+  )
   const fields = offered.map(({ name, label }) => (
-    <FlagField key={name} name={name} label={label} value={isOn(name)} set={(value) => setTyped({ ...typed, [name]: value })} />
+    <CheckboxField key={name} name={name} label={label} value={isOn(name)} onChange={(value) => setTyped({ ...typed, [name]: value })} />
   ))
   return { fields, changes }
 }

@@ -2,10 +2,10 @@
 import { useRef, useState } from 'preact/hooks'
 import type { HandlerKind } from '../api/types'
 import { TextField } from '../components/form'
-import { Folded, KindField, OptionFields } from './option_fields'
-import { changesOf, type Options, type Typed } from './options'
-import type { Named } from './receivers'
-import { useService } from './service_settings'
+import { Collapsible, KindField, OptionFields } from './option_fields'
+import { type FieldInputs, type Options, parseChangedOptions } from './options'
+import type { ReceiverId } from './receivers'
+import { useServiceSettings } from './service_settings'
 
 function readJson(text: string): Options {
   try {
@@ -17,58 +17,66 @@ function readJson(text: string): Options {
   throw new Error('more: must be a JSON object.')
 }
 
-/* `stored`: the options; nothing if they are in a script. `self`: nothing for a new handler. */
-export function useDestination(kinds: HandlerKind[] | undefined, firstKind: string, stored: Options | undefined, self: Named | undefined) {
-  const [draft, setDraft] = useState<{ kind?: string; typed?: Typed; more?: string }>({})
+/* Returns the rendered fields, and functions that read and save them. `stored` has the saved options, and is undefined for a handler
+ * that a script defines. `receiver` is undefined for a new handler. */
+export function useDestination(
+  kinds: HandlerKind[] | undefined,
+  initialKind: string,
+  stored: Options | undefined,
+  receiver: ReceiverId | undefined
+) {
+  const [draft, setDraft] = useState<{ kind?: string; typed?: FieldInputs; extraJson?: string }>({})
   const { typed = {} } = draft
-  const kind = kinds?.find((k) => k.kind === (draft.kind ?? firstKind))
-  const service = useService(kind, stored && { ...stored, ...typed }, self)
+  const kind = kinds?.find((kind) => kind.kind === (draft.kind ?? initialKind))
+  const service = useServiceSettings(kind, stored && { ...stored, ...typed }, receiver)
   const isLoaded = !!kind && service.isLoaded
-  const wasLoaded = useRef(false) // The fields stay while the section of another kind is read.
+  const wasLoaded = useRef(false) // The fields stay visible while the configuration of another kind loads.
   wasLoaded.current ||= isLoaded
 
   const entries = Object.entries(stored ?? {})
-  const isListed = ([name]: [string, unknown]) => !!kind?.options.some((o) => o.name === name)
-  const unlisted = entries.filter((e) => !isListed(e))
-  const more = draft.more ?? (unlisted.length ? JSON.stringify(Object.fromEntries(unlisted)) : '')
-  const hasMore = !!kind?.['more-options'] || unlisted.length > 0
+  const isListed = ([name]: [string, unknown]) => !!kind?.options.some((option) => option.name === name)
+  const unlisted = entries.filter((entry) => !isListed(entry))
+  const extraJson = draft.extraJson ?? (unlisted.length ? JSON.stringify(Object.fromEntries(unlisted)) : '')
+  const hasExtraOptions = !!kind?.['more-options'] || unlisted.length > 0
   const readOptions = (): Options => ({
     ...Object.fromEntries(entries.filter(isListed)),
-    ...readJson(more),
-    ...changesOf(kind?.options ?? [], typed)
+    ...readJson(extraJson),
+    ...parseChangedOptions(kind?.options ?? [], typed)
   })
 
-  // Descriptors list the destination first. Handlers that send nothing themselves need all their options.
-  const all = (stored && kind?.options.filter((o) => o.name !== service.chosenBy)) || []
-  const main = all.find((o) => o.name !== kind?.service?.['named-by'])
-  const usual = all.filter((o) => o === main || o.name === 'call' || !kind?.testable || stored?.[o.name] !== undefined)
-  const values = { kind: kind?.kind, stored: stored ?? {}, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
+  // The first option is the destination, and is always shown. Kinds that send nothing themselves, such as aggregate, show all options.
+  const all = (stored && kind?.options.filter((option) => option.name !== service.elementOption)) || []
+  const main = all.find((option) => option.name !== kind?.service?.['named-by'])
+  const prominent = all.filter(
+    (option) => option === main || option.name === 'call' || !kind?.testable || stored?.[option.name] !== undefined
+  )
+  const values = { kind: kind?.kind, stored: stored ?? {}, typed, onChange: (next: FieldInputs) => setDraft({ ...draft, typed: next }) }
   return {
     kind,
     isLoaded,
     wasLoaded: wasLoaded.current,
     readOptions,
     save: (owner: string, saveHandler: (options: Options) => Promise<unknown>) => service.save(owner, readOptions(), saveHandler),
-    kindField: kinds && kind && <KindField kinds={kinds} kind={kind} set={(name) => setDraft({ kind: name })} />,
+    kindField: kinds && kind && <KindField kinds={kinds} kind={kind} onChange={(name) => setDraft({ kind: name })} />,
     fields: (
       <>
-        {service.first}
-        <OptionFields of={usual} {...values} />
-        {stored && (usual.length < all.length || hasMore) && (
-          <Folded title="More options">
-            <OptionFields of={all.filter((o) => !usual.includes(o))} {...values} />
-            {hasMore && (
+        {service.mainFields}
+        <OptionFields options={prominent} {...values} />
+        {stored && (prominent.length < all.length || hasExtraOptions) && (
+          <Collapsible title="More options">
+            <OptionFields options={all.filter((option) => !prominent.includes(option))} {...values} />
+            {hasExtraOptions && (
               <TextField
                 name="more"
                 label="Further options"
-                about="A JSON object, as in a handler file."
-                value={more}
-                set={(text) => setDraft({ ...draft, more: text })}
+                help="A JSON object, as in a handler file."
+                value={extraJson}
+                onChange={(text) => setDraft({ ...draft, extraJson: text })}
               />
             )}
-          </Folded>
+          </Collapsible>
         )}
-        {service.last}
+        {service.advancedFields}
       </>
     )
   }

@@ -1,140 +1,149 @@
-/* The dialog in which a handler is made, changed, tested and deleted. */
+/* The dialog in which a handler is created, changed, tested and deleted. */
 import { useState } from 'preact/hooks'
-import { call, drop, useAnswer } from '../api/client'
+import { deleteResource, request, useResponse } from '../api/client'
 import type { Handler, Responses, Schemas } from '../api/types'
-import { Button, say, useAction } from '../components/button'
-import { FormDialog, TextField, useStored } from '../components/form'
-import { confirm } from '../components/prompt'
-import { useWarnings, validate, Warnings } from '../components/validation'
-import { path } from '../lib/router'
+import { Button, showMessage, useAction } from '../components/button'
+import { FormDialog, TextField, useFetchOnce } from '../components/form'
+import { confirmAction } from '../components/prompt'
+import { useWarnings, validateDefinitions, Warnings } from '../components/validation'
+import { buildPath } from '../lib/router'
 import { useChatSettings } from './chat_settings'
 import { useConditions } from './conditions'
 import { useDestination } from './destination'
-import { useKinds, WEBHOOK } from './option_fields'
+import { useHandlerKinds, WEBHOOK } from './option_fields'
 import { findUnusedName, type Options } from './options'
-import { nameProduct } from './products'
-import { type Named, taskOfTopic } from './receivers'
+import { getProductName } from './products'
+import { getTaskOfTopic, type ReceiverId } from './receivers'
 import { changeReceivers } from './service_settings'
 
-/* Those of named topics. Nothing: they are not known yet. */
+/* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
-  useAnswer<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
-    (h) => h.topic && !taskOfTopic(h.topic)
+  useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
+    (handler) => handler.topic && !getTaskOfTopic(handler.topic)
   )
 
 /* Throws with the reason if the message is not accepted. */
-export async function sendTest({ topic, handler }: Named): Promise<void> {
-  const answer = await call<Responses['testHandler']>('POST', `/alerts/test${path(topic, handler)}`, {})
-  if (!answer.success) throw new Error(`${handler} did not accept the test message: ${answer.message}`)
+export async function sendTest({ topic, handler }: ReceiverId): Promise<void> {
+  const response = await request<Responses['testHandler']>('POST', `/alerts/test${buildPath(topic, handler)}`, {})
+  if (!response.success) throw new Error(`${handler} did not accept the test message: ${response.message}`)
 }
 
-const addressOf = ({ topic, handler }: Named): string => path('alerts', 'topics', topic, 'handlers', handler)
+const getHandlerPath = ({ topic, handler }: ReceiverId): string => buildPath('alerts', 'topics', topic, 'handlers', handler)
 
 export function HandlerDialog({
-  of,
+  existing,
   topic: wantedTopic,
-  saved,
-  close
+  onCreated,
+  onClose
 }: {
-  of?: (Named & { kind: string }) | undefined // without it the handler is new
-  topic?: string | undefined // of a new one; without it, it gets a topic of its own
-  saved?: (topic: string) => void
-  close: () => void
+  existing?: (ReceiverId & { kind: string }) | undefined // Without it, the dialog creates a handler.
+  topic?: string | undefined // This is the topic of a new handler. By default, the topic is named after the handler.
+  onCreated?: (topic: string) => void
+  onClose: () => void
 }) {
-  const usedNames = useTopicHandlers()?.flatMap((h) => [h.handler, h.topic]) ?? []
-  const [made, setMade] = useState<Named>() // a new one whose test has failed is changed from then on
-  const [names, setNames] = useState<Partial<Named>>({})
-  const [act, error] = useAction()
-  const task = of && taskOfTopic(of.topic)
-  const stored = useStored<Schemas['Handler']>(of && !task ? addressOf(of) : '')
-  const destination = useDestination(useKinds(), of?.kind ?? WEBHOOK, task ? undefined : (stored.value?.options ?? {}), of)
+  const usedNames = useTopicHandlers()?.flatMap((handler) => [handler.handler, handler.topic]) ?? []
+  const [created, setCreated] = useState<ReceiverId>() // If the test of a new handler fails, saving again updates that handler.
+  const [names, setNames] = useState<Partial<ReceiverId>>({})
+  const [runAction, error] = useAction()
+  const task = existing && getTaskOfTopic(existing.topic)
+  const stored = useFetchOnce<Schemas['Handler']>(existing && !task ? getHandlerPath(existing) : '')
+  const destination = useDestination(
+    useHandlerKinds(),
+    existing?.kind ?? WEBHOOK,
+    task ? undefined : (stored.value?.options ?? {}),
+    existing
+  )
   const conditions = useConditions({ ...stored.value }, 'handler')
   const { kind = WEBHOOK, testable, service } = destination.kind ?? {}
-  const chat = useChatSettings(kind, of && { ...stored.value })
+  const chat = useChatSettings(kind, existing && { ...stored.value })
   const changes = { ...conditions.changes, ...chat.changes }
-  const exists = of ?? made
-  const shownName = exists?.handler ?? names.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
-  const shownTopic = exists?.topic ?? names.topic ?? wantedTopic ?? shownName
+  const savedHandler = existing ?? created
+  const shownName = savedHandler?.handler ?? names.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
+  const shownTopic = savedHandler?.topic ?? names.topic ?? wantedTopic ?? shownName
   const [topic, handler] = [shownTopic.trim(), shownName.trim()]
-  const isRead = !of || !!task || !!stored.value
+  const isRead = !existing || !!task || !!stored.value
   const canSave = isRead && destination.isLoaded
 
-  const propose = () => ({
+  const buildProposal = () => ({
     handlers: { [`${topic}/${handler}`]: { ...stored.value, topic, id: handler, kind, ...changes, options: destination.readOptions() } },
     configures: [service?.section ?? ''] // The dialog saves the service too.
   })
-  const proposeTyped = () => {
+  const tryBuildProposal = () => {
     try {
-      return task || !canSave ? undefined : propose()
+      return task || !canSave ? undefined : buildProposal()
     } catch {
       return undefined // Saving says which field cannot be read.
     }
   }
-  const warnings = useWarnings(proposeTyped())
+  const warnings = useWarnings(tryBuildProposal())
 
-  const saveOwn = async (options: Options) => {
+  const saveHandler = async (options: Options) => {
     // A patch keeps the keys for which the form has no field.
     const patch = Object.entries({ options, ...changes }).map(([name, value]) => ({ op: 'add', path: `/${name}`, value: value ?? null }))
-    if (exists) return task || call('PATCH', addressOf(exists), patch)
-    await call('POST', path('alerts', 'topics', topic, 'handlers'), { id: handler, kind, ...changes, options })
-    saved?.(topic)
-    return setMade({ topic, handler })
+    if (savedHandler) return task || request('PATCH', getHandlerPath(savedHandler), patch)
+    await request('POST', buildPath('alerts', 'topics', topic, 'handlers'), { id: handler, kind, ...changes, options })
+    onCreated?.(topic)
+    return setCreated({ topic, handler })
   }
   const save = async (test: boolean) => {
-    const refusal = !task && (await validate(propose())).find((f) => f.severity === 'error')
+    const refusal = !task && (await validateDefinitions(buildProposal())).find((finding) => finding.severity === 'error')
     if (refusal) throw new Error(refusal.message)
-    await destination.save(handler, saveOwn)
+    await destination.save(handler, saveHandler)
     if (test) await sendTest({ topic, handler })
-    say(`${handler} is saved${test ? ', and accepted a test message' : ''}.`)
-    close()
+    showMessage(`${handler} is saved${test ? ', and accepted a test message' : ''}.`)
+    onClose()
   }
   const remove = async () => {
-    if (!(await confirm(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
-    await changeReceivers(() => drop(addressOf({ topic, handler })))
-    say(`${handler} is deleted.`)
-    close()
+    if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
+    await changeReceivers(() => deleteResource(getHandlerPath({ topic, handler })))
+    showMessage(`${handler} is deleted.`)
+    onClose()
   }
   return (
     <FormDialog
-      title={exists ? `Settings of ${handler}` : 'New handler'}
+      title={savedHandler ? `Settings of ${handler}` : 'New handler'}
       isReady={isRead && destination.wasLoaded}
-      submit={() => act(() => save(!of && !!testable))}
-      close={close}
+      onSubmit={() => runAction(() => save(!existing && !!testable))}
+      onClose={onClose}
       error={error ?? stored.error}
-      end={
+      footer={
         <>
-          <Warnings of={warnings} />
+          <Warnings findings={warnings} />
           <div class="acts">
             <button class="b main" type="submit" disabled={!canSave}>
-              {!of && testable ? 'Save and send a test message' : 'Save'}
+              {!existing && testable ? 'Save and send a test message' : 'Save'}
             </button>
             {testable && (
-              <Button label={of ? 'Save and send a test message' : 'Only save'} disabled={!canSave} act={() => act(() => save(!!of))} />
+              <Button
+                label={existing ? 'Save and send a test message' : 'Only save'}
+                disabled={!canSave}
+                onClick={() => runAction(() => save(!!existing))}
+              />
             )}
-            {exists && !task && <Button label="Delete…" disabled={!canSave} act={() => act(remove)} />}
-            <Button label={made ? 'Close' : 'Cancel'} act={close} />
+            {savedHandler && !task && <Button label="Delete…" disabled={!canSave} onClick={() => runAction(remove)} />}
+            <Button label={created ? 'Close' : 'Cancel'} onClick={onClose} />
           </div>
         </>
       }
     >
-      {exists ? (
+      {savedHandler ? (
         <p class="muted">
-          {nameProduct(kind)}, {task ? <a href={path('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
+          {getProductName(kind)}, {task ? <a href={buildPath('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
         </p>
       ) : (
         destination.kindField
       )}
       {destination.fields}
-      {!exists && (
+      {!savedHandler && (
         <div class="pair">
-          <TextField name="id" label="Name" required value={shownName} set={(text) => setNames({ ...names, handler: text })} />
+          <TextField name="id" label="Name" required value={shownName} onChange={(text) => setNames({ ...names, handler: text })} />
           <TextField
             name="topic"
             label="Topic"
-            about="It gets the alerts of all rules with this topic."
+            help="It gets the alerts of all rules with this topic."
             required
             value={shownTopic}
-            set={(text) => setNames({ ...names, topic: text })}
+            onChange={(text) => setNames({ ...names, topic: text })}
           />
         </div>
       )}

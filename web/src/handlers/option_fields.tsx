@@ -1,99 +1,105 @@
-/* Fields that are generated from the descriptor of a handler. */
+/* Generates form fields from the server's description of each kind of handler and its options. */
 import type { ComponentChildren } from 'preact'
-import { useAnswer } from '../api/client'
-import type { HandlerKind, HandlerOption, OnCallAnswer, Responses } from '../api/types'
+import { useResponse } from '../api/client'
+import type { HandlerKind, HandlerOption, OnCallOverview, Responses } from '../api/types'
 import { Button } from '../components/button'
-import { ChoiceField, FlagField, Labelled } from '../components/form'
-import { type Options, type Typed, textOf } from './options'
-import { COMMON_KINDS, describeOption, nameProduct } from './products'
+import { CheckboxField, LabelledControl, SelectField } from '../components/form'
+import { type FieldInputs, formatOption, type Options } from './options'
+import { COMMON_KINDS, describeOption, getProductName } from './products'
 
 const HOUR = 3_600_000
 export const WEBHOOK = 'post'
 
-export const useKinds = (): HandlerKind[] | undefined => useAnswer<Responses['listHandlerKinds']>('/alerts/kinds', '', HOUR).value?.kinds
+export const useHandlerKinds = (): HandlerKind[] | undefined =>
+  useResponse<Responses['listHandlerKinds']>('/alerts/kinds', '', HOUR).value?.kinds
 
-/* Buttons for the common kinds, above a list of all. */
-export function KindField({ kinds, kind, set }: { kinds: HandlerKind[]; kind: HandlerKind; set: (kind: string) => void }) {
-  const common = COMMON_KINDS.flatMap((name) => kinds.filter((k) => k.kind === name))
-  const others = kinds.filter((k) => !common.includes(k)).sort((a, b) => nameProduct(a.kind).localeCompare(nameProduct(b.kind)))
-  const groups = { Common: common, Other: others.filter((k) => !k.gone), Discontinued: others.filter((k) => k.gone) }
+/* Renders buttons for the common kinds, above a list of all kinds. */
+export function KindField({ kinds, kind, onChange }: { kinds: HandlerKind[]; kind: HandlerKind; onChange: (kind: string) => void }) {
+  const common = COMMON_KINDS.flatMap((name) => kinds.filter((kind) => kind.kind === name))
+  const others = kinds.filter((kind) => !common.includes(kind)).sort((a, b) => getProductName(a.kind).localeCompare(getProductName(b.kind)))
+  const groups = { Common: common, Other: others.filter((kind) => !kind.gone), Discontinued: others.filter((kind) => kind.gone) }
   return (
     <>
       <div class="tiles" role="group" aria-label="Common kinds">
-        {common.map((k) => (
-          <Button key={k.kind} label={nameProduct(k.kind)} on={k === kind} act={() => k !== kind && set(k.kind)} />
+        {common.map((choice) => (
+          <Button
+            key={choice.kind}
+            label={getProductName(choice.kind)}
+            pressed={choice === kind}
+            onClick={() => choice !== kind && onChange(choice.kind)}
+          />
         ))}
       </div>
-      <Labelled
+      <LabelledControl
         name="kind"
         label="Kind"
-        about={common.includes(kind) ? 'Open the list for other services.' : `${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}
+        help={common.includes(kind) ? 'Open the list for other services.' : `${kind.about}${kind.gone ? ` ${kind.gone}.` : ''}`}
       >
         {(props) => (
-          <select {...props} name="kind" value={kind.kind} onChange={(e) => set(e.currentTarget.value)}>
+          <select {...props} name="kind" value={kind.kind} onChange={(event) => onChange(event.currentTarget.value)}>
             {Object.entries(groups).map(([label, members]) => (
               <optgroup key={label} label={label}>
-                {members.map((k) => (
-                  <option key={k.kind} value={k.kind}>
-                    {nameProduct(k.kind)}
+                {members.map((kind) => (
+                  <option key={kind.kind} value={kind.kind}>
+                    {getProductName(kind.kind)}
                   </option>
                 ))}
               </optgroup>
             ))}
           </select>
         )}
-      </Labelled>
+      </LabelledControl>
     </>
   )
 }
 
-interface Values {
+interface OptionValues {
   kind: string | undefined
   stored: Options
-  typed: Typed
-  set: (typed: Typed) => void
+  typed: FieldInputs
+  onChange: (typed: FieldInputs) => void
 }
 
-function OptionField({ o, kind, stored, typed, set }: Values & { o: HandlerOption }) {
-  const schedules = useAnswer<OnCallAnswer>(o.name === 'schedule' ? '/oncall' : '').value?.schedules.map((s) => s.id)
-  const take = (value: string | boolean) => set({ ...typed, [o.name]: value })
-  const [label, about] = describeOption(kind, o)
-  const field = { name: o.name, label, about, set: take }
-  if (o.type === 'bool') return <FlagField {...field} value={!!(typed[o.name] ?? stored[o.name])} />
-  const text = `${typed[o.name] ?? (o.secret ? '' : textOf(o, stored[o.name]))}`
+function OptionField({ option, kind, stored, typed, onChange }: OptionValues & { option: HandlerOption }) {
+  const schedules = useResponse<OnCallOverview>(option.name === 'schedule' ? '/oncall' : '').value?.schedules.map((schedule) => schedule.id)
+  const setValue = (value: string | boolean) => onChange({ ...typed, [option.name]: value })
+  const [label, help] = describeOption(kind, option)
+  const field = { name: option.name, label, help, onChange: setValue }
+  if (option.type === 'bool') return <CheckboxField {...field} value={!!(typed[option.name] ?? stored[option.name])} />
+  const text = `${typed[option.name] ?? (option.secret ? '' : formatOption(option, stored[option.name]))}`
   if (schedules?.length)
-    return <ChoiceField {...field} value={text} choices={[...new Set([...schedules, text])].map((id) => [id, id || 'Choose one'])} />
-  const lines = { list: ' One per line.', map: ' One "name: value" per line.' }[o.type as string]
-  const own = { name: o.name, value: text, autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const
+    return <SelectField {...field} value={text} choices={[...new Set([...schedules, text])].map((id) => [id, id || 'Choose one'])} />
+  const multilineHelp = { list: ' One per line.', map: ' One "name: value" per line.' }[option.type as string]
+  const inputProps = { name: option.name, value: text, autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const
   return (
-    <Labelled name={o.name} label={label} about={about + (lines ?? '')}>
+    <LabelledControl name={option.name} label={label} help={help + (multilineHelp ?? '')}>
       {(props) =>
-        lines ? (
-          <textarea {...props} {...own} rows={2} onInput={(e) => take(e.currentTarget.value)} />
+        multilineHelp ? (
+          <textarea {...props} {...inputProps} rows={2} onInput={(event) => setValue(event.currentTarget.value)} />
         ) : (
           <input
             {...props}
-            {...own}
+            {...inputProps}
             // "new-password" keeps the browser from filling in the user's login.
-            {...(o.secret ? ({ type: 'password', autocomplete: 'new-password' } as const) : {})}
-            placeholder={o.secret && stored[o.name] ? 'Saved. Type to replace it.' : ''}
-            onInput={(e) => take(e.currentTarget.value)}
+            {...(option.secret ? ({ type: 'password', autocomplete: 'new-password' } as const) : {})}
+            placeholder={option.secret && stored[option.name] ? 'Saved. Type to replace it.' : ''}
+            onInput={(event) => setValue(event.currentTarget.value)}
           />
         )
       }
-    </Labelled>
+    </LabelledControl>
   )
 }
 
-export const OptionFields = ({ of, ...values }: Values & { of: HandlerOption[] }) => (
+export const OptionFields = ({ options, ...values }: OptionValues & { options: HandlerOption[] }) => (
   <>
-    {of.map((o) => (
-      <OptionField key={o.name} o={o} {...values} />
+    {options.map((option) => (
+      <OptionField key={option.name} option={option} {...values} />
     ))}
   </>
 )
 
-export const Folded = ({ title, open = false, children }: { title: string; open?: boolean; children: ComponentChildren }) => (
+export const Collapsible = ({ title, open = false, children }: { title: string; open?: boolean; children: ComponentChildren }) => (
   <details open={open}>
     <summary>{title}</summary>
     <div class="settings">{children}</div>

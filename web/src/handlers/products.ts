@@ -32,7 +32,7 @@ const PRODUCTS: Record<string, string> = {
   victorops: 'Splunk On-Call (VictorOps)'
 }
 
-export const nameProduct = (kind: string): string => PRODUCTS[kind] ?? capitalize(kind)
+export const getProductName = (kind: string): string => PRODUCTS[kind] ?? capitalize(kind)
 
 /* The label and the help of the options that most people fill in, by kind and key. */
 const OPTIONS: Record<string, [string, string]> = {
@@ -51,11 +51,11 @@ const OPTIONS: Record<string, [string, string]> = {
 }
 
 /* Turns "api-url" into "API URL". */
-export const nameOption = (key: string): string =>
+export const getOptionLabel = (key: string): string =>
   capitalize(key.replace(/[-_]/g, ' ').replace(/\b(api|ca|id|json|oid|sasl|sid|sms|ssl|tls|url)\b/g, (word) => word.toUpperCase()))
 
-export const describeOption = (kind: string | undefined, o: HandlerOption): [string, string] =>
-  OPTIONS[`${kind} ${o.name}`] ?? [
-    nameOption(o.name),
-    o.about.replace('Default: that of the configuration.', 'Leave it empty for the configured default.')
+export const describeOption = (kind: string | undefined, option: HandlerOption): [string, string] =>
+  OPTIONS[`${kind} ${option.name}`] ?? [
+    getOptionLabel(option.name),
+    option.about.replace('Default: that of the configuration.', 'Leave it empty for the configured default.')
   ]

@@ -1,42 +1,42 @@
-/* Handlers and contacts as the server lists them: which alerts each gets, and where it sends them. */
-import { call, useAnswer } from '../api/client'
+/* Loads and describes receivers. A receiver is a handler of a topic or a contact of a person. */
+import { request, useResponse } from '../api/client'
 import type { Receiver, Responses } from '../api/types'
-import { formatDuration } from './options'
-import { nameProduct } from './products'
+import { formatNanoseconds } from './options'
+import { getProductName } from './products'
 
-export const RECEIVERS = '/alerts/receivers'
+export const RECEIVERS_PATH = '/alerts/receivers'
 
-/* A contact has no topic. */
-export interface Named {
+/* The topic of a contact is ''. */
+export interface ReceiverId {
   topic: string
   handler: string
 }
 
-export const isSame = (a: Named, b: Named | undefined): boolean => a.topic === b?.topic && a.handler === b.handler
+export const isSameReceiver = (a: ReceiverId, b: ReceiverId | undefined): boolean => a.topic === b?.topic && a.handler === b.handler
 
-/* The task in whose script the handlers of this topic stand. */
-export const taskOfTopic = (topic: string): string | undefined => /^main:(.+):/.exec(topic)?.[1]
+/* The handlers in a script get a topic named main:TASK:NODE. Returns that task, or undefined for any other topic. */
+export const getTaskOfTopic = (topic: string): string | undefined => /^main:(.+):/.exec(topic)?.[1]
 
-export const loadReceivers = async (): Promise<Receiver[]> => (await call<Responses['listReceivers']>('GET', RECEIVERS)).receivers
+export const loadReceivers = async (): Promise<Receiver[]> => (await request<Responses['listReceivers']>('GET', RECEIVERS_PATH)).receivers
 
-export const useReceivers = (): Receiver[] => useAnswer<Responses['listReceivers']>(RECEIVERS, 'handlers').value?.receivers ?? []
+export const useReceivers = (): Receiver[] => useResponse<Responses['listReceivers']>(RECEIVERS_PATH, 'handlers').value?.receivers ?? []
 
-export function nameReceiver({ topic, handler }: Named): string {
-  const task = taskOfTopic(topic)
+export function getReceiverName({ topic, handler }: ReceiverId): string {
+  const task = getTaskOfTopic(topic)
   return task ? `the task ${task}` : topic ? `${topic}/${handler}` : handler
 }
 
-/* "slack #db (console-chat)" */
-export const describeDestination = (r: Receiver): string =>
-  [nameProduct(r.kind), r.to?.join(', '), r.element && `(${r.element})`].filter(Boolean).join(' ')
+/* Returns a text such as "Slack #db (console-chat)". */
+export const describeDestination = (receiver: Receiver): string =>
+  [getProductName(receiver.kind), receiver.to?.join(', '), receiver.element && `(${receiver.element})`].filter(Boolean).join(' ')
 
-/* "" for a receiver that gets each alert once, at any time. */
-export const describeConditions = (r: Receiver): string =>
+/* Returns '' for a receiver that gets each alert once, at any time. */
+export const describeConditions = (receiver: Receiver): string =>
   [
-    r.match || (!r.fallback && (r.hours || r.repeat) && 'all alerts'),
-    r.fallback && 'what no other handler matches',
-    r.hours && `${r.hours.join(', ')} ${r.zone ?? 'UTC'}`,
-    r.repeat && `again every ${formatDuration(r.repeat)}`
+    receiver.match || (!receiver.fallback && (receiver.hours || receiver.repeat) && 'all alerts'),
+    receiver.fallback && 'what no other handler matches',
+    receiver.hours && `${receiver.hours.join(', ')} ${receiver.zone ?? 'UTC'}`,
+    receiver.repeat && `again every ${formatNanoseconds(receiver.repeat)}`
   ]
     .filter(Boolean)
     .join('; ')

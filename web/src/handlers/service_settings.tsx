@@ -1,145 +1,166 @@
-/* The section of the configuration that a handler uses, such as [smtp], or its element of a list such as [[slack]].
- * A new destination becomes a new element. Settings that other handlers use are locked until the user asks to change them for all. */
+/* The part of a handler's form that edits its service in the server's configuration. A service is a section such as [smtp], or one
+ * element of a list such as [[slack]]. A new destination becomes a new element. Settings that other handlers use are locked until the
+ * user asks to change them for all. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { API, call, type Refused } from '../api/client'
+import { API_PATH, type ApiError, request } from '../api/client'
 import type { HandlerKind, HandlerOption, Responses, Schemas } from '../api/types'
-import { some } from '../cluster/member_names'
-import { type Choice, ChoiceField, FlagField, useStored } from '../components/form'
-import { path } from '../lib/router'
-import { Folded, OptionFields } from './option_fields'
-import { changesOf, findUnusedName, type Options, type Typed, usualOptions } from './options'
-import { nameOption, nameProduct } from './products'
-import { isSame, loadReceivers, type Named, nameReceiver, RECEIVERS } from './receivers'
+import { formatShortList } from '../cluster/member_names'
+import { CheckboxField, type Choice, SelectField, useFetchOnce } from '../components/form'
+import { buildPath } from '../lib/router'
+import { Collapsible, OptionFields } from './option_fields'
+import { type FieldInputs, findUnusedName, listProminentOptions, type Options, parseChangedOptions } from './options'
+import { getOptionLabel, getProductName } from './products'
+import { getReceiverName, isSameReceiver, loadReceivers, RECEIVERS_PATH, type ReceiverId } from './receivers'
 
-const NEW = '*' // in place of the name of an element
-const PREFIX = 'console-' // of the elements that these forms create
+const NEW_ELEMENT = '*' // This stands for "A new one" in the list of elements.
+const ELEMENT_PREFIX = 'console-' // The names of the elements that the console creates begin with this.
 
 const removeElement = (section: string, name: string) =>
-  call('POST', path('config', section), { remove: [name] }).catch((e: Refused) => {
-    if (e.status !== 403) throw e // The element stays if the user may not change the configuration.
+  request('POST', buildPath('config', section), { remove: [name] }).catch((error: ApiError) => {
+    if (error.status !== 403) throw error // The element stays if the user may not change the configuration.
   })
 
 /* Changes or deletes handlers or contacts. An element that a form has created is removed with its last user. */
 export async function changeReceivers(change: () => Promise<unknown>): Promise<void> {
-  const before = (await loadReceivers()).filter((r) => r.element?.startsWith(PREFIX))
+  const before = (await loadReceivers()).filter((receiver) => receiver.element?.startsWith(ELEMENT_PREFIX))
   await change()
   const after = before.length ? await loadReceivers() : []
   for (const { section, element } of before)
-    if (section && element && !after.some((r) => r.section === section && r.element === element)) await removeElement(section, element)
+    if (section && element && !after.some((receiver) => receiver.section === section && receiver.element === element))
+      await removeElement(section, element)
 }
 
-/* `own`: the options of the handler; nothing if they are in a script. `self`: nothing for a new handler. */
-export function useService(kind: HandlerKind | undefined, own: Options | undefined, self: Named | undefined) {
-  const described = kind?.service
-  const hasSwitch = !!described?.options.some((o) => o.name === 'enabled')
-  // The endpoints of [[httppost]] have no switch, and only handlers that name one use it.
-  const [key, namedBy] = hasSwitch ? [described?.key, described?.['named-by']] : ['endpoint', 'endpoint']
-  const listed = useStored<Responses['listReceivers']>(RECEIVERS)
-  const receivers = listed.value?.receivers ?? []
-  const given = `${(own ? namedBy && own[namedBy] : receivers.find((r) => isSame(r, self))?.element) || ''}`
-  const service = hasSwitch || given ? described : undefined
+/* Returns the rendered fields and a function that saves them. `handlerOptions` is undefined for a handler that a script defines, and
+ * `editedReceiver` is undefined for a new handler. */
+export function useServiceSettings(
+  kind: HandlerKind | undefined,
+  handlerOptions: Options | undefined,
+  editedReceiver: ReceiverId | undefined
+) {
+  const descriptor = kind?.service
+  const hasEnabledOption = !!descriptor?.options.some((option) => option.name === 'enabled')
+  // `key` is the setting that names an element, and `namedBy` the handler's option that refers to it. Only [[httppost]] has no setting
+  // "enabled", and a handler uses that section only if it names an endpoint.
+  const [key, namedBy] = hasEnabledOption ? [descriptor?.key, descriptor?.['named-by']] : ['endpoint', 'endpoint']
+  const receiverList = useFetchOnce<Responses['listReceivers']>(RECEIVERS_PATH)
+  const receivers = receiverList.value?.receivers ?? []
+  const savedElementName = `${(handlerOptions ? namedBy && handlerOptions[namedBy] : receivers.find((receiver) => isSameReceiver(receiver, editedReceiver))?.element) || ''}`
+  const service = hasEnabledOption || savedElementName ? descriptor : undefined
   const section = service?.section ?? ''
-  const config = useStored<Schemas['ConfigSection']>(section && path('config', section))
-  const [draft, setDraft] = useState<{ choice?: string; typed?: Typed; isUnlocked?: boolean }>({})
-  const created = useRef('') // the element of a handler that is saved again after a failed test
-  useLayoutEffect(() => setDraft({}), [section, given])
+  const config = useFetchOnce<Schemas['ConfigSection']>(section && buildPath('config', section))
+  const [draft, setDraft] = useState<{ choice?: string; typed?: FieldInputs; isUnlocked?: boolean }>({})
+  const created = useRef('') // Saving again after a failed test reuses the element that was created.
+  useLayoutEffect(() => setDraft({}), [section, savedElementName])
 
-  const isLoaded = !!(listed.value || listed.error) && (!service || !!(config.value || config.error))
-  const mayChange = !!listed.value && (!!config.value || config.error?.status === 404) // a section without elements is not found
+  const isLoaded = !!(receiverList.value || receiverList.error) && (!service || !!(config.value || config.error))
+  // A section without elements responds with 404.
+  const mayChange = !!receiverList.value && (!!config.value || config.error?.status === 404)
   const elements = config.value?.elements ?? []
-  const nameElement = (e: (typeof elements)[number]) => `${e.options[key ?? ''] ?? ''}`
+  const getElementName = (e: (typeof elements)[number]) => `${e.options[key ?? ''] ?? ''}`
   const findElement = (name = '') =>
-    name ? elements.find((e) => nameElement(e) === name) : (elements.find((e) => e.options.default) ?? elements[0])
-  const chosenBy = hasSwitch && mayChange && own ? namedBy : undefined
-  const name = draft.choice ?? (chosenBy && !self ? NEW : given)
+    name ? elements.find((e) => getElementName(e) === name) : (elements.find((e) => e.options.default) ?? elements[0])
+  const elementOption = hasEnabledOption && mayChange && handlerOptions ? namedBy : undefined
+  const name = draft.choice ?? (elementOption && !editedReceiver ? NEW_ELEMENT : savedElementName)
   const element = findElement(name)
   const stored = element?.options ?? {}
-  const isOff = hasSwitch && !stored.enabled
+  const isDisabled = hasEnabledOption && !stored.enabled
   // The server applies a change of an element without a name to the other elements, too.
-  const others = receivers.filter(
-    (r) => element && r.section === section && !isSame(r, self) && (!nameElement(element) || findElement(r.element) === element)
+  const otherUsers = receivers.filter(
+    (receiver) =>
+      element &&
+      receiver.section === section &&
+      !isSameReceiver(receiver, editedReceiver) &&
+      (!getElementName(element) || findElement(receiver.element) === element)
   )
-  const isShared = others.length > 0 && (!isOff || !!key)
-  const isOpen = mayChange && (!isShared || !!draft.isUnlocked)
-  const typed: Typed = isOpen ? { ...(isOff && (!self || !element) ? { enabled: true } : {}), ...draft.typed } : {}
+  const isShared = otherUsers.length > 0 && (!isDisabled || !!key)
+  const isEditable = mayChange && (!isShared || !!draft.isUnlocked)
+  const typed: FieldInputs = isEditable ? { ...(isDisabled && (!editedReceiver || !element) ? { enabled: true } : {}), ...draft.typed } : {}
 
-  const isDefault = (o: HandlerOption) => !!own && !!kind?.options.some((h) => h.name === o.name) // for an option of the handler
-  const all = service?.options.filter((o) => o.name !== key && !(chosenBy && (isDefault(o) || o.name === 'default'))) ?? []
-  const needed = all.filter((o) => o.needed && !isDefault(o) && (key || o.secret || !stored[o.name]))
-  const rest = all.filter((o) => !needed.includes(o))
-  const usual = key ? rest : usualOptions(rest.filter((o) => !isDefault(o)))
+  // Such a setting is only the default for the handler's option of the same name.
+  const isHandlerDefault = (option: HandlerOption) =>
+    !!handlerOptions && !!kind?.options.some((candidate) => candidate.name === option.name)
+  const settings =
+    service?.options.filter(
+      (option) => option.name !== key && !(elementOption && (isHandlerDefault(option) || option.name === 'default'))
+    ) ?? []
+  const required = settings.filter((option) => option.needed && !isHandlerDefault(option) && (key || option.secret || !stored[option.name]))
+  const optional = settings.filter((option) => !required.includes(option))
+  const prominent = key ? optional : listProminentOptions(optional.filter((option) => !isHandlerDefault(option)))
 
   const readChanges = (options: Options): Options => {
     // A section such as [teams] cannot be enabled without a default, so it gets that of its first handler.
-    const lacking = typed.enabled ? all.filter((o) => o.needed && isDefault(o) && !stored[o.name]) : []
-    const changes = { ...Object.fromEntries(lacking.map((o) => [o.name, options[o.name]])), ...changesOf(all, typed, true) }
-    const missing = typed.enabled && all.find((o) => o.needed && !changes[o.name] && !stored[o.name])
+    const lacking = typed.enabled ? settings.filter((option) => option.needed && isHandlerDefault(option) && !stored[option.name]) : []
+    const changes = {
+      ...Object.fromEntries(lacking.map((option) => [option.name, options[option.name]])),
+      ...parseChangedOptions(settings, typed, true)
+    }
+    const missing = typed.enabled && settings.find((option) => option.needed && !changes[option.name] && !stored[option.name])
     if (missing) throw new Error(`${missing.name} is missing.`)
     return changes
   }
   /* Saves the service, and then calls `saveHandler` with options that name its element. A new element is named after `owner`. */
   const save = async (owner: string, options: Options, saveHandler: (options: Options) => Promise<unknown>) => {
     const changes = readChanges(options)
-    const wanted = PREFIX + owner.replace(/[^\w-]/g, '-')
-    const target = name === NEW ? created.current || findUnusedName(wanted, elements.map(nameElement)) : name
+    const wanted = ELEMENT_PREFIX + owner.replace(/[^\w-]/g, '-')
+    const target = name === NEW_ELEMENT ? created.current || findUnusedName(wanted, elements.map(getElementName)) : name
     const isChanged = Object.keys(changes).length > 0
-    const adds = isChanged && !element && target !== created.current
+    const addsElement = isChanged && !element && target !== created.current
     const emptied = Object.keys(changes).filter((n) => changes[n] === undefined)
-    const address = element?.link.href.slice(API.length) ?? path('config', section, target)
-    if (adds) await call('POST', path('config', section), { add: { ...changes, [key ?? '']: target } })
-    else if (isChanged) await call('POST', address, { set: changes, delete: emptied })
+    const address = element?.link.href.slice(API_PATH.length) ?? buildPath('config', section, target)
+    if (addsElement) await request('POST', buildPath('config', section), { add: { ...changes, [key ?? '']: target } })
+    else if (isChanged) await request('POST', address, { set: changes, delete: emptied })
     await changeReceivers(() =>
-      saveHandler(chosenBy ? { ...options, [chosenBy]: target || undefined } : options).catch(async (e: Refused) => {
-        if (adds && e.status) await removeElement(section, target) // without a status, the handler may have been saved
-        throw e
+      saveHandler(elementOption ? { ...options, [elementOption]: target || undefined } : options).catch(async (error: ApiError) => {
+        if (addsElement && error.status) await removeElement(section, target) // After a network error, the handler may have been saved.
+        throw error
       })
     )
     created.current = !element && isChanged ? target : ''
   }
 
-  const values = { kind: kind?.kind, stored, typed, set: (next: Typed) => setDraft({ ...draft, typed: next }) }
-  const names = new Set([...(self ? [given] : []), ...elements.filter((e) => e.options.enabled).map(nameElement)])
-  const choices: Choice[] = [[NEW, 'A new one'], ...[...names].map((n): Choice => [n, n || 'The default one'])]
-  const sharers = some([...new Set(others.map(nameReceiver))])
-  const first = service && isLoaded && (
+  const values = { kind: kind?.kind, stored, typed, onChange: (next: FieldInputs) => setDraft({ ...draft, typed: next }) }
+  const names = new Set([...(editedReceiver ? [savedElementName] : []), ...elements.filter((e) => e.options.enabled).map(getElementName)])
+  const choices: Choice[] = [[NEW_ELEMENT, 'A new one'], ...[...names].map((n): Choice => [n, n || 'The default one'])]
+  const sharers = formatShortList([...new Set(otherUsers.map(getReceiverName))])
+  const mainFields = service && isLoaded && (
     <>
-      {chosenBy && names.size > 0 && (
-        <ChoiceField
-          name={chosenBy}
-          label={nameOption(chosenBy)}
-          about={isShared ? `Shared with ${sharers}. For another destination, choose a new one.` : ''}
+      {elementOption && names.size > 0 && (
+        <SelectField
+          name={elementOption}
+          label={getOptionLabel(elementOption)}
+          help={isShared ? `Shared with ${sharers}. For another destination, choose a new one.` : ''}
           value={name}
           choices={choices}
-          set={(choice) => setDraft({ choice })}
+          onChange={(choice) => setDraft({ choice })}
         />
       )}
-      {isOpen && !isShared && <OptionFields of={needed} {...values} />}
+      {isEditable && !isShared && <OptionFields options={required} {...values} />}
     </>
   )
-  const last = service && isLoaded && (
-    <Folded
+  const advancedFields = service && isLoaded && (
+    <Collapsible
       key={section}
-      title={`Settings of ${chosenBy ? `this ${chosenBy}` : `[${section}], for all ${nameProduct(kind?.kind ?? '')} handlers`}`}
-      open={!own || (isOff && !!element)}
+      title={`Settings of ${elementOption ? `this ${elementOption}` : `[${section}], for all ${getProductName(kind?.kind ?? '')} handlers`}`}
+      open={!handlerOptions || (isDisabled && !!element)}
     >
       {!mayChange && (
-        <p class="muted">They are in kapacitor.conf, and cannot be changed here: {(config.error ?? listed.error)?.message}.</p>
+        <p class="muted">They are in kapacitor.conf, and cannot be changed here: {(config.error ?? receiverList.error)?.message}.</p>
       )}
       {mayChange && isShared && (
-        <FlagField
+        <CheckboxField
           name="for-all"
           label={`Change them, also for ${sharers}`}
           value={!!draft.isUnlocked}
-          set={(isUnlocked) => setDraft({ ...draft, isUnlocked })}
+          onChange={(isUnlocked) => setDraft({ ...draft, isUnlocked })}
         />
       )}
-      {isOpen && <OptionFields of={isShared ? [...needed, ...usual] : usual} {...values} />}
-      {isOpen && usual.length < rest.length && (
-        <Folded title="More settings">
-          <OptionFields of={rest.filter((o) => !usual.includes(o))} {...values} />
-        </Folded>
+      {isEditable && <OptionFields options={isShared ? [...required, ...prominent] : prominent} {...values} />}
+      {isEditable && prominent.length < optional.length && (
+        <Collapsible title="More settings">
+          <OptionFields options={optional.filter((option) => !prominent.includes(option))} {...values} />
+        </Collapsible>
       )}
-    </Folded>
+    </Collapsible>
   )
-  return { first, last, save, isLoaded, chosenBy }
+  return { mainFields, advancedFields, save, isLoaded, elementOption }
 }

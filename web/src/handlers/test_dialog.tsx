@@ -1,43 +1,43 @@
 /* The dialog in which the user chooses the handler that gets a test message. */
 import { useState } from 'preact/hooks'
 import type { Receiver } from '../api/types'
-import { Button, Refusal, useAction } from '../components/button'
+import { Button, ErrorBanner, useAction } from '../components/button'
 import { Dialog } from '../components/prompt'
 import { sendTest } from './handler_dialog'
-import { describeConditions, describeDestination, isSame, type Named, nameReceiver, useReceivers } from './receivers'
+import { describeConditions, describeDestination, getReceiverName, isSameReceiver, type ReceiverId, useReceivers } from './receivers'
 
-function Row({ r }: { r: Receiver }) {
+function ReceiverRow({ receiver }: { receiver: Receiver }) {
   const [isAccepted, setAccepted] = useState(false)
-  const [act, error] = useAction()
+  const [runAction, error] = useAction()
   const test = async () => {
     setAccepted(false)
-    await sendTest(r)
+    await sendTest(receiver)
     setAccepted(true)
   }
   return (
     <div class="person">
       <div class="grow" role="status">
-        <b>{nameReceiver(r)}</b> {describeDestination(r)}
-        <p class="muted">{describeConditions(r)}</p>
-        {isAccepted && <p>{r.handler} accepted the test message.</p>}
-        <Refusal error={error} />
+        <b>{getReceiverName(receiver)}</b> {describeDestination(receiver)}
+        <p class="muted">{describeConditions(receiver)}</p>
+        {isAccepted && <p>{receiver.handler} accepted the test message.</p>}
+        <ErrorBanner error={error} />
       </div>
-      <Button label={`Send to ${r.handler}`} act={() => act(test)} />
+      <Button label={`Send to ${receiver.handler}`} onClick={() => runAction(test)} />
     </div>
   )
 }
 
-export function TestDialog({ handlers, close }: { handlers: Named[]; close: () => void }) {
-  const rows = useReceivers().filter((r) => handlers.some((h) => isSame(r, h)))
+export function TestDialog({ handlers, onClose }: { handlers: ReceiverId[]; onClose: () => void }) {
+  const rows = useReceivers().filter((receiver) => handlers.some((h) => isSameReceiver(receiver, h)))
   return (
-    <Dialog label="Send a test message" close={close} wide>
+    <Dialog label="Send a test message" onClose={onClose} wide>
       <div class="pad settings">
         <h2 class="big">Send a test message</h2>
-        {rows.map((r) => (
-          <Row key={nameReceiver(r)} r={r} />
+        {rows.map((receiver) => (
+          <ReceiverRow key={getReceiverName(receiver)} receiver={receiver} />
         ))}
         <div class="acts">
-          <Button label="Close" act={close} />
+          <Button label="Close" onClick={onClose} />
         </div>
       </div>
     </Dialog>

@@ -1,33 +1,38 @@
-/* People tap and press keys twice. The second time is not meant for what an action has put in the place of its button. */
+/* Ignores accidental double taps and key presses. An action often replaces its button, as Acknowledge does with Unacknowledge, so the
+ * second press would undo the first. */
 
-const TWICE_MS = 1000
-const NEAR = 30 // pixels
+const DOUBLE_PRESS_MS = 1000
+const SAME_SPOT_PX = 30
 
-let last: [string, number, number] = ['', 0, 0] // key, or "" and the place of a tap
-let cause = last // of the latest action
-let acted = 0
+let lastPress: [string, number, number] = ['', 0, 0] // A press is [key, x, y]. The key of a tap is ''.
+let actionPress = lastPress // This press started the latest action.
+let lastActionAt = 0
 
-export function noteAction(begins?: boolean): void {
-  if (begins) cause = last
-  acted = Date.now()
+export function recordAction(isStarting?: boolean): void {
+  if (isStarting) actionPress = lastPress
+  lastActionAt = Date.now()
 }
 
-/* Whether this key, or a tap at this place, repeats the one that has just caused an action. */
-export function isRepeated(key: string, x = 0, y = 0): boolean {
-  last = [key, x, y]
-  return key === cause[0] && Math.hypot(x - cause[1], y - cause[2]) < NEAR && Date.now() - acted < TWICE_MS
+/* Records a press, and returns whether it repeats the one that has just started an action. */
+export function isDoublePress(key: string, x = 0, y = 0): boolean {
+  lastPress = [key, x, y]
+  return (
+    key === actionPress[0] &&
+    Math.hypot(x - actionPress[1], y - actionPress[2]) < SAME_SPOT_PX &&
+    Date.now() - lastActionAt < DOUBLE_PRESS_MS
+  )
 }
 
-export function ignoreRepeatedTaps(): void {
+export function ignoreDoubleTaps(): void {
   addEventListener(
     'click',
-    (e) => {
-      if (!isRepeated('', e.clientX, e.clientY)) return
-      e.stopPropagation()
-      e.preventDefault()
+    (event) => {
+      if (!isDoublePress('', event.clientX, event.clientY)) return
+      event.stopPropagation()
+      event.preventDefault()
     },
     true
   )
-  // Who has typed since the action sends a form anew: Enter counts as a tap at 0, 0.
-  addEventListener('input', () => (acted = 0), true)
+  // Submitting a form with Enter counts as a tap at (0, 0). It is no repetition if the user has typed in between.
+  addEventListener('input', () => (lastActionAt = 0), true)
 }

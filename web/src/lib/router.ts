@@ -1,30 +1,32 @@
-/* Where one is: every state has an address. Addresses begin at the page's root, which may lie below a path of a reverse proxy. */
+/* The client-side router. All state of a screen is in its URL. The paths that components use are relative to BASE_PATH. */
 import { options } from 'preact'
-import { cell } from './store'
+import { createStore } from './store'
 
-export interface Place {
-  path: string[] // decoded parts
+export interface Route {
+  path: string[] // The segments are percent-decoded.
   query: URLSearchParams
 }
 
-/* "", or "/kapacitor": what stands before the address of this script. */
-export const ROOT = import.meta.url.replace(/^\w+:\/\/[^/]*|\/console\/[^/]*$/g, '')
+/* The path under which a reverse proxy serves the console, such as "/kapacitor", or ''. It is derived from the URL of this script. */
+export const BASE_PATH = import.meta.url.replace(/^\w+:\/\/[^/]*|\/console\/[^/]*$/g, '')
 
+// This hook of Preact puts BASE_PATH before every link to an absolute path.
 const { vnode } = options
-options.vnode = (v) => {
-  const props = v.props as { href?: string }
-  if (v.type === 'a' && props.href?.startsWith('/')) props.href = ROOT + props.href
-  vnode?.(v)
+options.vnode = (node) => {
+  const props = node.props as { href?: string }
+  if (node.type === 'a' && props.href?.startsWith('/')) props.href = BASE_PATH + props.href
+  vnode?.(node)
 }
 
-const here = (): string => location.pathname.slice(ROOT.length)
+const getCurrentPath = (): string => location.pathname.slice(BASE_PATH.length)
 
-/* The same at another member. */
-export const at = (member: string): string => `${location.protocol}//${member}${here()}${location.search}${location.hash}`
+/* Returns the URL of the current screen on another member of the cluster. */
+export const getUrlOnMember = (memberAddress: string): string =>
+  `${location.protocol}//${memberAddress}${getCurrentPath()}${location.search}${location.hash}`
 
-function read(): Place {
-  // Templates from Alertmanager link to its form.
-  const parts = (/^#(\/silences\/new)/.exec(location.hash)?.[1] ?? here()).split('/').slice(1)
+function parseRoute(): Route {
+  // Templates that were written for Alertmanager link to #/silences/new.
+  const parts = (/^#(\/silences\/new)/.exec(location.hash)?.[1] ?? getCurrentPath()).split('/').slice(1)
   return { path: parts.map(decode), query: new URLSearchParams(location.search) }
 }
 
@@ -36,10 +38,11 @@ function decode(part: string): string {
   }
 }
 
-export const place = cell(read())
+export const route = createStore(parseRoute())
 
-/* Once it is drawn: restores the scroll position. If the focused button has gone with the old screen, the focus moves to the beginning of the new one. */
-function arrive(top = 0): void {
+/* Restores the scroll position once the new screen has rendered. If the focused element has gone with the old screen, the new screen
+ * gets the focus. */
+function restoreScrollAndFocus(top = 0): void {
   setTimeout(() => {
     const main = document.querySelector('main')
     if (!main) return
@@ -49,39 +52,45 @@ function arrive(top = 0): void {
   }, 50)
 }
 
-export function go(to: string, replace = false): void {
-  if (replace) history.replaceState(history.state, '', ROOT + to)
-  else if (to !== here() + location.search) {
+export function navigate(to: string, replace = false): void {
+  if (replace) history.replaceState(history.state, '', BASE_PATH + to)
+  else if (to !== getCurrentPath() + location.search) {
     history.replaceState({ ...history.state, top: document.querySelector('main')?.scrollTop }, '')
-    history.pushState({ from: here() + location.search }, '', ROOT + to)
+    history.pushState({ from: getCurrentPath() + location.search }, '', BASE_PATH + to)
   }
-  place.set(read())
-  if (!replace) arrive()
+  route.set(parseRoute())
+  if (!replace) restoreScrollAndFocus()
 }
 
-/* Where the browser's "back" leads to; nothing: the page was opened by a link. */
-export const cameFrom = (): string | undefined => history.state?.from
+/* Returns the target of the browser's Back button, or undefined if the user came from outside the console. */
+export const getPreviousUrl = (): string | undefined => history.state?.from
 
-export const path = (...parts: string[]): string => parts.map((p) => `/${encodeURIComponent(p)}`).join('')
+export const buildPath = (...parts: string[]): string => parts.map((p) => `/${encodeURIComponent(p)}`).join('')
 
-/* The same place with other parameters; '' takes one out. */
-export function withQuery(changes: Record<string, string>, at = here()): string {
+/* Returns the current URL with changed query parameters. An empty value removes its parameter. */
+export function withQuery(changes: Record<string, string>, pathname = getCurrentPath()): string {
   const query = new URLSearchParams(location.search)
   for (const [name, value] of Object.entries(changes)) value ? query.set(name, value) : query.delete(name)
   const text = query.toString()
-  return text ? `${at}?${text}` : at
+  return text ? `${pathname}?${text}` : pathname
 }
 
-export function follow(): void {
-  addEventListener('popstate', (e) => {
-    place.set(read())
-    arrive(e.state?.top)
+/* Handles the Back button and clicks on the console's own links without loading the page again. */
+export function startRouter(): void {
+  addEventListener('popstate', (event) => {
+    route.set(parseRoute())
+    restoreScrollAndFocus(event.state?.top)
   })
-  document.addEventListener('click', (e) => {
-    const a = (e.target as Element).closest('a')
-    if (!a || e.defaultPrevented || e.button || e.ctrlKey || e.metaKey || e.shiftKey || a.target) return
-    if (a.origin !== location.origin || !a.pathname.startsWith(`${ROOT}/`) || a.pathname.startsWith(`${ROOT}/kapacitor/`)) return
-    e.preventDefault()
-    go(a.pathname.slice(ROOT.length) + a.search)
+  document.addEventListener('click', (event) => {
+    const link = (event.target as Element).closest('a')
+    if (!link || event.defaultPrevented || event.button || event.ctrlKey || event.metaKey || event.shiftKey || link.target) return
+    if (
+      link.origin !== location.origin ||
+      !link.pathname.startsWith(`${BASE_PATH}/`) ||
+      link.pathname.startsWith(`${BASE_PATH}/kapacitor/`)
+    )
+      return
+    event.preventDefault()
+    navigate(link.pathname.slice(BASE_PATH.length) + link.search)
   })
 }

@@ -1,15 +1,15 @@
-/* The keyboard. The component that was drawn last is asked first, but for those that say that they are above. */
+/* Keyboard shortcuts. If several components bind a key, one with priority wins, and otherwise the one that was mounted last. */
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { signIn } from '../api/client'
-import { isRepeated } from './double_press'
-import { go } from './router'
-import { keep, kept } from './store'
+import { loginRequired } from '../api/client'
+import { isDoublePress } from './double_press'
+import { navigate } from './router'
+import { readStorage, writeStorage } from './store'
 
-export type Keys = Record<string, () => void>
+export type Shortcuts = Record<string, () => void>
 
-const users: { current: Keys }[] = []
-const above: { current: Keys }[] = []
-const SCREENS: Record<string, string> = {
+const bindings: { current: Shortcuts }[] = []
+const priorityBindings: { current: Shortcuts }[] = []
+const SCREEN_KEYS: Record<string, string> = {
   a: '/',
   s: '/silences',
   l: '/timeline',
@@ -18,50 +18,50 @@ const SCREENS: Record<string, string> = {
   o: '/oncall',
   c: '/cluster'
 }
-let going = 0 // when "g" was pressed
+let prefixPressedAt = 0 // The prefix "g", followed by a letter, opens a screen.
 
-export function useKeys(keys: Keys, isAbove = false): void {
-  const ref = useRef(keys)
-  ref.current = keys
-  // With the paint that shows the keys, not after it: the user may type at once.
+export function useShortcuts(shortcuts: Shortcuts, hasPriority = false): void {
+  const ref = useRef(shortcuts)
+  ref.current = shortcuts
+  // A layout effect binds the keys before the paint, because the user may type as soon as the screen appears.
   useLayoutEffect(() => {
-    const list = isAbove ? above : users
+    const list = hasPriority ? priorityBindings : bindings
     list.unshift(ref)
     return () => void list.splice(list.indexOf(ref), 1)
   }, [])
 }
 
-/* Users with speech input, or with a tremor, disable single keys (WCAG 2.1.4). */
-export const singleKeys = (on?: boolean): boolean => {
-  if (on !== undefined) keep('single-keys', on ? '' : 'off')
-  return kept('single-keys') !== 'off'
+/* Returns whether single-key shortcuts are on, after storing `enable` if it is given. Users of speech input turn them off (WCAG 2.1.4). */
+export const singleKeysEnabled = (enable?: boolean): boolean => {
+  if (enable !== undefined) writeStorage('single-keys', enable ? '' : 'off')
+  return readStorage('single-keys') !== 'off'
 }
 
-const isField = (e: EventTarget | null): boolean =>
-  e instanceof HTMLElement && (e.matches('input:not([type=checkbox]), textarea, select') || e.isContentEditable)
+const isTextField = (target: EventTarget | null): boolean =>
+  target instanceof HTMLElement && (target.matches('input:not([type=checkbox]), textarea, select') || target.isContentEditable)
 
-function press(e: KeyboardEvent): void {
-  if (e.altKey || e.metaKey || e.defaultPrevented || signIn.value) return
-  const single = !e.ctrlKey && e.key.length === 1
-  const key = e.ctrlKey ? `Ctrl ${e.key}` : e.key
-  if (single && (isField(e.target) || !singleKeys())) return
-  const inDialog = (e.target as Element).closest?.('dialog[open]')
+function handleKeyDown(event: KeyboardEvent): void {
+  if (event.altKey || event.metaKey || event.defaultPrevented || loginRequired.value) return
+  const isSingleKey = !event.ctrlKey && event.key.length === 1
+  const key = event.ctrlKey ? `Ctrl ${event.key}` : event.key
+  if (isSingleKey && (isTextField(event.target) || !singleKeysEnabled())) return
+  const inDialog = (event.target as Element).closest?.('dialog[open]')
   if (inDialog && key !== 'Ctrl Enter') return
-  if (single && Date.now() - going < 1500 && SCREENS[key]) {
-    going = 0
-    e.preventDefault()
-    go(SCREENS[key])
+  if (isSingleKey && Date.now() - prefixPressedAt < 1500 && SCREEN_KEYS[key]) {
+    prefixPressedAt = 0
+    event.preventDefault()
+    navigate(SCREEN_KEYS[key])
     return
   }
-  going = key === 'g' ? Date.now() : 0
-  // A focused link or button has its own Enter; lists move with the arrows, fields have them for the cursor.
-  if (key === 'Enter' && (e.target as Element).closest?.('a, button, input')) return
-  if (key.startsWith('Arrow') && isField(e.target)) return
-  const user = [...above, ...users].find((u) => u.current[key])
-  if (!user) return
-  e.preventDefault()
-  if (isRepeated(key)) return
-  user.current[key]?.()
+  prefixPressedAt = key === 'g' ? Date.now() : 0
+  // A focused control keeps its native use of Enter and the arrow keys.
+  if (key === 'Enter' && (event.target as Element).closest?.('a, button, input')) return
+  if (key.startsWith('Arrow') && isTextField(event.target)) return
+  const binding = [...priorityBindings, ...bindings].find((candidate) => candidate.current[key])
+  if (!binding) return
+  event.preventDefault()
+  if (isDoublePress(key)) return
+  binding.current[key]?.()
 }
 
-export const listenToKeys = (): void => addEventListener('keydown', press)
+export const listenForShortcuts = (): void => addEventListener('keydown', handleKeyDown)

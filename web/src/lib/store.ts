@@ -1,53 +1,53 @@
-/* A value that components follow. */
+/* A minimal store for state that several components share. A component that calls `use()` renders again whenever the value changes. */
 import { useLayoutEffect, useReducer } from 'preact/hooks'
 
-export interface Cell<T> {
+export interface Store<T> {
   value: T
   set(value: T): void
   use(): T
 }
 
-export function useRedraw(): () => void {
-  const [, redraw] = useReducer((n: number, _: undefined) => n + 1, 0)
-  return () => redraw(undefined)
+export function useForceUpdate(): () => void {
+  const [, forceUpdate] = useReducer((n: number, _: undefined) => n + 1, 0)
+  return () => forceUpdate(undefined)
 }
 
-export function cell<T>(value: T): Cell<T> {
-  const users = new Set<() => void>()
-  const self: Cell<T> = {
+export function createStore<T>(value: T): Store<T> {
+  const subscribers = new Set<() => void>()
+  const store: Store<T> = {
     value,
     set(next) {
-      if (next === self.value) return
-      self.value = next
-      for (const redraw of users) redraw()
+      if (next === store.value) return
+      store.value = next
+      for (const forceUpdate of subscribers) forceUpdate()
     },
     use() {
-      const redraw = useRedraw()
+      const forceUpdate = useForceUpdate()
       // useEffect runs after the paint, and would miss a value that is set until then.
       useLayoutEffect(() => {
-        users.add(redraw)
-        return () => void users.delete(redraw)
+        subscribers.add(forceUpdate)
+        return () => void subscribers.delete(forceUpdate)
       }, [])
-      return self.value
+      return store.value
     }
   }
-  return self
+  return store
 }
 
-/* Kept by the browser: "" is nothing. */
-export function kept(key: string): string {
+/* Returns '' if the key is not stored. */
+export function readStorage(key: string): string {
   try {
     return localStorage.getItem(key) ?? ''
   } catch {
-    return '' // it is switched off
+    return '' // The user has disabled localStorage.
   }
 }
 
-export function keep(key: string, value: string): void {
+export function writeStorage(key: string, value: string): void {
   try {
     if (value) localStorage.setItem(key, value)
     else localStorage.removeItem(key)
   } catch {
-    // disabled or full: the page works without it
+    // The storage is disabled or full. The page works without it.
   }
 }

@@ -1,40 +1,40 @@
 /* Says who will be on call when a changed schedule is saved. The server computes it, with overrides and the calendar. */
 import { useEffect, useState } from 'preact/hooks'
-import { call } from '../api/client'
+import { request } from '../api/client'
 import type { SchedulePreview } from '../api/types'
-import { list } from '../cluster/member_names'
-import { type Draft, writeSchedule } from './schedule_draft'
+import { formatList } from '../cluster/member_names'
+import { type ScheduleDraft, serializeSchedule } from './schedule_draft'
 
-const TYPING_MS = 250
+const DEBOUNCE_MS = 250
 
 /* An invalid draft has an empty preview. Its mistake is reported when it is saved. */
-export async function fetchPreview(draft: Draft): Promise<SchedulePreview> {
+export async function fetchPreview(draft: ScheduleDraft): Promise<SchedulePreview> {
   try {
-    return await call<SchedulePreview>('POST', '/oncall/preview', writeSchedule(draft))
+    return await request<SchedulePreview>('POST', '/oncall/preview', serializeSchedule(draft))
   } catch {
     return {}
   }
 }
 
-const nameAll = (people: string[]): string => (people.length ? list(people) : 'nobody')
-const addVerb = (people: string[], verb: string): string => `${nameAll(people)} ${verb}${people.length > 1 ? '' : 's'}`
+const formatPeople = (people: string[]): string => (people.length ? formatList(people) : 'nobody')
+const addVerb = (people: string[], verb: string): string => `${formatPeople(people)} ${verb}${people.length > 1 ? '' : 's'}`
 
 /* Returns a sentence if the current shift may go to other people, and otherwise ''. */
 export function describeHandover({ before, after }: SchedulePreview): string {
   if (!before) return ''
-  const former = nameAll(before['on-call'])
+  const former = formatPeople(before['on-call'])
   if (!after) return `The new calendar decides who is on call, which is ${former} so far.`
-  if (former === nameAll(after['on-call'])) return ''
+  if (former === formatPeople(after['on-call'])) return ''
   if (!after['on-call'].length) return `Nobody is on call in place of ${former}.`
   return `${addVerb(after['on-call'], 'take')} over${before['on-call'].length ? ` from ${former}` : ''} at once.`
 }
 
 function describeNext({ before, after }: SchedulePreview): string {
-  if (!before || !after || nameAll(before.next) === nameAll(after.next)) return ''
-  return `The next shift goes to ${nameAll(after.next)} instead of ${nameAll(before.next)}.`
+  if (!before || !after || formatPeople(before.next) === formatPeople(after.next)) return ''
+  return `The next shift goes to ${formatPeople(after.next)} instead of ${formatPeople(before.next)}.`
 }
 
-export function Preview({ draft }: { draft: Draft }) {
+export function HandoverPreview({ draft }: { draft: ScheduleDraft }) {
   const [preview, setPreview] = useState<SchedulePreview>({})
   const text = JSON.stringify(draft)
   useEffect(() => {
@@ -42,7 +42,7 @@ export function Preview({ draft }: { draft: Draft }) {
     const timer = setTimeout(async () => {
       const fetched = await fetchPreview(JSON.parse(text))
       if (isLatest) setPreview(fetched)
-    }, TYPING_MS)
+    }, DEBOUNCE_MS)
     return () => {
       isLatest = false
       clearTimeout(timer)

@@ -1,86 +1,92 @@
 /* The list of people with their contacts, and a test of each. */
 import { useState } from 'preact/hooks'
-import { call, drop, mayChange } from '../api/client'
+import { deleteResource, mayChange, request } from '../api/client'
 import type { Person, Receiver, Responses } from '../api/types'
 import { Avatar } from '../components/avatar'
-import { Button, Refusal, Section, say, useAction } from '../components/button'
-import { confirm } from '../components/prompt'
-import { nameProduct } from '../handlers/products'
+import { Button, ErrorBanner, Section, showMessage, useAction } from '../components/button'
+import { confirmAction } from '../components/prompt'
+import { getProductName } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceivers } from '../handlers/service_settings'
-import { path } from '../lib/router'
-import { ContactDialog, type ContactPlace } from './contact_dialog'
+import { buildPath } from '../lib/router'
+import { ContactDialog, type ContactRef } from './contact_dialog'
 
-function OnePerson({ p, contacts, edit }: { p: Person; contacts: Receiver[]; edit: (contact: ContactPlace) => void }) {
-  const [tested, setTested] = useState<Responses['testPerson']['contacts']>()
-  const [act, error] = useAction()
-  const test = async () => setTested((await call<Responses['testPerson']>('POST', path('oncall', 'test', p.id), {})).contacts)
+function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Receiver[]; onEdit: (contact: ContactRef) => void }) {
+  const [testResults, setTestResults] = useState<Responses['testPerson']['contacts']>()
+  const [runAction, error] = useAction()
+  const test = async () =>
+    setTestResults((await request<Responses['testPerson']>('POST', buildPath('oncall', 'test', person.id), {})).contacts)
   const remove = async () => {
-    if (!(await confirm(`Delete ${p.id}`, 'The contacts of this person are deleted too.'))) return
-    await changeReceivers(() => drop(path('oncall', 'people', p.id)))
-    say(`${p.id} is deleted.`)
+    if (!(await confirmAction(`Delete ${person.id}`, 'The contacts of this person are deleted too.'))) return
+    await changeReceivers(() => deleteResource(buildPath('oncall', 'people', person.id)))
+    showMessage(`${person.id} is deleted.`)
   }
   return (
-    <li class="part person" aria-label={p.id}>
+    <li class="part person" aria-label={person.id}>
       <b>
-        <Avatar name={p.id} />
-        {p.id}
+        <Avatar name={person.id} />
+        {person.id}
       </b>
       <div class="grow" role="status">
-        {p.contacts.map((id, index) => {
-          const result = tested?.find((t) => t.contact === id)
-          const r = contacts.find((c) => c.handler === id)
-          const name = id.slice(p.id.length + 1).replace(/^\w+/, (word) => (word === r?.kind ? nameProduct(word) : word))
+        {person.contacts.map((id, index) => {
+          const result = testResults?.find((t) => t.contact === id)
+          const receiver = contacts.find((receiver) => receiver.handler === id)
+          const name = id.slice(person.id.length + 1).replace(/^\w+/, (word) => (word === receiver?.kind ? getProductName(word) : word))
           return (
             <p key={id} class={result?.success === false ? 'bad' : ''}>
               {mayChange() ? (
-                <button type="button" class="text" aria-label={`Change ${id}: ${name}`} onClick={() => edit({ person: p.id, index, id })}>
+                <button
+                  type="button"
+                  class="text"
+                  aria-label={`Change ${id}: ${name}`}
+                  onClick={() => onEdit({ person: person.id, index, id })}
+                >
                   {name}
                 </button>
               ) : (
                 name
               )}
               {result && `: ${result.success ? 'accepted the test message' : result.message}`}{' '}
-              {r && <span class="muted">{[r.to?.join(', '), describeConditions(r)].filter(Boolean).join('; ')}</span>}
+              {receiver && <span class="muted">{[receiver.to?.join(', '), describeConditions(receiver)].filter(Boolean).join('; ')}</span>}
             </p>
           )
         })}
-        {p.problems?.map((text) => (
+        {person.problems?.map((text) => (
           <p key={text} class="bad">
             {text}
           </p>
         ))}
-        <Refusal error={error} />
+        <ErrorBanner error={error} />
       </div>
       {mayChange() && (
         <span class="g">
-          <Button label={`Test ${p.id}’s contacts`} act={() => act(test)} />
-          <Button label={`Delete ${p.id}…`} act={() => act(remove)} />
+          <Button label={`Test ${person.id}’s contacts`} onClick={() => runAction(test)} />
+          <Button label={`Delete ${person.id}…`} onClick={() => runAction(remove)} />
         </span>
       )}
     </li>
   )
 }
 
-export function People({ people }: { people: Person[] }) {
-  const [dialog, setDialog] = useState<{ of?: ContactPlace }>()
-  const contacts = useReceivers().filter((r) => !r.topic)
+export function PeopleSection({ people }: { people: Person[] }) {
+  const [dialog, setDialog] = useState<{ contact?: ContactRef }>()
+  const contacts = useReceivers().filter((receiver) => !receiver.topic)
   return (
     <section class="card" aria-label="People">
-      <Section name="People" n={people.length} />
+      <Section title="People" count={people.length} />
       <ul>
         {people
           .toSorted((a, b) => a.id.localeCompare(b.id))
-          .map((p) => (
-            <OnePerson key={p.id} p={p} contacts={contacts} edit={(of) => setDialog({ of })} />
+          .map((person) => (
+            <PersonItem key={person.id} person={person} contacts={contacts} onEdit={(contact) => setDialog({ contact })} />
           ))}
       </ul>
       {mayChange() && (
         <div class="part">
-          <Button main={!people.length} label="New person or contact…" act={() => setDialog({})} />
+          <Button primary={!people.length} label="New person or contact…" onClick={() => setDialog({})} />
         </div>
       )}
-      {dialog && <ContactDialog of={dialog.of} close={() => setDialog(undefined)} />}
+      {dialog && <ContactDialog existing={dialog.contact} onClose={() => setDialog(undefined)} />}
     </section>
   )
 }

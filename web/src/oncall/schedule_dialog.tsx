@@ -1,210 +1,224 @@
 /* The dialog in which a schedule is created, changed and deleted. */
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { call, drop } from '../api/client'
-import type { OnCallAnswer, Schedule } from '../api/types'
-import { list, some } from '../cluster/member_names'
-import { Button, say, useAction } from '../components/button'
-import { type Choice, ChoiceField, FormDialog, TextField, useStored } from '../components/form'
-import { confirm } from '../components/prompt'
-import { Folded } from '../handlers/option_fields'
+import { deleteResource, request } from '../api/client'
+import type { OnCallOverview, Schedule } from '../api/types'
+import { formatList, formatShortList } from '../cluster/member_names'
+import { Button, showMessage, useAction } from '../components/button'
+import { type Choice, FormDialog, SelectField, TextField, useFetchOnce } from '../components/form'
+import { confirmAction } from '../components/prompt'
+import { Collapsible } from '../handlers/option_fields'
 import { joinTexts, type Options } from '../handlers/options'
-import { loadReceivers, nameReceiver } from '../handlers/receivers'
+import { getReceiverName, loadReceivers } from '../handlers/receivers'
 import { now } from '../lib/format'
-import { path } from '../lib/router'
-import { describeHandover, fetchPreview, Preview } from './handover_preview'
-import { type Draft, listPeople, namesPeople, STEP_NAMES, writeSchedule } from './schedule_draft'
-import { findOwnZone, zoneOf } from './time_zone'
+import { buildPath } from '../lib/router'
+import { describeHandover, fetchPreview, HandoverPreview } from './handover_preview'
+import { isListOfPeople, listPeople, type ScheduleDraft, STEP_NAMES, serializeSchedule } from './schedule_draft'
+import { createTimeZone, getBrowserZone } from './time_zone'
 
 const DEFAULT_STEPS = [{ notify: 'on-call' }, { notify: 'next', after: '5m' }, { notify: 'everybody', after: '10m' }]
-const OTHER = 'schedule:' // before the name of another schedule, in the choices of a step
+const SCHEDULE_PREFIX = 'schedule:' // This marks the choices of a step that name another schedule.
 
-interface Row {
+interface RowProps {
   row: Options
-  n: number
+  position: number
   change: (keys: Options) => void
 }
 
-const bindKey = ({ row, n, change }: Row, key: string) => ({
-  name: n > 1 ? `${key}-${n}` : key,
+const bindKey = ({ row, position, change }: RowProps, key: string) => ({
+  name: position > 1 ? `${key}-${position}` : key,
   value: joinTexts(row[key]),
-  set: (text: string) => change({ [key]: text })
+  onChange: (text: string) => change({ [key]: text })
 })
 
-/* Rotations or steps. `least`: so many cannot be removed. */
-function Rows(props: {
+/* Renders a list of rotations or steps, with buttons that add and remove rows. */
+function EditableRows(props: {
   noun: string
   rows: Options[]
-  least: number
-  next: Options
-  set: (rows: Options[]) => void
-  children: (row: Row) => ComponentChildren
+  minRows: number
+  newRow: Options
+  onChange: (rows: Options[]) => void
+  children: (row: RowProps) => ComponentChildren
 }) {
-  const { noun, rows, set } = props
+  const { noun, rows, onChange } = props
   return (
     <>
       {rows.map((row, i) => (
         <fieldset key={i} class="settings">
           <legend>
             {noun} {i + 1}{' '}
-            {rows.length > props.least && (
-              <button type="button" class="text" aria-label={`Remove ${noun} ${i + 1}`} onClick={() => set(rows.toSpliced(i, 1))}>
+            {rows.length > props.minRows && (
+              <button type="button" class="text" aria-label={`Remove ${noun} ${i + 1}`} onClick={() => onChange(rows.toSpliced(i, 1))}>
                 Remove
               </button>
             )}
           </legend>
-          {props.children({ row, n: i + 1, change: (keys) => set(rows.with(i, { ...row, ...keys })) })}
+          {props.children({ row, position: i + 1, change: (keys) => onChange(rows.with(i, { ...row, ...keys })) })}
         </fieldset>
       ))}
       <div>
-        <Button label={`Add a ${noun}`} act={() => set([...rows, props.next])} />
+        <Button label={`Add a ${noun}`} onClick={() => onChange([...rows, props.newRow])} />
       </div>
     </>
   )
 }
 
-const Rotation = (r: Row) => (
+const RotationFields = (props: RowProps) => (
   <>
     <div class="pair">
-      <TextField {...bindKey(r, 'people')} label="People" about="In the order of their shifts, separated by commas." required />
-      <TextField {...bindKey(r, 'change')} label="Handover" about='"mon 09:00" each week, "09:00" each day.' />
+      <TextField {...bindKey(props, 'people')} label="People" help="In the order of their shifts, separated by commas." required />
+      <TextField {...bindKey(props, 'change')} label="Handover" help='"mon 09:00" each week, "09:00" each day.' />
     </div>
     <div class="pair">
-      <TextField {...bindKey(r, 'from')} label="First day" about="The first person begins on it." />
+      <TextField {...bindKey(props, 'from')} label="First day" help="The first person begins on it." />
       <TextField
-        {...bindKey(r, 'every')}
+        {...bindKey(props, 'every')}
         label="Length of a shift"
-        about="The number of handovers that a person stays on call."
+        help="The number of handovers that a person stays on call."
         placeholder="1"
       />
-      <TextField {...bindKey(r, 'hours')} label="Hours" about="Such as mon-fri 08:00-18:00" placeholder="always" />
+      <TextField {...bindKey(props, 'hours')} label="Hours" help="Such as mon-fri 08:00-18:00" placeholder="always" />
     </div>
-    {r.n > 1 && <p class="muted">In its hours, it replaces the rotations above.</p>}
+    {props.position > 1 && <p class="muted">In its hours, it replaces the rotations above.</p>}
   </>
 )
 
-function Step({ others, ...r }: Row & { others: string[] }) {
-  const { notify } = r.row
+function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: string[] }) {
+  const { notify } = props.row
   const other = (notify as { schedule?: string }).schedule
   const choices: Choice[] = [
     ...Object.entries(STEP_NAMES),
     ['', 'Certain people'],
-    ...[...new Set(others.concat(other ?? []))].map((id): Choice => [OTHER + id, `Who is on call in ${id}`])
+    ...[...new Set(otherSchedules.concat(other ?? []))].map((id): Choice => [SCHEDULE_PREFIX + id, `Who is on call in ${id}`])
   ]
   return (
     <div class="pair">
-      <ChoiceField
-        name={`step-${r.n}`}
+      <SelectField
+        name={`step-${props.position}`}
         label="Notify"
-        value={other ? OTHER + other : namesPeople(notify) ? '' : `${notify}`}
+        value={other ? SCHEDULE_PREFIX + other : isListOfPeople(notify) ? '' : `${notify}`}
         choices={choices}
-        set={(value) => r.change({ notify: value.startsWith(OTHER) ? { schedule: value.slice(OTHER.length) } : value || [] })}
+        onChange={(value) =>
+          props.change({ notify: value.startsWith(SCHEDULE_PREFIX) ? { schedule: value.slice(SCHEDULE_PREFIX.length) } : value || [] })
+        }
       />
-      {namesPeople(notify) && <TextField {...bindKey(r, 'notify')} set={(text) => r.change({ notify: [text] })} label="People" required />}
-      <TextField {...bindKey(r, 'after')} label="Time since the alert" placeholder="at once" />
+      {isListOfPeople(notify) && (
+        <TextField {...bindKey(props, 'notify')} onChange={(text) => props.change({ notify: [text] })} label="People" required />
+      )}
+      <TextField {...bindKey(props, 'after')} label="Time since the alert" placeholder="at once" />
     </div>
   )
 }
 
-/* False: the user has cancelled. */
-async function deleteSchedule({ id, overrides }: Schedule, all: OnCallAnswer): Promise<boolean> {
+/* Asks for a confirmation, and returns false if the user cancels. */
+async function deleteSchedule({ id, overrides }: Schedule, overview: OnCallOverview): Promise<boolean> {
   const users = [
-    ...(await loadReceivers()).filter((r) => r.kind === 'oncall' && r.to?.includes(id)).map(nameReceiver),
-    ...all.schedules.filter((s) => s.steps.some((t) => t.notify === 'schedule' && t.names.includes(id))).map((s) => `a step of ${s.id}`)
+    ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
+    ...overview.schedules
+      .filter((schedule) => schedule.steps.some((t) => t.notify === 'schedule' && t.names.includes(id)))
+      .map((schedule) => `a step of ${schedule.id}`)
   ]
-  const effect = users.length ? `Then ${some(users)} will notify nobody.` : 'No handler or running task uses it.'
-  if (!(await confirm(`Delete ${id}`, `${effect} Its people stay.`))) return false
-  await drop(path('oncall', 'schedules', id))
-  for (const o of overrides) await drop(path('oncall', 'overrides', o.id))
+  const effect = users.length ? `Then ${formatShortList(users)} will notify nobody.` : 'No handler or running task uses it.'
+  if (!(await confirmAction(`Delete ${id}`, `${effect} Its people stay.`))) return false
+  await deleteResource(buildPath('oncall', 'schedules', id))
+  for (const override of overrides) await deleteResource(buildPath('oncall', 'overrides', override.id))
   return true
 }
 
-/* Without `of` the schedule is new. */
-export function ScheduleDialog({ of, all, close }: { of: Schedule | undefined; all: OnCallAnswer; close: () => void }) {
-  const stored = useStored<Draft>(of ? path('oncall', 'schedules', of.id) : '')
-  const [changed, setChanged] = useState<Draft>({})
-  const [act, error] = useAction()
-  const people = all.people.map((p) => p.id)
-  const zone = joinTexts(changed.zone ?? of?.zone ?? findOwnZone())
-  const rotation = { change: 'mon 09:00', from: new Date(zoneOf(zone).wall(now())).toISOString().slice(0, 10) }
-  const isFirst = !all.schedules.length
+/* Without `existing`, the dialog creates a schedule. */
+export function ScheduleDialog({
+  existing,
+  overview,
+  onClose
+}: {
+  existing: Schedule | undefined
+  overview: OnCallOverview
+  onClose: () => void
+}) {
+  const stored = useFetchOnce<ScheduleDraft>(existing ? buildPath('oncall', 'schedules', existing.id) : '')
+  const [changed, setChanged] = useState<ScheduleDraft>({})
+  const [runAction, error] = useAction()
+  const people = overview.people.map((person) => person.id)
+  const zone = joinTexts(changed.zone ?? existing?.zone ?? getBrowserZone())
+  const rotation = { change: 'mon 09:00', from: new Date(createTimeZone(zone).toWallTime(now())).toISOString().slice(0, 10) }
+  const isFirst = !overview.schedules.length
   const suggested = { id: isFirst ? 'ops' : '', zone, rotations: [{ people: isFirst ? people : [], ...rotation }] }
-  const draft: Draft = { ...(of ? stored.value : suggested), ...changed }
+  const draft: ScheduleDraft = { ...(existing ? stored.value : suggested), ...changed }
   const steps = draft.steps ?? DEFAULT_STEPS
-  const whole = { row: draft, n: 1, change: (keys: Options) => setChanged({ ...changed, ...keys }) }
-  const id = of?.id ?? joinTexts(draft.id).trim()
-  const others = all.schedules.filter((s) => s.id !== id).map((s) => s.id)
-  const isReady = !of || !!stored.value
+  const topLevel = { row: draft, position: 1, change: (keys: Options) => setChanged({ ...changed, ...keys }) }
+  const id = existing?.id ?? joinTexts(draft.id).trim()
+  const otherSchedules = overview.schedules.filter((schedule) => schedule.id !== id).map((schedule) => schedule.id)
+  const isReady = !existing || !!stored.value
 
   const save = async () => {
     // The page's lists may be some seconds old, and the server would replace a schedule of the same name.
-    const latest = await call<OnCallAnswer>('GET', '/oncall')
-    if (!of && latest.schedules.some((s) => s.id === id)) throw new Error(`id: There is a schedule ${id} already.`)
-    const unknown = listPeople(draft).filter((name) => !latest.people.some((p) => p.id.toLowerCase() === name.toLowerCase()))
+    const latest = await request<OnCallOverview>('GET', '/oncall')
+    if (!existing && latest.schedules.some((schedule) => schedule.id === id)) throw new Error(`id: There is a schedule ${id} already.`)
+    const unknown = listPeople(draft).filter((name) => !latest.people.some((person) => person.id.toLowerCase() === name.toLowerCase()))
     const row = 1 + (draft.rotations ?? []).findIndex((r) => listPeople({ rotations: [r] }).some((name) => unknown.includes(name)))
     if (unknown.length)
-      throw new Error(`${row ? `rotation ${row}: people: ` : ''}There is no person ${list(unknown)}. Add the people first.`)
-    const effect = of ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
-    await call('POST', '/oncall/schedules', writeSchedule(draft))
-    say(`${id} is saved. ${effect}`.trim())
-    close()
+      throw new Error(`${row ? `rotation ${row}: people: ` : ''}There is no person ${formatList(unknown)}. Add the people first.`)
+    const effect = existing ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
+    await request('POST', '/oncall/schedules', serializeSchedule(draft))
+    showMessage(`${id} is saved. ${effect}`.trim())
+    onClose()
   }
-  const remove = async (s: Schedule) => {
-    if (!(await deleteSchedule(s, all))) return
-    say(`${id} is deleted.`)
-    close()
+  const remove = async (schedule: Schedule) => {
+    if (!(await deleteSchedule(schedule, overview))) return
+    showMessage(`${id} is deleted.`)
+    onClose()
   }
   return (
     <FormDialog
-      title={of ? `Schedule ${id}` : 'New schedule'}
+      title={existing ? `Schedule ${id}` : 'New schedule'}
       isReady={isReady}
-      submit={() => act(save)}
-      close={close}
+      onSubmit={() => runAction(save)}
+      onClose={onClose}
       error={error ?? stored.error}
-      end={
+      footer={
         <div class="acts">
-          {of && isReady && <Preview draft={draft} />}
+          {existing && isReady && <HandoverPreview draft={draft} />}
           <button class="b main" type="submit" disabled={!isReady}>
             Save
           </button>
-          {of && <Button label="Delete…" disabled={!isReady} act={() => act(() => remove(of))} />}
-          <Button label="Cancel" act={close} />
+          {existing && <Button label="Delete…" disabled={!isReady} onClick={() => runAction(() => remove(existing))} />}
+          <Button label="Cancel" onClick={onClose} />
         </div>
       }
     >
       <div class="pair">
-        {!of && <TextField {...bindKey(whole, 'id')} label="Name" required />}
-        <TextField {...bindKey(whole, 'zone')} label="Time zone" placeholder="UTC" />
+        {!existing && <TextField {...bindKey(topLevel, 'id')} label="Name" required />}
+        <TextField {...bindKey(topLevel, 'zone')} label="Time zone" placeholder="UTC" />
       </div>
-      <Rows
+      <EditableRows
         noun="rotation"
         rows={draft.rotations ?? []}
-        least={draft.calendar ? 0 : 1}
-        next={rotation}
-        set={(rotations) => whole.change({ rotations })}
+        minRows={draft.calendar ? 0 : 1}
+        newRow={rotation}
+        onChange={(rotations) => topLevel.change({ rotations })}
       >
-        {(r) => <Rotation {...r} />}
-      </Rows>
-      <Folded title="Calendar" open={!!stored.value?.calendar}>
-        <TextField {...bindKey(whole, 'calendar')} label="URL of an iCalendar file" about="It has priority over the rotations." />
-      </Folded>
-      <Folded title="Steps of the escalation" open={!!of}>
-        <Rows
+        {(r) => <RotationFields {...r} />}
+      </EditableRows>
+      <Collapsible title="Calendar" open={!!stored.value?.calendar}>
+        <TextField {...bindKey(topLevel, 'calendar')} label="URL of an iCalendar file" help="It has priority over the rotations." />
+      </Collapsible>
+      <Collapsible title="Steps of the escalation" open={!!existing}>
+        <EditableRows
           noun="step"
           rows={steps}
-          least={1}
-          next={{ ...steps.at(-1), notify: 'everybody' }}
-          set={(next) => whole.change({ steps: next })}
+          minRows={1}
+          newRow={{ ...steps.at(-1), notify: 'everybody' }}
+          onChange={(next) => topLevel.change({ steps: next })}
         >
-          {(r) => <Step {...r} others={others} />}
-        </Rows>
+          {(r) => <StepFields {...r} otherSchedules={otherSchedules} />}
+        </EditableRows>
         <TextField
-          {...bindKey(whole, 'repeat')}
+          {...bindKey(topLevel, 'repeat')}
           label="Repeat the steps after"
-          about="Such as 30m, from the last step."
+          help="Such as 30m, from the last step."
           placeholder="never"
         />
-      </Folded>
+      </Collapsible>
     </FormDialog>
   )
 }

@@ -1,7 +1,7 @@
 /* The definition of a schedule while a form changes it. A key holds its stored value until the user types a text for it. */
 import { joinTexts, type Options } from '../handlers/options'
 
-export type Draft = Options & { rotations?: Options[]; steps?: Options[] }
+export type ScheduleDraft = Options & { rotations?: Options[]; steps?: Options[] }
 
 export const STEP_NAMES: Record<string, string> = { 'on-call': 'Who is on call', next: 'Who is next', everybody: 'Everybody' }
 
@@ -10,23 +10,31 @@ const splitNames = (value: unknown): string[] =>
     .split(/[\s,;]+/)
     .filter(Boolean)
 
-export const namesPeople = (notify: unknown): boolean =>
+export const isListOfPeople = (notify: unknown): boolean =>
   Array.isArray(notify) || (typeof notify === 'string' && !Object.hasOwn(STEP_NAMES, notify))
 
-const dropEmpty = (o: Options): Options =>
+const dropEmpty = (object: Options): Options =>
   Object.fromEntries(
-    Object.entries(o)
+    Object.entries(object)
       .map(([key, value]) => [key, typeof value === 'string' ? value.trim() : value])
       .filter(([, value]) => value !== '' && value !== undefined)
   )
 
-/* A text that is no number stays, so that the server names the mistake. */
-const writeRotation = (r: Options): Options => dropEmpty({ ...r, people: splitNames(r.people), every: Number(r.every) || r.every })
-const writeStep = (s: Options): Options => dropEmpty({ ...s, notify: namesPeople(s.notify) ? splitNames(s.notify) : s.notify })
+/* An `every` that is not a number is sent as it is, so that the server reports the mistake. */
+const serializeRotation = (rotation: Options): Options =>
+  dropEmpty({ ...rotation, people: splitNames(rotation.people), every: Number(rotation.every) || rotation.every })
+const serializeStep = (step: Options): Options =>
+  dropEmpty({ ...step, notify: isListOfPeople(step.notify) ? splitNames(step.notify) : step.notify })
 
-export const writeSchedule = (d: Draft): Options =>
-  dropEmpty({ ...d, rotations: d.rotations?.length ? d.rotations.map(writeRotation) : undefined, steps: d.steps?.map(writeStep) })
+export const serializeSchedule = (draft: ScheduleDraft): Options =>
+  dropEmpty({
+    ...draft,
+    rotations: draft.rotations?.length ? draft.rotations.map(serializeRotation) : undefined,
+    steps: draft.steps?.map(serializeStep)
+  })
 
-export const listPeople = ({ rotations = [], steps = [] }: Draft): string[] => [
-  ...new Set([...rotations.map((r) => r.people), ...steps.map((s) => s.notify).filter(namesPeople)].flatMap(splitNames))
+export const listPeople = ({ rotations = [], steps = [] }: ScheduleDraft): string[] => [
+  ...new Set(
+    [...rotations.map((rotation) => rotation.people), ...steps.map((step) => step.notify).filter(isListOfPeople)].flatMap(splitNames)
+  )
 ]

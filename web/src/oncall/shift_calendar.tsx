@@ -1,54 +1,56 @@
-/* A schedule as a strip for each week. */
+/* A calendar of a schedule's shifts, with one horizontal strip for each week. */
 import { useState } from 'preact/hooks'
-import { API, useAnswer } from '../api/client'
+import { API_PATH, useResponse } from '../api/client'
 import type { Responses } from '../api/types'
-import { list } from '../cluster/member_names'
-import { Avatar, colourPerson } from '../components/avatar'
-import { Button, Refusal } from '../components/button'
+import { formatList } from '../cluster/member_names'
+import { Avatar, getPersonColour } from '../components/avatar'
+import { Button, ErrorBanner } from '../components/button'
 import { now } from '../lib/format'
-import { path } from '../lib/router'
-import { dayOf, mondayOf, piecesOf, timeOf, WEEK, type Zone } from './time_zone'
+import { buildPath } from '../lib/router'
+import { clipShiftsToWeek, formatWallDay, formatWallTime, getStartOfWeek, type TimeZone, WEEK } from './time_zone'
 
 const WEEKS = 5
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
 
-export const names = (people: string[]): string => list(people) || 'Nobody'
-const share = (ms: number): string => `${(100 * ms) / WEEK}%`
+export const formatPeople = (people: string[]): string => formatList(people) || 'Nobody'
+const toPercentOfWeek = (ms: number): string => `${(100 * ms) / WEEK}%`
 
-export function Weeks({ schedule, zone }: { schedule: string; zone: Zone }) {
+export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: TimeZone }) {
   const [page, setPage] = useState(0)
-  const present = zone.wall(now())
-  const first = mondayOf(present) + page * WEEKS * WEEK
-  const time = (wall: number) => new Date(zone.instant(wall)).toISOString()
-  const range = new URLSearchParams({ from: time(first), to: time(first + WEEKS * WEEK) })
-  const { value, error } = useAnswer<Responses['listShifts']>(`/oncall${path('schedules', schedule, 'shifts')}?${range}`)
+  const present = zone.toWallTime(now())
+  const firstMonday = getStartOfWeek(present) + page * WEEKS * WEEK
+  const toIsoTime = (wall: number) => new Date(zone.toInstant(wall)).toISOString()
+  const range = new URLSearchParams({ from: toIsoTime(firstMonday), to: toIsoTime(firstMonday + WEEKS * WEEK) })
+  const { value, error } = useResponse<Responses['listShifts']>(`/oncall${buildPath('schedules', schedule, 'shifts')}?${range}`)
   return (
     <div class="part">
-      <Refusal error={error} />
+      <ErrorBanner error={error} />
       <div class="weeks">
         <span />
         <div class="days" aria-hidden="true">
-          {DAYS.map((d) => (
-            <span key={d}>{d}</span>
+          {DAYS.map((day) => (
+            <span key={day}>{day}</span>
           ))}
         </div>
-        {Array.from({ length: WEEKS }, (_, i) => first + i * WEEK).map((monday) => [
-          <time key={monday}>{dayOf(monday)}</time>,
-          <ol key={-monday} aria-label={`Week of ${dayOf(monday)}`}>
-            {piecesOf(value?.shifts ?? [], zone, monday).map(({ people, from, to }) => (
+        {Array.from({ length: WEEKS }, (_, i) => firstMonday + i * WEEK).map((monday) => [
+          <time key={monday}>{formatWallDay(monday)}</time>,
+          <ol key={-monday} aria-label={`Week of ${formatWallDay(monday)}`}>
+            {clipShiftsToWeek(value?.shifts ?? [], zone, monday).map(({ people, from, to }) => (
               <li
                 key={from}
                 class={!people.length ? 'gap' : from <= present && present < to ? 'on' : ''}
-                style={{ left: share(from - monday), width: share(to - from), ...colourPerson(people.join()) }}
-                title={`${names(people)}: ${timeOf(from)} to ${timeOf(to)}`}
+                style={{ left: toPercentOfWeek(from - monday), width: toPercentOfWeek(to - from), ...getPersonColour(people.join()) }}
+                title={`${formatPeople(people)}: ${formatWallTime(from)} to ${formatWallTime(to)}`}
               >
                 <span class={people.length ? 'shift' : 'sr'} data-initial={[...people.join()][0]}>
-                  {names(people)}
+                  {formatPeople(people)}
                 </span>
-                <span class="sr">{`: ${timeOf(from)} to ${timeOf(to)}`}</span>
+                <span class="sr">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
               </li>
             ))}
-            {mondayOf(present) === monday && <li class="present" aria-hidden="true" style={{ left: share(present - monday) }} />}
+            {getStartOfWeek(present) === monday && (
+              <li class="present" aria-hidden="true" style={{ left: toPercentOfWeek(present - monday) }} />
+            )}
           </ol>
         ])}
       </div>
@@ -56,14 +58,14 @@ export function Weeks({ schedule, zone }: { schedule: string; zone: Zone }) {
         {[...new Set(value?.shifts.map((shift) => shift.people.join()))].filter(Boolean).map((people) => (
           <span key={people}>
             <Avatar name={people} />
-            {names(people.split(','))}
+            {formatPeople(people.split(','))}
           </span>
         ))}
       </p>
       <div class="acts">
-        <Button label="Earlier" disabled={!page} act={() => setPage(page - 1)} />
-        <Button label="Later" act={() => setPage(page + 1)} />
-        <a class="b" href={`${API}/oncall${path('schedules', `${schedule}.ics`)}`}>
+        <Button label="Earlier" disabled={!page} onClick={() => setPage(page - 1)} />
+        <Button label="Later" onClick={() => setPage(page + 1)} />
+        <a class="b" href={`${API_PATH}/oncall${buildPath('schedules', `${schedule}.ics`)}`}>
           iCal feed
         </a>
       </div>

@@ -1,17 +1,17 @@
-/* The clocks of a time zone. What they show is a number of milliseconds, as if the zone were UTC. */
+/* Converts between instants and wall times. A wall time is what the clocks of a zone show, in milliseconds as if that zone were UTC. */
 import type { Shift } from '../api/types'
 
 export const DAY = 86_400_000
 export const WEEK = 7 * DAY
 
-export interface Zone {
+export interface TimeZone {
   name: string
-  wall: (time: number) => number
-  /* When the clocks show this. A time that they skip is one of the hour beside it. */
-  instant: (wall: number) => number
+  toWallTime: (time: number) => number
+  /* A wall time that is skipped by daylight saving time gives an instant in an adjacent hour. */
+  toInstant: (toWallTime: number) => number
 }
 
-function formatOf(name: string): Intl.DateTimeFormat | undefined {
+function createFormat(name: string): Intl.DateTimeFormat | undefined {
   try {
     return new Intl.DateTimeFormat('sv-SE', { timeZone: name, dateStyle: 'short', timeStyle: 'medium' })
   } catch {
@@ -19,41 +19,42 @@ function formatOf(name: string): Intl.DateTimeFormat | undefined {
   }
 }
 
-export const findOwnZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
+export const getBrowserZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
 
-/* A zone that the browser does not know is shown as UTC, under that name. */
-export function zoneOf(name: string): Zone {
-  const format = formatOf(name)
-  const wall = (time: number) => (format ? Date.parse(`${format.format(time).replace(' ', 'T')}Z`) : time)
-  const instant = (shown: number) => {
-    const guess = 2 * shown - wall(shown)
-    return guess + shown - wall(guess)
+/* A zone that the browser does not know is replaced by UTC. */
+export function createTimeZone(name: string): TimeZone {
+  const format = createFormat(name)
+  const toWallTime = (time: number) => (format ? Date.parse(`${format.format(time).replace(' ', 'T')}Z`) : time)
+  const toInstant = (wallTime: number) => {
+    const guess = 2 * wallTime - toWallTime(wallTime)
+    return guess + wallTime - toWallTime(guess)
   }
-  return { name: format ? name : 'UTC', wall, instant }
+  return { name: format ? name : 'UTC', toWallTime, toInstant }
 }
 
-const dateText = (wall: number): string => new Date(wall).toUTCString()
-/* "4 Jan" */
-export const dayOf = (wall: number): string => dateText(wall).slice(5, 11).replace(/^0/, '')
-/* "Mon 4 Jan 09:00" */
-export const timeOf = (wall: number): string => `${dateText(wall).slice(0, 3)} ${dayOf(wall)} ${dateText(wall).slice(17, 22)}`
+const dateText = (wallTime: number): string => new Date(wallTime).toUTCString()
+/* Returns a text such as "4 Jan". */
+export const formatWallDay = (wallTime: number): string => dateText(wallTime).slice(5, 11).replace(/^0/, '')
+/* Returns a text such as "Mon 4 Jan 09:00". */
+export const formatWallTime = (wallTime: number): string =>
+  `${dateText(wallTime).slice(0, 3)} ${formatWallDay(wallTime)} ${dateText(wallTime).slice(17, 22)}`
 
-/* 1 January 1970 was a Thursday. */
-export const mondayOf = (wall: number): number => Math.floor((wall + 3 * DAY) / WEEK) * WEEK - 3 * DAY
+/* Returns the preceding Monday at 00:00. The offset is needed because 1 January 1970 was a Thursday. */
+export const getStartOfWeek = (wallTime: number): number => Math.floor((wallTime + 3 * DAY) / WEEK) * WEEK - 3 * DAY
 
-export interface Piece {
+export interface ShiftPart {
   people: string[]
   from: number
   to: number
 }
 
-/* The parts of the shifts that lie in the week, by the clocks of the zone. */
-export function piecesOf(shifts: Shift[], zone: Zone, monday: number): Piece[] {
+/* Returns the parts of the shifts that lie in the week, in wall times. */
+export function clipShiftsToWeek(shifts: Shift[], zone: TimeZone, monday: number): ShiftPart[] {
   return shifts
     .map(({ people, from, to }) => ({
       people,
-      from: Math.max(monday, zone.wall(Date.parse(from))),
-      to: Math.min(monday + WEEK, zone.wall(Date.parse(to)))
+      from: Math.max(monday, zone.toWallTime(Date.parse(from))),
+      to: Math.min(monday + WEEK, zone.toWallTime(Date.parse(to)))
     }))
-    .filter((p) => p.to > p.from)
+    .filter((part) => part.to > part.from)
 }

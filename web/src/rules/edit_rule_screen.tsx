@@ -1,73 +1,77 @@
-/* A rule is changed, and its effect on past data shown, before it is saved. */
+/* The screen on which a rule is created or edited. A backtest beside the fields shows the effect of each change before it is saved. */
 import { useState } from 'preact/hooks'
 import { mayChange } from '../api/client'
-import { Button, Refusal, useTitle } from '../components/button'
+import { Button, ErrorBanner, useTitle } from '../components/button'
 import { Warnings } from '../components/validation'
-import { count } from '../lib/format'
-import { go, path } from '../lib/router'
-import { useKeys } from '../lib/shortcuts'
-import { keep, kept } from '../lib/store'
+import { pluralize } from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { readStorage, writeStorage } from '../lib/store'
 import { FileNotice } from '../tasks/file_notice'
-import { Effect } from './backtest/backtest_pane'
-import type { Range } from './backtest/range_picker'
+import { BacktestPane } from './backtest/backtest_pane'
+import type { TimeRange } from './backtest/range_picker'
 import { useBacktest } from './backtest/use_backtest'
-import { Script, textOf } from './editor/script_editor'
-import { useCheck } from './editor/use_script_check'
-import { FormEntries } from './forms/form_fields'
-import { databaseOf, type Entries, read, valuesIn, write } from './forms/forms'
-import { wrongFields } from './invalid_fields'
-import { Notify, useRuleWarnings, useUnheard } from './notify_section'
-import { Review } from './review_pane'
-import { type Source, useDraft } from './use_draft'
-import { useValues, Values } from './values/values_section'
+import { formatScriptError, ScriptEditor } from './editor/script_editor'
+import { useScriptCheck } from './editor/use_script_check'
+import { RuleFormFields } from './forms/form_fields'
+import { type FormEntries, generateScript, parseDatabase, readVarValues, recognizeForm } from './forms/forms'
+import { invalidFieldCount } from './invalid_fields'
+import { NotifySection, useRuleWarnings, useUnhandledTopic } from './notify_section'
+import { ReviewPane } from './review_pane'
+import { type RuleSource, useDraft } from './use_draft'
+import { useRuleValues, ValuesFields } from './values/values_section'
 import { VarFields } from './values/var_fields'
-import { changedLines } from './versions/diff'
+import { countChangedLines } from './versions/diff'
 
-export function Edit(source: Source) {
+export function EditRuleScreen(source: RuleSource) {
   const { id } = source
-  const { base, rule, error, isChanged, changes, setBase, type, put } = useDraft(source)
-  const checked = useCheck(rule)
-  const values = useValues(rule, base, checked, put)
-  const [review, setReview] = useState(false)
-  const [range, setRange] = useState<Range>(Number(kept('days')) || 7)
+  const { base, rule, error, isChanged, externalEdits, setBase, setScript, replaceRule } = useDraft(source)
+  const checked = useScriptCheck(rule)
+  const values = useRuleValues(rule, base, checked, replaceRule)
+  const [isReviewing, setReviewing] = useState(false)
+  const [range, setRange] = useState<TimeRange>(Number(readStorage('days')) || 7)
   const [typedName, setName] = useState<string>()
-  const [typedDatabase, setDatabase] = useState<string>() // of a new rule whose script names none
-  const unheard = useUnheard(checked)
-  const hasWrongField = wrongFields.use() > 0
+  const [typedDatabase, setDatabase] = useState<string>() // A new rule needs this if its script names no database.
+  const unhandledTopic = useUnhandledTopic(checked)
+  const hasInvalidField = invalidFieldCount.use() > 0
   useTitle(id ? `Edit ${id}` : 'New rule')
 
-  const current = checked?.script === rule?.script ? checked : undefined
-  const mistake = current?.errors[0]
-  const lacksVars = values.fixed && !!mistake?.message.startsWith('missing value for var')
-  const needsDatabase = !id && current?.dbrps?.length === 0
+  const currentCheck = checked?.script === rule?.script ? checked : undefined
+  const scriptError = currentCheck?.errors[0]
+  const lacksVars = values.isFromTemplate && !!scriptError?.message.startsWith('missing value for var')
+  const needsDatabase = !id && currentCheck?.dbrps?.length === 0
   const database = typedDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
-  const dbrps = needsDatabase ? { dbrps: [databaseOf(database)] } : {}
-  const written = rule && !values.fixed ? read(rule.script) : undefined
-  const form = written &&
-    rule && { ...written, set: (entries: Entries) => put({ ...rule, script: write(written.form, entries, valuesIn(rule.script)) }) }
-  const name = typedName ?? (written ? `${written.entries.measurement}_${written.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
+  const dbrps = needsDatabase ? { dbrps: [parseDatabase(database)] } : {}
+  const parsedForm = rule && !values.isFromTemplate ? recognizeForm(rule.script) : undefined
+  const form = parsedForm &&
+    rule && {
+      ...parsedForm,
+      onChange: (entries: FormEntries) =>
+        replaceRule({ ...rule, script: generateScript(parsedForm.form, entries, readVarValues(rule.script)) })
+    }
+  const name = typedName ?? (parsedForm ? `${parsedForm.entries.measurement}_${parsedForm.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
   const warnings = useRuleWarnings(id || name, rule, id ? undefined : form)
-  const question =
-    mistake || !values.question
+  const parameters =
+    scriptError || !values.backtestParameters
       ? undefined
-      : { ...values.question, name: (!id && name) || 'new', ...(id ? { task: id, compare: id } : dbrps) }
-  const effect = useBacktest(question, range)
+      : { ...values.backtestParameters, name: (!id && name) || 'new', ...(id ? { task: id, compare: id } : dbrps) }
+  const backtest = useBacktest(parameters, range)
 
-  const home = id ? path('tasks', id) : '/new'
-  const cancel = () => go(home)
-  useKeys({ Escape: () => (review ? setReview(false) : isChanged || cancel()) })
-  const save = (
+  const backUrl = id ? buildPath('tasks', id) : '/new'
+  const cancel = () => navigate(backUrl)
+  useShortcuts({ Escape: () => (isReviewing ? setReviewing(false) : isChanged || cancel()) })
+  const saveButton = (
     <Button
-      main
-      hint="Ctrl s"
+      primary
+      shortcut="Ctrl s"
       label={id ? 'Review and save' : 'Save'}
-      disabled={!isChanged || !!mistake || hasWrongField || review}
-      act={() => setReview(true)}
+      disabled={!isChanged || !!scriptError || hasInvalidField || isReviewing}
+      onClick={() => setReviewing(true)}
     />
   )
   return (
     <main class="task rules edit">
-      <a class="back" href={home}>
+      <a class="back" href={backUrl}>
         ‹ {id || 'New rule'}
       </a>
       <div class="verdict">
@@ -75,82 +79,82 @@ export function Edit(source: Source) {
           <h1>{id || 'New rule'}</h1>
           {id ? (
             <span class="muted">
-              {isChanged && base && rule ? `${count(changedLines(base, rule), 'line')} changed, not saved` : 'not changed'}
+              {isChanged && base && rule ? `${pluralize(countChangedLines(base, rule), 'line')} changed, not saved` : 'not changed'}
             </span>
           ) : (
             <label>
-              Name <input class="field" value={name} autocomplete="off" onInput={(e) => setName(e.currentTarget.value)} />
+              Name <input class="field" value={name} autocomplete="off" onInput={(event) => setName(event.currentTarget.value)} />
             </label>
           )}
           {needsDatabase && (
             <label>
               Database and retention policy{' '}
-              <input class="field" value={database} autocomplete="off" onInput={(e) => setDatabase(e.currentTarget.value)} />
+              <input class="field" value={database} autocomplete="off" onInput={(event) => setDatabase(event.currentTarget.value)} />
             </label>
           )}
         </div>
-        {id && <Button label="Versions" act={() => go(`${path('tasks', id)}/versions`)} />}
-        {mayChange() && <span class="wide-only">{save}</span>}
+        {id && <Button label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />}
+        {mayChange() && <span class="wide-only">{saveButton}</span>}
       </div>
-      <Refusal error={error} />
+      <ErrorBanner error={error} />
       <FileNotice id={id} />
       {rule && base && (
         <div class="split flowing">
           <section class="pane" aria-label="Rule">
-            <Values of={values} disabled={!!mistake && !values.fixed} />
-            {form && <FormEntries {...form} />}
-            <VarFields template={base['template-id']} rule={rule} values={values.values} put={put} />
-            <Notify checked={checked} {...(form ? { form } : {})} />
-            {!review && <Warnings of={warnings} />}
-            {mistake && !lacksVars && (
+            <ValuesFields state={values} disabled={!!scriptError && !values.isFromTemplate} />
+            {form && <RuleFormFields {...form} />}
+            <VarFields template={base['template-id']} rule={rule} values={values.values} replaceRule={replaceRule} />
+            <NotifySection checked={checked} {...(form ? { form } : {})} />
+            {!isReviewing && <Warnings findings={warnings} />}
+            {scriptError && !lacksVars && (
               <p class="say bad-w" role="alert">
-                {mistake.line ? `Line ${mistake.line}: ` : ''}
-                {textOf(mistake)}
+                {scriptError.line ? `Line ${scriptError.line}: ` : ''}
+                {formatScriptError(scriptError)}
               </p>
             )}
-            <Script
+            <ScriptEditor
               text={rule.script}
-              changes={changes}
-              set={type}
-              mistakes={current ? [...current.errors, ...(current.warnings ?? [])] : []}
-              fixed={values.fixed}
+              externalEdits={externalEdits}
+              onChange={setScript}
+              errors={currentCheck ? [...currentCheck.errors, ...(currentCheck.warnings ?? [])] : []}
+              readOnly={values.isFromTemplate}
             />
           </section>
-          {review ? (
-            <Review
+          {isReviewing ? (
+            <ReviewPane
               id={id}
               name={name}
-              more={dbrps}
-              unheard={unheard}
+              extraProperties={dbrps}
+              unhandledTopic={unhandledTopic}
               warnings={warnings}
-              disabled={!!mistake || hasWrongField}
+              disabled={!!scriptError || hasInvalidField}
               base={base}
               rule={rule}
               setBase={setBase}
-              setRule={put}
-              close={() => setReview(false)}
+              setRule={replaceRule}
+              onClose={() => setReviewing(false)}
             />
           ) : (
-            <Effect
-              of={effect}
+            <BacktestPane
+              backtest={backtest}
               range={range}
               setRange={(to) => {
-                if (typeof to === 'number') keep('days', `${to}`)
+                if (typeof to === 'number') writeStorage('days', `${to}`)
                 setRange(to)
               }}
               limits={values.limits}
-              stale={mistake && `the error in ${mistake.line ? `line ${mistake.line}` : 'the script'}`}
+              staleReason={scriptError && `the error in ${scriptError.line ? `line ${scriptError.line}` : 'the script'}`}
               lacksVars={lacksVars}
               hasLimit={!!form}
-              value={values.choice}
+              variedValue={values.variedValue}
             />
           )}
         </div>
       )}
-      {mayChange() && !review && (
+      {mayChange() && !isReviewing && (
         <div class="acts do">
-          {save}
-          <Button label="Cancel" act={cancel} />
+          {saveButton}
+          <Button label="Cancel" onClick={cancel} />
         </div>
       )}
     </main>

@@ -1,10 +1,10 @@
-/* The screens on which rules are changed. They are a script of their own, which no other screen loads. */
+/* The entry point of the screens that create and edit rules. They form a separate bundle, which is loaded when one of them is opened. */
 import './rules.css'
-import { Edit } from './edit_rule_screen'
-import { New } from './new_rule_screen'
-import { Versions } from './versions/versions_screen'
+import { EditRuleScreen } from './edit_rule_screen'
+import { NewRuleScreen } from './new_rule_screen'
+import { VersionsScreen } from './versions/versions_screen'
 
-export function Rules({ id, screen }: { id: string; screen: string }) {
-  if (screen === 'new') return <New />
-  return screen === 'versions' ? <Versions key={id} id={id} /> : <Edit key={id} id={id} />
+export function RuleRoutes({ id, screen }: { id: string; screen: string }) {
+  if (screen === 'new') return <NewRuleScreen />
+  return screen === 'versions' ? <VersionsScreen key={id} id={id} /> : <EditRuleScreen key={id} id={id} />
 }

@@ -1,13 +1,13 @@
-/* A field whose text is wrong has not changed the rule, so the rule is not what the user sees, and cannot be saved. */
+/* Counts the fields with invalid input. Such input has not reached the rule, so saving is disabled until the user corrects it. */
 import { useLayoutEffect } from 'preact/hooks'
-import { cell } from '../lib/store'
+import { createStore } from '../lib/store'
 
-export const wrongFields = cell(0)
+export const invalidFieldCount = createStore(0)
 
-export function useWrong(isWrong: boolean): void {
+export function useReportInvalid(isInvalid: boolean): void {
   useLayoutEffect(() => {
-    if (!isWrong) return undefined
-    wrongFields.set(wrongFields.value + 1)
-    return () => wrongFields.set(wrongFields.value - 1)
-  }, [isWrong])
+    if (!isInvalid) return undefined
+    invalidFieldCount.set(invalidFieldCount.value + 1)
+    return () => invalidFieldCount.set(invalidFieldCount.value - 1)
+  }, [isInvalid])
 }

@@ -1,9 +1,9 @@
-/* The beginning of a new rule: one of ten common ones, a template of this installation, or a script. */
+/* The screen "New rule", on which the user chooses a form, a template or an empty script. */
 
-import { useAnswer } from '../api/client'
-import { Section, useTitle, wide } from '../components/button'
-import { place } from '../lib/router'
-import { Edit } from './edit_rule_screen'
+import { useResponse } from '../api/client'
+import { Section, useTitle, wideScreenQuery } from '../components/button'
+import { route } from '../lib/router'
+import { EditRuleScreen } from './edit_rule_screen'
 import { FORMS } from './forms/forms'
 
 /* A sketch of the data that each form alerts on: the paths of its normal part, and of the part that alerts. */
@@ -28,11 +28,11 @@ const Sketch = ({ form }: { form: string }) => (
   </svg>
 )
 
-function Templates() {
-  const list = useAnswer<{ templates: { id: string }[] }>('/templates?fields=type').value?.templates
+function TemplateList() {
+  const list = useResponse<{ templates: { id: string }[] }>('/templates?fields=type').value?.templates
   if (!list?.length) return null
   return (
-    <Section name="Templates" n={list.length}>
+    <Section title="Templates" count={list.length}>
       <ul class="forms">
         {list.map(({ id }) => (
           <li key={id}>
@@ -46,34 +46,34 @@ function Templates() {
   )
 }
 
-export function New() {
-  const { query } = place.use()
+export function NewRuleScreen() {
+  const { query } = route.use()
   const form = query.get('form') ?? ''
   const template = query.get('template') ?? ''
   useTitle('New rule')
-  if (form || template) return <Edit key={form + template} id="" form={form} template={template} />
+  if (form || template) return <EditRuleScreen key={form + template} id="" form={form} template={template} />
   return (
     <main>
       <div class="verdict">
         <h1>What should raise an alert?</h1>
-        {wide.matches && (
+        {wideScreenQuery.matches && (
           <a class="b" href="/new?form=script">
             Write a script
           </a>
         )}
       </div>
       <ul class="forms">
-        {FORMS.map((f) => (
-          <li key={f.id}>
-            <a href={`/new?form=${f.id}`}>
-              <Sketch form={f.id} />
-              <b>{f.title}</b>
-              <span class="muted">{f.example}</span>
+        {FORMS.map((form) => (
+          <li key={form.id}>
+            <a href={`/new?form=${form.id}`}>
+              <Sketch form={form.id} />
+              <b>{form.title}</b>
+              <span class="muted">{form.example}</span>
             </a>
           </li>
         ))}
       </ul>
-      <Templates />
+      <TemplateList />
     </main>
   )
 }

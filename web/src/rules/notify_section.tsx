@@ -1,47 +1,49 @@
-/* Who is notified of the alerts of a rule. */
+/* The section of the rule editor that shows and chooses who is notified, and warns if nobody would be. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { mayChange, useAnswer } from '../api/client'
-import type { Handler, OnCallAnswer } from '../api/types'
-import { list, some } from '../cluster/member_names'
+import { mayChange, useResponse } from '../api/client'
+import type { Handler, OnCallOverview } from '../api/types'
+import { formatList, formatShortList } from '../cluster/member_names'
 import { Button } from '../components/button'
 import { type Finding, useWarnings, Warning } from '../components/validation'
 import { HandlerDialog, useTopicHandlers } from '../handlers/handler_dialog'
-import { useKinds } from '../handlers/option_fields'
+import { useHandlerKinds } from '../handlers/option_fields'
 import { TestDialog } from '../handlers/test_dialog'
-import { type Choice, Pick } from './forms/combo_field'
-import { type Entries, listOf, wrongWithName } from './forms/forms'
-import type { Checked, Rule } from './values/rule_values'
+import { type Choice, ComboField } from './forms/combo_field'
+import { type FormEntries, splitList, validateName } from './forms/forms'
+import type { CheckedScript, Rule } from './values/rule_values'
 
-const SCHEDULE = 'onCall:' // before its name, in the list that also has the topics
+const SCHEDULE_PREFIX = 'onCall:' // This distinguishes schedules from topics in the list of choices.
 
-const namesOf = (all: Handler[], topic: string): string[] => all.filter((h) => h.topic === topic).map((h) => h.handler)
+const listHandlerNames = (all: Handler[], topic: string): string[] =>
+  all.filter((handler) => handler.topic === topic).map((handler) => handler.handler)
 
-/* The topic of an alert node that notifies nobody, "" if it has none. Nothing: all have a handler, or it is not known yet. */
-export function useUnheard(checked: Checked | undefined): string | undefined {
+/* Returns the topic of an alert node that notifies nobody, or '' if that node has no topic. Returns undefined if all nodes have a
+ * handler, and while the handlers load. */
+export function useUnhandledTopic(checked: CheckedScript | undefined): string | undefined {
   const handlers = useTopicHandlers()
-  return handlers && checked?.alerts?.find((a) => !a.handlers && !namesOf(handlers, a.topic).length)?.topic
+  return handlers && checked?.alerts?.find((a) => !a.handlers && !listHandlerNames(handlers, a.topic).length)?.topic
 }
 
-/* Mistakes between the rule and the other definitions. The editor shows those of the script, and Unheard a topic without handlers.
- * The form of a new rule is grouped by the tags that handlers match; each is added once, so that the user can remove it. */
+/* Returns the warnings about how the rule fits the other definitions, except those that the editor and NoHandlerWarning show. It also
+ * groups a new form by the tags that handlers match. Each tag is added only once, so that the user can remove it. */
 export function useRuleWarnings(
   id: string,
   rule: Rule | undefined,
-  newForm?: { entries: Entries; set: (entries: Entries) => void }
+  newForm?: { entries: FormEntries; onChange: (entries: FormEntries) => void }
 ): Finding[] {
-  const handlers = useTopicHandlers()?.map((h) => [h.topic, h.handler])
-  const found = useWarnings(rule && { tasks: { [id]: { script: rule.script, vars: rule.vars } } }, handlers)
+  const handlers = useTopicHandlers()?.map((handler) => [handler.topic, handler.handler])
+  const findings = useWarnings(rule && { tasks: { [id]: { script: rule.script, vars: rule.vars } } }, handlers)
   const added = useRef<string[]>([])
   useEffect(() => {
-    const tags = found.flatMap((f) => f.tag ?? []).filter((tag) => !added.current.includes(tag) && !wrongWithName(tag))
+    const tags = findings.flatMap((finding) => finding.tag ?? []).filter((tag) => !added.current.includes(tag) && !validateName(tag))
     if (!newForm || !tags.length) return
     added.current.push(...tags)
-    newForm.set({ ...newForm.entries, tags: [...new Set([...listOf(newForm.entries.tags), ...tags])].join(', ') })
-  }, [found])
-  return found.filter((f) => f.check !== 'script' && f.check !== 'no-handler')
+    newForm.onChange({ ...newForm.entries, tags: [...new Set([...splitList(newForm.entries.tags), ...tags])].join(', ') })
+  }, [findings])
+  return findings.filter((finding) => finding.check !== 'script' && finding.check !== 'no-handler')
 }
 
-export function Unheard({ topic }: { topic: string }) {
+export function NoHandlerWarning({ topic }: { topic: string }) {
   return (
     <Warning>
       <span>
@@ -52,55 +54,68 @@ export function Unheard({ topic }: { topic: string }) {
   )
 }
 
-/* `form`: the receiver can be chosen. Else it stands in the script. */
-export function Notify({ checked, form }: { checked: Checked | undefined; form?: { entries: Entries; set: (entries: Entries) => void } }) {
+/* With `form`, the user can choose the receiver. Otherwise the section shows the one that the script names. */
+export function NotifySection({
+  checked,
+  form
+}: {
+  checked: CheckedScript | undefined
+  form?: { entries: FormEntries; onChange: (entries: FormEntries) => void }
+}) {
   const handlers = useTopicHandlers() ?? []
-  const schedules = useAnswer<OnCallAnswer>('/oncall').value?.schedules ?? []
-  const kinds = useKinds()
-  const unheard = useUnheard(checked)
-  const [adds, setAdds] = useState(false)
-  const [tests, setTests] = useState(false)
+  const schedules = useResponse<OnCallOverview>('/oncall').value?.schedules ?? []
+  const kinds = useHandlerKinds()
+  const unhandledTopic = useUnhandledTopic(checked)
+  const [isAdding, setAdding] = useState(false)
+  const [isTesting, setTesting] = useState(false)
   const { to, topic: name = '' } = form?.entries ?? {}
   const topics = form ? (to === 'topic' ? [name] : []) : (checked?.alerts ?? []).map((a) => a.topic).filter(Boolean)
-  const own = handlers.filter((h) => topics.includes(h.topic))
-  const testable = own.filter((h) => kinds?.find((k) => k.kind === h.kind)?.testable)
+  const ruleHandlers = handlers.filter((handler) => topics.includes(handler.topic))
+  const testable = ruleHandlers.filter((handler) => kinds?.find((kind) => kind.kind === handler.kind)?.testable)
   const choices: Choice[] = [
-    ...[...new Set([...handlers.map((h) => h.topic), ...topics])].map(
-      (t): Choice => [t, `${some(namesOf(handlers, t)) || 'nobody'} (topic ${t})`]
+    ...[...new Set([...handlers.map((handler) => handler.topic), ...topics])].map(
+      (t): Choice => [t, `${formatShortList(listHandlerNames(handlers, t)) || 'nobody'} (topic ${t})`]
     ),
-    ...schedules.map((s): Choice => [SCHEDULE + s.id, `who is on call (schedule ${s.id})`])
+    ...schedules.map((schedule): Choice => [SCHEDULE_PREFIX + schedule.id, `who is on call (schedule ${schedule.id})`])
   ]
   const choose = (value: string) =>
-    form?.set({ ...form.entries, to: value.startsWith(SCHEDULE) ? 'onCall' : 'topic', topic: value.replace(SCHEDULE, '') })
-  if (!form && !topics.length) return unheard === undefined ? null : <Unheard topic={unheard} />
+    form?.onChange({
+      ...form.entries,
+      to: value.startsWith(SCHEDULE_PREFIX) ? 'onCall' : 'topic',
+      topic: value.replace(SCHEDULE_PREFIX, '')
+    })
+  if (!form && !topics.length) return unhandledTopic === undefined ? null : <NoHandlerWarning topic={unhandledTopic} />
   return (
     <>
       <div class="part notify">
         {form ? (
-          <Pick
+          <ComboField
             name="notify"
             label="Notify"
-            value={to === 'topic' ? name : SCHEDULE + name}
+            value={to === 'topic' ? name : SCHEDULE_PREFIX + name}
             choices={choices}
-            wrongWith={wrongWithName}
-            set={choose}
+            validate={validateName}
+            onChange={choose}
           />
         ) : (
           <p>
-            <b>Notify</b> {some(own.map((h) => h.handler)) || 'no handler'} of the topic {list([...new Set(topics)])}
+            <b>Notify</b> {formatShortList(ruleHandlers.map((handler) => handler.handler)) || 'no handler'} of the topic{' '}
+            {formatList([...new Set(topics)])}
           </p>
         )}
         {mayChange() && (
           <div class="g">
-            <Button label="New handler…" act={() => setAdds(true)} />
-            {testable.length > 0 && <Button label="Send a test message…" act={() => setTests(true)} />}
+            <Button label="New handler…" onClick={() => setAdding(true)} />
+            {testable.length > 0 && <Button label="Send a test message…" onClick={() => setTesting(true)} />}
             {form && !schedules.length && <a href="/oncall">New schedule</a>}
           </div>
         )}
       </div>
-      {tests && <TestDialog handlers={testable} close={() => setTests(false)} />}
-      {unheard !== undefined && <Unheard topic={unheard} />}
-      {adds && <HandlerDialog topic={unheard || (form ? undefined : topics[0])} saved={choose} close={() => setAdds(false)} />}
+      {isTesting && <TestDialog handlers={testable} onClose={() => setTesting(false)} />}
+      {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
+      {isAdding && (
+        <HandlerDialog topic={unhandledTopic || (form ? undefined : topics[0])} onCreated={choose} onClose={() => setAdding(false)} />
+      )}
     </>
   )
 }

@@ -1,93 +1,93 @@
-/* What changes, and why: the last step before a rule is saved. */
+/* The last step before a rule is saved. It shows the changes, asks for a reason, and resolves a conflict with another user's version. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { author } from '../alerts/actions/acknowledge'
-import { call, me, Refused } from '../api/client'
-import { Button, Refusal, say, useAction } from '../components/button'
+import { askForAuthor } from '../alerts/actions/acknowledge'
+import { ApiError, currentUser, request } from '../api/client'
+import { Button, ErrorBanner, showMessage, useAction } from '../components/button'
 import { type Finding, Warnings } from '../components/validation'
-import { since } from '../lib/format'
-import { go, path } from '../lib/router'
-import { Unheard } from './notify_section'
+import { formatAge } from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { NoHandlerWarning } from './notify_section'
 import type { Rule, Version } from './values/rule_values'
-import { Difference, merge } from './versions/diff'
+import { mergeRules, RuleDiff } from './versions/diff'
 
-export const whoOf = (v: Version): string => v.user || v.program || 'Somebody'
+export const getVersionAuthor = (version: Version): string => version.user || version.program || 'Somebody'
 
-export const latestOf = async (id: string): Promise<Version> => {
-  const all = `${path('tasks', id)}/versions`
-  const [first] = (await call<{ versions: Version[] }>('GET', all)).versions
-  return call('GET', `${all}/${first?.version}`)
+export const loadLatestVersion = async (id: string): Promise<Version> => {
+  const versionsPath = `${buildPath('tasks', id)}/versions`
+  const [first] = (await request<{ versions: Version[] }>('GET', versionsPath)).versions
+  return request('GET', `${versionsPath}/${first?.version}`)
 }
 
-/* At two members two people can save at the same moment: one of the two versions is in use, the other one is in the list. */
-async function checkLatest(id: string, who: string, note: string): Promise<void> {
-  const latest = await latestOf(id)
-  if (latest.user === who && latest.note === note.trim()) return
-  say(`${whoOf(latest)} saved ${id} at the same moment, and that version is in use. Yours is in the list of versions.`)
+/* Two users can save at the same moment on different members. Only one version is then in use, so the other user gets a message. */
+async function warnIfOverwritten(id: string, author: string, note: string): Promise<void> {
+  const latest = await loadLatestVersion(id)
+  if (latest.user === author && latest.note === note.trim()) return
+  showMessage(`${getVersionAuthor(latest)} saved ${id} at the same moment, and that version is in use. Yours is in the list of versions.`)
 }
 
-export function Reason({ note, set }: { note: string; set: (note: string) => void }) {
+export function ReasonField({ note, onChange }: { note: string; onChange: (note: string) => void }) {
   const ref = useRef<HTMLInputElement>(null)
   // The user may type as soon as the field is drawn.
   useLayoutEffect(() => ref.current?.focus(), [])
   return (
     <label class="reason">
       <b>Why?</b>
-      <input ref={ref} class="field" value={note} maxLength={300} onInput={(e) => set(e.currentTarget.value)} />
+      <input ref={ref} class="field" value={note} maxLength={300} onInput={(event) => onChange(event.currentTarget.value)} />
       <span class="muted">Others see it in the list of versions.</span>
     </label>
   )
 }
 
-export function Review({
+export function ReviewPane({
   id,
   name,
-  more,
-  unheard,
+  extraProperties,
+  unhandledTopic,
   warnings,
   disabled,
   base,
   rule,
   setBase,
   setRule,
-  close
+  onClose
 }: {
-  id: string // empty: the rule is new
+  id: string // It is empty for a new rule.
   name: string
-  more: object // of a new task
-  unheard: string | undefined // the topic, if nobody would be notified
+  extraProperties: object // These are added to the definition of a new task.
+  unhandledTopic: string | undefined // It is set if nobody would be notified.
   warnings: Finding[]
   disabled: boolean
   base: Version
   rule: Rule
   setBase: (base: Version) => void
   setRule: (rule: Rule) => void
-  close: () => void
+  onClose: () => void
 }) {
   const [note, setNote] = useState('')
   const [newer, setNewer] = useState<Version>()
-  const [act, error] = useAction()
+  const [runAction, error] = useAction()
   const save = async () => {
-    const by = !disabled && (await author())
+    const by = !disabled && (await askForAuthor())
     if (!by) return
     const { script, vars } = rule
     if (!id) {
       const template = base['template-id']
-      const what = template ? { 'template-id': template } : { script }
-      await call('POST', '/tasks', { id: name.trim(), ...what, ...more, vars, note, status: 'enabled', ...by })
-      say(`${name} runs.`)
-      return go(path('tasks', name.trim()))
+      const definition = template ? { 'template-id': template } : { script }
+      await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...by })
+      showMessage(`${name} runs.`)
+      return navigate(buildPath('tasks', name.trim()))
     }
-    const what = base['template-id'] ? { vars } : { script, vars }
+    const definition = base['template-id'] ? { vars } : { script, vars }
     try {
-      await call('PATCH', path('tasks', id), { ...what, ...by, note, 'if-version': base.version, reload: true })
-    } catch (e) {
-      if (!(e instanceof Refused) || e.status !== 409) throw e
-      return setNewer(await latestOf(id))
+      await request('PATCH', buildPath('tasks', id), { ...definition, ...by, note, 'if-version': base.version, reload: true })
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 409) throw error
+      return setNewer(await loadLatestVersion(id))
     }
-    const back = { 'restore-version': base.version, reload: true, note: 'undone', ...by }
-    say(`${id} is saved.`, () => call('PATCH', path('tasks', id), back))
-    setTimeout(() => checkLatest(id, by.by ?? me.value?.name ?? '', note).catch(() => {}), 1500)
-    go(path('tasks', id))
+    const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...by }
+    showMessage(`${id} is saved.`, () => request('PATCH', buildPath('tasks', id), undo))
+    setTimeout(() => warnIfOverwritten(id, by.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
+    navigate(buildPath('tasks', id))
   }
   const continueWith = (next: Rule) => {
     if (newer) setBase(newer)
@@ -96,51 +96,51 @@ export function Review({
   }
   const discard = () => {
     if (newer) continueWith(newer)
-    close()
+    onClose()
   }
-  const both = newer && merge(rule, base, newer)
+  const merged = newer && mergeRules(rule, base, newer)
   return (
     <section class="pane" aria-label="Review">
       {newer && (
         <div class="say bad-w" role="alert">
           <span>
             <b>
-              {whoOf(newer)} saved another version {since(newer.time)} ago
+              {getVersionAuthor(newer)} saved another version {formatAge(newer.time)} ago
             </b>
             {newer.note && `: “${newer.note}”`}. Yours is not saved.{' '}
-            {both ? 'The two changes are in different lines.' : 'Both change the same lines.'}
+            {merged ? 'The two changes are in different lines.' : 'Both change the same lines.'}
           </span>
-          {both && <Button main label="Combine both changes" act={() => continueWith(both)} />}
-          <Button label="Replace it with mine" act={() => continueWith(rule)} />
-          <Button label="Discard mine" act={discard} />
+          {merged && <Button primary label="Combine both changes" onClick={() => continueWith(merged)} />}
+          <Button label="Replace it with mine" onClick={() => continueWith(rule)} />
+          <Button label="Discard mine" onClick={discard} />
         </div>
       )}
-      {unheard !== undefined && <Unheard topic={unheard} />}
-      <Warnings of={warnings} />
+      {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
+      <Warnings findings={warnings} />
       <div class="part">
-        <h2>{newer ? `What ${whoOf(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
-        {id ? <Difference from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
+        <h2>{newer ? `What ${getVersionAuthor(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
+        {id ? <RuleDiff from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
       </div>
       {!newer && (
         <form
           class="part"
-          onSubmit={(e) => {
-            e.preventDefault()
-            act(save)
+          onSubmit={(event) => {
+            event.preventDefault()
+            runAction(save)
           }}
         >
-          <Reason note={note} set={setNote} />
+          <ReasonField note={note} onChange={setNote} />
           {id && <p class="muted">The task is reloaded. Nodes that do not change keep their state.</p>}
-          <Refusal error={error} what="Not saved." />
+          <ErrorBanner error={error} title="Not saved." />
           <div class="acts">
             <Button
-              main
-              hint="Ctrl Enter"
+              primary
+              shortcut="Ctrl Enter"
               label={id ? 'Save' : 'Save and enable'}
               disabled={disabled || (!id && !name.trim())}
-              act={() => act(save)}
+              onClick={() => runAction(save)}
             />
-            <Button label="Back" act={close} />
+            <Button label="Back" onClick={onClose} />
           </div>
         </form>
       )}

@@ -1,24 +1,22 @@
-/* The rule that is being changed, and what it was. What was changed and not saved stands behind the "#" of the address: it survives a
- * reload, can be shared, and goes along to another member. The server does not see it. */
+/* Holds the rule that is being edited, and the saved version on which it is based. Unsaved changes are compressed into the fragment of
+ * the URL, so they survive a reload, can be shared, and move along to another member. */
 import { useEffect, useState } from 'preact/hooks'
-import { call, type Refused } from '../api/client'
-import type { OnCallAnswer, Responses, Schemas } from '../api/types'
-import { taskOfTopic } from '../handlers/receivers'
-import { path } from '../lib/router'
-import { measurementsOf, propose } from './forms/fit_to_data'
-import { databaseOf, type Entries, FORMS, SCRIPT, usualEntries, write } from './forms/forms'
+import { type ApiError, request } from '../api/client'
+import type { OnCallOverview, Responses, Schemas } from '../api/types'
+import { getTaskOfTopic } from '../handlers/receivers'
+import { buildPath } from '../lib/router'
+import { listMeasurements, proposeEntries } from './forms/fit_to_data'
+import { FORMS, type FormEntries, generateScript, getInitialEntries, parseDatabase, STARTER_SCRIPT } from './forms/forms'
 import type { Rule, Version } from './values/rule_values'
-import { isSame } from './versions/diff'
+import { isSameRule } from './versions/diff'
 
-const PAUSE = 300 // browsers limit how often an address changes
+const DEBOUNCE_MS = 300 // Browsers limit how often the URL may change.
 
 interface Draft extends Rule {
-  version: number // that it began with; 0: a new rule
+  version: number // The draft is based on this version, which is 0 for a new rule.
 }
 
-/* --- the address --- */
-
-async function through(bytes: BufferSource, stream: CompressionStream | DecompressionStream): Promise<Uint8Array> {
+async function transformBytes(bytes: BufferSource, stream: CompressionStream | DecompressionStream): Promise<Uint8Array> {
   return new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer())
 }
 
@@ -26,22 +24,20 @@ async function readDraft(): Promise<Draft | undefined> {
   try {
     const text = atob(location.hash.slice(1).replace(/-/g, '+').replace(/_/g, '/'))
     const bytes = Uint8Array.from(text, (c) => c.charCodeAt(0))
-    const draft = JSON.parse(new TextDecoder().decode(await through(bytes, new DecompressionStream('deflate-raw'))))
+    const draft = JSON.parse(new TextDecoder().decode(await transformBytes(bytes, new DecompressionStream('deflate-raw'))))
     return typeof draft.script === 'string' && draft.vars instanceof Object ? draft : undefined
   } catch {
-    return undefined // there is none
+    return undefined // The URL has no valid draft.
   }
 }
 
-async function hashOf(draft: Draft): Promise<string> {
-  const packed = await through(new TextEncoder().encode(JSON.stringify(draft)), new CompressionStream('deflate-raw'))
+async function encodeDraft(draft: Draft): Promise<string> {
+  const packed = await transformBytes(new TextEncoder().encode(JSON.stringify(draft)), new CompressionStream('deflate-raw'))
   const text = btoa(Array.from(packed, (b) => String.fromCharCode(b)).join(''))
   return `#${text.replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
 }
 
-/* --- where a rule comes from --- */
-
-const NOTHING: Version = {
+const EMPTY_VERSION: Version = {
   version: 0,
   time: '',
   user: '',
@@ -54,68 +50,76 @@ const NOTHING: Version = {
   vars: {}
 }
 
-/* The latest version, or the one that a draft began with. */
+/* Loads a version of a task, by default the latest. */
 async function loadVersion(id: string, number = 0): Promise<Version> {
-  const all = `${path('tasks', id)}/versions`
-  const wanted = number || (await call<{ versions: Version[] }>('GET', all)).versions[0]?.version
-  return call<Version>('GET', `${all}/${wanted}`).catch((e) => {
-    if (!number || e.status !== 404) throw e
-    return loadVersion(id) // it is not stored any more
+  const versionsPath = `${buildPath('tasks', id)}/versions`
+  const wanted = number || (await request<{ versions: Version[] }>('GET', versionsPath)).versions[0]?.version
+  return request<Version>('GET', `${versionsPath}/${wanted}`).catch((error) => {
+    if (!number || error.status !== 404) throw error
+    return loadVersion(id) // That version is no longer stored.
   })
 }
 
-/* An optional part of the beginning of a rule. */
-const ask = <T>(address: string): Promise<T | undefined> => call<T>('GET', address).catch(() => undefined)
+/* Returns undefined if the request fails. */
+const fetchOptional = <T>(path: string): Promise<T | undefined> => request<T>('GET', path).catch(() => undefined)
 
-/* The usual topic if it has a handler, else any receiver that exists. */
-async function receiverOf(usual: Entries): Promise<Entries> {
-  const [handlers, onCall] = await Promise.all([ask<Responses['listAllHandlers']>('/alerts/handlers'), ask<OnCallAnswer>('/oncall')])
-  const topics = handlers?.handlers.map((h) => h.topic).filter((t) => t && !taskOfTopic(t)) ?? []
-  const topic = topics.find((t) => t === usual.topic) ?? topics[0]
+/* Chooses the default topic if it has a handler, and otherwise any topic or schedule that exists. */
+async function chooseReceiver(defaults: FormEntries): Promise<FormEntries> {
+  const [handlers, onCall] = await Promise.all([
+    fetchOptional<Responses['listAllHandlers']>('/alerts/handlers'),
+    fetchOptional<OnCallOverview>('/oncall')
+  ])
+  const topics = handlers?.handlers.map((handler) => handler.topic).filter((t) => t && !getTaskOfTopic(t)) ?? []
+  const topic = topics.find((t) => t === defaults.topic) ?? topics[0]
   const schedule = onCall?.schedules[0]?.id
   return topic ? { topic } : schedule ? { to: 'onCall', topic: schedule } : {}
 }
 
-/* What a new rule begins with: a form, a template or a script, fitted to the data that arrive. */
-async function begin(form: string, template: string): Promise<{ base: Version; rule: Rule }> {
-  const f = FORMS.find((f) => f.id === form) ?? SCRIPT
-  const [schema, receiver] = await Promise.all([ask<Schemas['InputSchema']>('/input/schema'), receiverOf(usualEntries(f))])
-  const entries = { ...propose(f, measurementsOf(schema)), ...receiver }
-  const script = template ? (await call<Rule>('GET', `${path('templates', template)}?script-format=raw`)).script : write(f, entries)
-  return { base: { ...NOTHING, 'template-id': template, dbrps: [databaseOf(entries.database)] }, rule: { script, vars: {} } }
+/* Creates a new rule from a form, a template or the starter script, fitted to the data that arrive. */
+async function createInitialRule(formId: string, template: string): Promise<{ base: Version; rule: Rule }> {
+  const form = FORMS.find((form) => form.id === formId) ?? STARTER_SCRIPT
+  const [schema, receiver] = await Promise.all([
+    fetchOptional<Schemas['InputSchema']>('/input/schema'),
+    chooseReceiver(getInitialEntries(form))
+  ])
+  const entries = { ...proposeEntries(form, listMeasurements(schema)), ...receiver }
+  const script = template
+    ? (await request<Rule>('GET', `${buildPath('templates', template)}?script-format=raw`)).script
+    : generateScript(form, entries)
+  return { base: { ...EMPTY_VERSION, 'template-id': template, dbrps: [parseDatabase(entries.database)] }, rule: { script, vars: {} } }
 }
 
-export interface Source {
-  id: string // of the task; empty: the rule is new, and comes from one of these
+export interface RuleSource {
+  id: string // This is the ID of the task. If it is empty, a new rule is created from `form` or `template`.
   form?: string
   template?: string
 }
 
-export function useDraft({ id, form = '', template = '' }: Source) {
+export function useDraft({ id, form = '', template = '' }: RuleSource) {
   const [base, setBase] = useState<Version>()
   const [rule, setRule] = useState<Rule>()
-  const [error, setError] = useState<Refused>()
-  const [changes, setChanges] = useState(0) // beside the editor
+  const [error, setError] = useState<ApiError>()
+  const [externalEdits, setExternalEdits] = useState(0) // This counts the changes that were made outside the text editor.
   useEffect(() => {
     const load = async () => {
       const draft = await readDraft()
       const version = id ? await loadVersion(id, draft?.version) : undefined
-      const start = version ? { base: version, rule: version } : await begin(form, template)
+      const start = version ? { base: version, rule: version } : await createInitialRule(form, template)
       setBase(start.base)
       setRule(draft ?? start.rule)
     }
     load().catch(setError)
   }, [id])
-  const isChanged = !!base && !!rule && !isSame(rule, base)
+  const isChanged = !!base && !!rule && !isSameRule(rule, base)
   useEffect(() => {
-    let latest = true
-    const keep = async () => {
-      const hash = isChanged ? await hashOf({ version: base.version, script: rule.script, vars: rule.vars }) : ''
-      if (latest && location.hash !== hash) history.replaceState(history.state, '', location.pathname + location.search + hash)
+    let isCurrent = true
+    const saveInUrl = async () => {
+      const hash = isChanged ? await encodeDraft({ version: base.version, script: rule.script, vars: rule.vars }) : ''
+      if (isCurrent && location.hash !== hash) history.replaceState(history.state, '', location.pathname + location.search + hash)
     }
-    const timer = base && setTimeout(keep, PAUSE)
+    const timer = base && setTimeout(saveInUrl, DEBOUNCE_MS)
     return () => {
-      latest = false
+      isCurrent = false
       clearTimeout(timer)
     }
   }, [base, rule])
@@ -124,14 +128,14 @@ export function useDraft({ id, form = '', template = '' }: Source) {
     rule,
     error,
     isChanged,
-    changes,
+    externalEdits,
     setBase,
-    /* What is typed in the editor. */
-    type: (script: string) => setRule((r) => r && { ...r, script }),
-    /* A change beside the editor, which takes it over. */
-    put: (next: Rule) => {
+    /* The text editor calls this when the user types. */
+    setScript: (script: string) => setRule((rule) => rule && { ...rule, script }),
+    /* Fields and forms call this. The text editor then takes over the new script. */
+    replaceRule: (next: Rule) => {
       setRule(next)
-      setChanges((n) => n + 1)
+      setExternalEdits((n) => n + 1)
     }
   }
 }

@@ -1,67 +1,77 @@
 /* Converts between the terms that people type (terms.ts) and the conditions of a silence. */
-import { nameId } from '../alerts/history_texts'
+import { formatAlertId } from '../alerts/history_texts'
 import type { Matcher, Silence } from '../api/types'
-import { exact, TAG, type Term, tagName } from './terms'
+import { escapeRegex, escapeTagName, TAG_PREFIX, type Term } from './terms'
 
-export const parse = (text: string): Term | undefined => {
-  const m = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
-  return m ? { name: m[1] as string, op: m[2] as '=', value: m[3] as string } : undefined
+export const parseTerm = (text: string): Term | undefined => {
+  const match = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
+  return match ? { name: match[1] as string, op: match[2] as '=', value: match[3] as string } : undefined
 }
 
-export const asRegex = (glob: string): string =>
-  glob.replace(/\\(.)|[.*+?^${}()|[\]\\]/g, (c, escaped) => (escaped ? exact(escaped) : c === '*' ? '.*' : c === '?' ? '.' : exact(c)))
+export const globToRegex = (glob: string): string =>
+  glob.replace(/\\(.)|[.*+?^${}()|[\]\\]/g, (char, escaped) =>
+    escaped ? escapeRegex(escaped) : char === '*' ? '.*' : char === '?' ? '.' : escapeRegex(char)
+  )
 
-const LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
+const MATCHER_LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
 
-/* Topic, event and tags have patterns; all else are conditions on labels. */
-export function conditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {
-  const own: { topic?: string; event?: string } = {}
+/* The first term with "=" for the topic, the event or a tag becomes a glob. All other terms become matchers, as in Alertmanager. */
+export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {
+  const patterns: { topic?: string; event?: string } = {}
   const tags: Record<string, string> = {}
   const matchers: Matcher[] = []
   for (const { name, op, value } of terms) {
-    const isOwn = name === 'topic' || name === 'event'
-    const [of, key] = isOwn ? [own, name] : [tags, name.startsWith(TAG) ? name.slice(TAG.length) : name]
-    if (op === '=' && value && name !== 'task' && !(key in of)) {
-      Object.assign(of, { [key]: value })
+    const isTopicOrEvent = name === 'topic' || name === 'event'
+    const [target, key] = isTopicOrEvent ? [patterns, name] : [tags, name.startsWith(TAG_PREFIX) ? name.slice(TAG_PREFIX.length) : name]
+    if (op === '=' && value && name !== 'task' && !(key in target)) {
+      Object.assign(target, { [key]: value })
       continue
     }
     const regex = op[1] === '~' || /[*?[\\]/.test(value)
     matchers.push({
-      name: LABELS[name] ?? name,
-      value: op[1] === '~' || !regex ? value : asRegex(value),
+      name: MATCHER_LABELS[name] ?? name,
+      value: op[1] === '~' || !regex ? value : globToRegex(value),
       isRegex: regex,
       isEqual: op[0] === '='
     })
   }
-  return { ...own, ...(Object.keys(tags).length ? { tags } : {}), ...(matchers.length ? { matchers } : {}) }
+  return { ...patterns, ...(Object.keys(tags).length ? { tags } : {}), ...(matchers.length ? { matchers } : {}) }
 }
 
-const OWN = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
+const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
 
-export const termsIn = (query: URLSearchParams): Term[] =>
+export const readTermsFromQuery = (query: URLSearchParams): Term[] =>
   [...query]
-    .filter(([name]) => !OWN.includes(name))
+    .filter(([name]) => !FORM_PARAMETERS.includes(name))
     .map(([name, value]) => {
-      const [not, regex] = [name.endsWith('!'), value.startsWith('~')]
+      const [isNegated, regex] = [name.endsWith('!'), value.startsWith('~')]
       return {
-        name: not ? name.slice(0, -1) : name,
-        op: regex ? (not ? '!~' : '=~') : not ? '!=' : '=',
+        name: isNegated ? name.slice(0, -1) : name,
+        op: regex ? (isNegated ? '!~' : '=~') : isNegated ? '!=' : '=',
         value: regex ? value.slice(1) : value
       }
     })
 
-/* The other way round, for the list. */
-export function describe(s: Silence): string {
+/* Returns the conditions of a silence as the terms that a user would type. */
+export function describeSilence(silence: Silence): string {
   const parts = [
-    s.topic && `topic=${s.topic}`,
-    s.event && `event=${s.event}`,
-    ...Object.entries(s.tags ?? {}).map(([k, v]) => `${tagName(k)}=${v}`)
+    silence.topic && `topic=${silence.topic}`,
+    silence.event && `event=${silence.event}`,
+    ...Object.entries(silence.tags ?? {}).map(([k, v]) => `${escapeTagName(k)}=${v}`)
   ]
-  const named = (label: string): string => Object.keys(LABELS).find((own) => LABELS[own] === label) ?? label
-  for (const m of s.matchers ?? [])
-    parts.push(named(m.name) + (m.isEqual === false ? '!' : '=') + (m.isRegex ? '~' : m.isEqual === false ? '=' : '') + m.value)
-  const what = parts.filter(Boolean)
-  if (!what.length && s.alerts)
-    what.push(...s.alerts.slice(0, 3).map((a) => nameId(a.event)), s.alerts.length > 3 ? `${s.alerts.length - 3} more` : '')
-  return what.filter(Boolean).join(', ') || 'everything'
+  const toTermName = (label: string): string => Object.keys(MATCHER_LABELS).find((name) => MATCHER_LABELS[name] === label) ?? label
+  for (const matcher of silence.matchers ?? [])
+    parts.push(
+      toTermName(matcher.name) +
+        (matcher.isEqual === false ? '!' : '=') +
+        (matcher.isRegex ? '~' : matcher.isEqual === false ? '=' : '') +
+        matcher.value
+    )
+  const terms = parts.filter(Boolean)
+  if (!terms.length && silence.alerts)
+    terms.push(
+      ...silence.alerts.slice(0, 3).map((a) => formatAlertId(a.event)),
+      silence.alerts.length > 3 ? `${silence.alerts.length - 3} more` : ''
+    )
+  return terms.filter(Boolean).join(', ') || 'everything'
 }

@@ -1,138 +1,155 @@
-/* What will this silence hit? The list on the left follows the form. */
+/* The screen "New silence": the form, and beside it a preview of the alerts that the silence would match. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { myName } from '../alerts/actions/acknowledge'
-import { nameId } from '../alerts/history_texts'
-import { Rows } from '../alerts/list/alert_rows'
-import { call, drop, mayRespond, me, useAnswer } from '../api/client'
-import { type Level, type Preview, SILENCES, type Silence, type SilenceList } from '../api/types'
-import { Bars } from '../charts/bar_chart'
+import { askForUserName } from '../alerts/actions/acknowledge'
+import { formatAlertId } from '../alerts/history_texts'
+import { AlertRows } from '../alerts/list/alert_rows'
+import { currentUser, deleteResource, mayRespond, request, useResponse } from '../api/client'
+import { type Level, SILENCES_PATH, type Silence, type SilenceList, type SilencePreview } from '../api/types'
+import { BarChart } from '../charts/bar_chart'
 import { Avatar } from '../components/avatar'
-import { Button, copy, Key, Mark, moveFocus, Narrow, Refusal, Section, say, useAction, useTitle, wide } from '../components/button'
-import { Empty } from '../components/empty_state'
-import { clock, count, now, number, span, title } from '../lib/format'
-import { cameFrom, go, place } from '../lib/router'
-import { useKeys } from '../lib/shortcuts'
-import { findOwnZone } from '../oncall/time_zone'
-import { conditions, describe, parse, termsIn } from './conditions'
-import { addTo, literal, show, type Term, tagName, termsOfOne } from './terms'
+import {
+  Button,
+  copyToClipboard,
+  ErrorBanner,
+  FilterInput,
+  focusElement,
+  KeyHint,
+  LevelIcon,
+  Section,
+  showMessage,
+  useAction,
+  useTitle,
+  wideScreenQuery
+} from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { formatDuration, formatLevel, formatNumber, formatTime, now, pluralize } from '../lib/format'
+import { getPreviousUrl, navigate, route } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { getBrowserZone } from '../oncall/time_zone'
+import { describeSilence, parseTerm, readTermsFromQuery, termsToConditions } from './conditions'
+import { appendTermsToQuery, buildTermsForAlert, escapeGlob, escapeTagName, formatTerm, type Term } from './terms'
 
 const HOUR = 3_600_000
-const LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
+const ASCENDING_LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
 
-/* The next eight o'clock, when others come. */
-function morning(): Date {
-  const at = new Date(now())
-  at.setHours(at.getHours() >= 8 ? 32 : 8, 0, 0, 0)
-  return at
+/* Returns the next 08:00 in the browser's zone. */
+function getNextMorning(): Date {
+  const date = new Date(now())
+  date.setHours(date.getHours() >= 8 ? 32 : 8, 0, 0, 0)
+  return date
 }
 
-interface Choice {
+interface DurationChoice {
   label: string
-  until: () => Partial<Silence> & { duration?: string }
-  text: () => string
+  getEnd: () => Partial<Silence> & { duration?: string }
+  describe: () => string
 }
 
-const inTime = (ms: number) => {
-  const at = new Date(now() + ms)
-  const utc = at.toISOString().slice(11, 16)
-  const here = clock(+at)
-  return `Ends at ${here}${here === utc ? '' : ` (${utc} UTC)`}.`
+const describeEndIn = (ms: number) => {
+  const date = new Date(now() + ms)
+  const utc = date.toISOString().slice(11, 16)
+  const local = formatTime(+date)
+  return `Ends at ${local}${local === utc ? '' : ` (${utc} UTC)`}.`
 }
 
-const CHOICES: Choice[] = [
-  { label: '30 min', until: () => ({ duration: '30m' }), text: () => inTime(HOUR / 2) },
-  { label: '2 h', until: () => ({ duration: '2h' }), text: () => inTime(2 * HOUR) },
-  { label: 'until 08:00', until: () => ({ expires: morning().toISOString() }), text: () => inTime(+morning() - now()) },
-  { label: 'until OK', until: () => ({ until: 'ok' }), text: () => 'Each of these alerts, until it is OK again.' }
+const DURATION_CHOICES: DurationChoice[] = [
+  { label: '30 min', getEnd: () => ({ duration: '30m' }), describe: () => describeEndIn(HOUR / 2) },
+  { label: '2 h', getEnd: () => ({ duration: '2h' }), describe: () => describeEndIn(2 * HOUR) },
+  {
+    label: 'until 08:00',
+    getEnd: () => ({ expires: getNextMorning().toISOString() }),
+    describe: () => describeEndIn(+getNextMorning() - now())
+  },
+  { label: 'until OK', getEnd: () => ({ until: 'ok' }), describe: () => 'Each of these alerts, until it is OK again.' }
 ]
 
-const quote = (text: string): string => (/^[\w./:=-]+$/.test(text) ? text : `'${text.replace(/'/g, "'\\''")}'`)
+const quoteForShell = (text: string): string => (/^[\w./:=-]+$/.test(text) ? text : `'${text.replace(/'/g, "'\\''")}'`)
 
-/* As kapacitor knows it; nothing where it does not. */
-function command(s: Partial<Silence> & { duration?: string }): string {
-  if (s.matchers || s.windows || !s.duration) return ''
+/* Returns '' if the command line cannot express the silence. */
+function formatSilenceCommand(silence: Partial<Silence> & { duration?: string }): string {
+  if (silence.matchers || silence.windows || !silence.duration) return ''
   const flags = [
-    s.topic && `-topic ${quote(s.topic)}`,
-    s.event && `-event ${quote(s.event)}`,
-    ...Object.entries(s.tags ?? {}).map(([k, v]) => `-tag ${quote(`${k}=${v}`)}`),
-    ...(s.levels ?? []).map((l) => `-level ${l}`),
-    s.comment && `-comment ${quote(s.comment)}`
+    silence.topic && `-topic ${quoteForShell(silence.topic)}`,
+    silence.event && `-event ${quoteForShell(silence.event)}`,
+    ...Object.entries(silence.tags ?? {}).map(([k, v]) => `-tag ${quoteForShell(`${k}=${v}`)}`),
+    ...(silence.levels ?? []).map((level) => `-level ${level}`),
+    silence.comment && `-comment ${quoteForShell(silence.comment)}`
   ]
-  return ['kapacitor silence add', ...flags.filter(Boolean), s.duration].join(' ')
+  return ['kapacitor silence add', ...flags.filter(Boolean), silence.duration].join(' ')
 }
 
-function useLater<T>(value: T): T {
-  const [later, setLater] = useState(value)
+function useDebounced<T>(value: T): T {
+  const [debounced, setDebounced] = useState(value)
   useEffect(() => {
-    const timer = setTimeout(() => setLater(value), 300)
+    const timer = setTimeout(() => setDebounced(value), 300)
     return () => clearTimeout(timer)
   }, [JSON.stringify(value)])
-  return later
+  return debounced
 }
 
-/* On a phone one of two choices is enough for most; `finer`: all that there is. */
-function Where({
+/* For a single alert, two buttons choose between `alertTerms` and `widerTerm`. A phone shows the full editor only when `isExpanded`. */
+function TermsField({
   terms,
-  set,
-  about,
-  only,
-  wider,
-  finer,
-  more
+  onChange,
+  alertId,
+  alertTerms,
+  widerTerm,
+  isExpanded,
+  onExpand
 }: {
   terms: Term[]
-  set: (t: Term[]) => void
-  about: string
-  only: Term[]
-  wider: Term | undefined
-  finer: boolean
-  more: () => void
+  onChange: (t: Term[]) => void
+  alertId: string
+  alertTerms: Term[]
+  widerTerm: Term | undefined
+  isExpanded: boolean
+  onExpand: () => void
 }) {
   const [text, setText] = useState('')
   const add = () => {
-    const t = parse(text) ?? (text.trim() ? ({ name: 'event', op: '=', value: `*${text.trim()}*` } as Term) : undefined)
-    if (t) set([...terms, t])
+    const term = parseTerm(text) ?? (text.trim() ? ({ name: 'event', op: '=', value: `*${text.trim()}*` } as Term) : undefined)
+    if (term) onChange([...terms, term])
     setText('')
   }
-  const is = (t: Term[]) => t.map(show).join() === terms.map(show).join()
+  const isSelected = (t: Term[]) => t.map(formatTerm).join() === terms.map(formatTerm).join()
   return (
     <div class="fl">
       <label for="where">Match</label>
       <div>
-        {about && wider && (
+        {alertId && widerTerm && (
           <div class="g pick">
-            <Button label={`only ${nameId(about)}`} on={is(only)} act={() => set(only)} />
-            <Button label={`all with ${show(wider)}`} on={is([wider])} act={() => set([wider])} />
-            {!finer && <Button label="other…" act={more} />}
+            <Button label={`only ${formatAlertId(alertId)}`} pressed={isSelected(alertTerms)} onClick={() => onChange(alertTerms)} />
+            <Button label={`all with ${formatTerm(widerTerm)}`} pressed={isSelected([widerTerm])} onClick={() => onChange([widerTerm])} />
+            {!isExpanded && <Button label="other…" onClick={onExpand} />}
           </div>
         )}
-        <div class="field many" hidden={!finer}>
-          {terms.map((t) => (
+        <div class="field many" hidden={!isExpanded}>
+          {terms.map((term) => (
             <button
-              key={show(t)}
+              key={formatTerm(term)}
               type="button"
               class="chip"
-              aria-label={`without ${show(t)}`}
-              onClick={() => set(terms.filter((o) => o !== t))}
+              aria-label={`without ${formatTerm(term)}`}
+              onClick={() => onChange(terms.filter((other) => other !== term))}
             >
-              {show(t)} <span aria-hidden="true">×</span>
+              {formatTerm(term)} <span aria-hidden="true">×</span>
             </button>
           ))}
           <input
             id="where"
             value={text}
             placeholder="tag=pattern, topic=, event="
-            onInput={(e) => setText(e.currentTarget.value)}
+            onInput={(event) => setText(event.currentTarget.value)}
             onBlur={add}
-            onKeyDown={(e) => {
-              if (e.key === 'Enter' && !e.ctrlKey) {
-                e.preventDefault()
+            onKeyDown={(event) => {
+              if (event.key === 'Enter' && !event.ctrlKey) {
+                event.preventDefault()
                 add()
-              } else if (e.key === 'Backspace' && !text) set(terms.slice(0, -1))
+              } else if (event.key === 'Backspace' && !text) onChange(terms.slice(0, -1))
             }}
           />
         </div>
-        <p class="muted" hidden={!finer}>
+        <p class="muted" hidden={!isExpanded}>
           <span class="mono">*</span> and <span class="mono">?</span> stand for any text; <span class="mono">!=</span> is “all but”,{' '}
           <span class="mono">=~</span> a regular expression.
         </p>
@@ -141,105 +158,113 @@ function Where({
   )
 }
 
-/* As the address has it: days/from/to/begin/end. Nothing: it does not say when. */
-function between(when: string): Partial<Silence> | undefined {
-  const [days, from, to, begin, end] = when.split('/')
-  const ends = { ...(begin ? { starts: new Date(begin).toISOString() } : {}), ...(end ? { expires: new Date(end).toISOString() } : {}) }
-  if (from && to) return { windows: [{ ...(days ? { days } : {}), from, to }], zone: findOwnZone(), ...ends }
-  return end ? ends : undefined
+/* Parses a period as the URL stores it: days/from/to/begin/end. Returns undefined if it has neither daily hours nor an end. */
+function parseCustomPeriod(period: string): Partial<Silence> | undefined {
+  const [days, from, to, begin, end] = period.split('/')
+  const bounds = { ...(begin ? { starts: new Date(begin).toISOString() } : {}), ...(end ? { expires: new Date(end).toISOString() } : {}) }
+  if (from && to) return { windows: [{ ...(days ? { days } : {}), from, to }], zone: getBrowserZone(), ...bounds }
+  return end ? bounds : undefined
 }
 
-const FIELDS: [string, string, 'time' | 'datetime-local'][] = [
+const PERIOD_FIELDS: [string, string, 'time' | 'datetime-local'][] = [
   ['from', 'from', 'time'],
   ['to', 'to', 'time'],
   ['begins', 'begin', 'datetime-local'],
   ['ends', 'end', 'datetime-local']
 ]
 
-/* Later, or again and again between two times of day. */
-function Windows({ when, set }: { when: string; set: (when: string) => void }) {
-  const [first] = useState(when.split('/'))
+/* Renders the fields for a silence that begins later, or that recurs between two times of day. */
+function CustomPeriodFields({ period, onChange }: { period: string; onChange: (period: string) => void }) {
+  const [initial] = useState(period.split('/'))
   return (
-    <form class="g other" onInput={(e) => set([...new FormData(e.currentTarget).values()].join('/'))} onSubmit={(e) => e.preventDefault()}>
+    <form
+      class="g other"
+      onInput={(event) => onChange([...new FormData(event.currentTarget).values()].join('/'))}
+      onSubmit={(event) => event.preventDefault()}
+    >
       <label>
-        On days <input class="field" name="days" placeholder="mon-fri" size={8} defaultValue={first[0]} />
+        On days <input class="field" name="days" placeholder="mon-fri" size={8} defaultValue={initial[0]} />
       </label>
-      {FIELDS.map(([label, name, type], i) => (
+      {PERIOD_FIELDS.map(([label, name, type], i) => (
         <label key={name}>
-          {label} <input class="field" name={name} type={type} defaultValue={first[i + 1]} />
+          {label} <input class="field" name={name} type={type} defaultValue={initial[i + 1]} />
         </label>
       ))}
     </form>
   )
 }
 
-/* The terms of Alertmanager's address, #/silences/new?filter={alertname="Down", job=~"db.*"} */
-function readFilter(hash: string): Term[] {
+/* Reads the terms of a link that was made for Alertmanager, such as #/silences/new?filter={alertname="Down", job=~"db.*"}. */
+function readAlertmanagerFilter(hash: string): Term[] {
   const filter = new URLSearchParams(hash.slice(hash.indexOf('?'))).get('filter') ?? ''
   const matchers = [...filter.matchAll(/([^\s{,=!]+)\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|([^,}]*))/g)]
   return matchers.map(([, label = '', op = '=', quoted, bare = '']) => {
     const value = quoted?.replace(/\\(["\\])/g, '$1') ?? bare.trim()
-    return { name: label === 'alertname' ? 'task' : tagName(label), op: op as Term['op'], value: op[1] === '~' ? value : literal(value) }
+    return {
+      name: label === 'alertname' ? 'task' : escapeTagName(label),
+      op: op as Term['op'],
+      value: op[1] === '~' ? value : escapeGlob(value)
+    }
   })
 }
 
-export function NewSilence() {
-  const { query } = place.use()
-  const about = query.get('about') ?? ''
-  const from = query.get('from') ?? ''
-  const wider = parse(query.get('wider') ?? '')
-  const [terms, setTerms] = useState<Term[]>(() => [...termsIn(query), ...readFilter(location.hash)])
+export function NewSilenceScreen() {
+  const { query } = route.use()
+  const alertId = query.get('about') ?? ''
+  const alertTopic = query.get('from') ?? ''
+  const widerTerm = parseTerm(query.get('wider') ?? '')
+  const [terms, setTerms] = useState<Term[]>(() => [...readTermsFromQuery(query), ...readAlertmanagerFilter(location.hash)])
   const [levels, setLevels] = useState<Level[]>(() =>
-    LEVELS.filter((l) => !query.has('level') || query.get('level')?.toUpperCase().split(',').includes(l))
+    ASCENDING_LEVELS.filter((level) => !query.has('level') || query.get('level')?.toUpperCase().split(',').includes(level))
   )
-  const [when, setWhen] = useState(query.get('for') ?? '2 h')
-  const [finer, setFiner] = useState(!about || wide.matches)
+  const [period, setPeriod] = useState(query.get('for') ?? '2 h')
+  const [isExpanded, setExpanded] = useState(!alertId || wideScreenQuery.matches)
   const [comment, setComment] = useState(query.get('why') ?? '')
-  const [act, error] = useAction()
-  const choice = CHOICES.find((c) => c.label === when)
-  const other = choice ? undefined : between(when)
-  const what = { ...conditions(terms), ...(levels.length < 3 ? { levels } : {}) }
-  const asked = useLater(terms.length ? what : undefined)
-  const preview = useAnswer<Preview>(asked ? '/alerts/silences?preview=true' : '', 'alerts silences', 30_000, asked)
-  const p = preview.value
-  const whole = { ...what, ...(comment ? { comment } : {}), ...(choice ? choice.until() : other) }
-  const line = command(whole)
-  const possible = terms.length > 0 && levels.length > 0 && !!(choice || other)
+  const [runAction, error] = useAction()
+  const choice = DURATION_CHOICES.find((option) => option.label === period)
+  const customPeriod = choice ? undefined : parseCustomPeriod(period)
+  const conditions = { ...termsToConditions(terms), ...(levels.length < 3 ? { levels } : {}) }
+  const previewed = useDebounced(terms.length ? conditions : undefined)
+  const response = useResponse<SilencePreview>(previewed ? '/alerts/silences?preview=true' : '', 'alerts silences', 30_000, previewed)
+  const preview = response.value
+  const silence = { ...conditions, ...(comment ? { comment } : {}), ...(choice ? choice.getEnd() : customPeriod) }
+  const command = formatSilenceCommand(silence)
+  const canSave = terms.length > 0 && levels.length > 0 && !!(choice || customPeriod)
   useTitle('New silence')
-  // The first empty field. On a phone, the keyboard would cover the form of an alert, which needs no typing.
-  useLayoutEffect(() => moveFocus(finer ? document.getElementById(terms.length ? 'why' : 'where') : null), [])
+  // Focus the first empty field, except in the short form on a phone, which the keyboard would cover.
+  useLayoutEffect(() => focusElement(isExpanded ? document.getElementById(terms.length ? 'why' : 'where') : null), [])
 
-  // Saved again, here or at another member, as no answer came, it is the same silence.
+  // The browser chooses the ID, so that saving again after a lost response creates no second silence, even on another member.
   const [id, setId] = useState(query.get('as') ?? '')
-  const stay = (as = '') => {
-    const q = new URLSearchParams()
-    addTo(q, terms)
-    if (levels.length < 3) q.set('level', levels.join(',').toLowerCase())
-    if (when !== '2 h') q.set('for', when)
-    if (comment) q.set('why', comment)
-    if (about) q.set('about', about)
-    if (from) q.set('from', from)
-    if (wider) q.set('wider', show(wider))
-    if (as) q.set('as', as)
-    go(`/silences/new?${q}`, true)
+  const saveDraftInUrl = (silenceId = '') => {
+    const draft = new URLSearchParams()
+    appendTermsToQuery(draft, terms)
+    if (levels.length < 3) draft.set('level', levels.join(',').toLowerCase())
+    if (period !== '2 h') draft.set('for', period)
+    if (comment) draft.set('why', comment)
+    if (alertId) draft.set('about', alertId)
+    if (alertTopic) draft.set('from', alertTopic)
+    if (widerTerm) draft.set('wider', formatTerm(widerTerm))
+    if (silenceId) draft.set('as', silenceId)
+    navigate(`/silences/new?${draft}`, true)
   }
-  useEffect(() => stay(id), [terms, levels, when, comment, id])
+  useEffect(() => saveDraftInUrl(id), [terms, levels, period, comment, id])
 
   const save = () =>
-    possible &&
-    act(async () => {
-      const author = me.value?.['signed-in'] ? undefined : await myName()
-      const as = id || crypto.getRandomValues(new Uint32Array(4)).join('-')
-      setId(as)
-      const made = await call<Silence>('POST', '/alerts/silences', { ...whole, id: as, ...(author ? { author } : {}) })
-      stay()
-      go('/silences')
-      say(`${describe(made)} is silenced.`, () => drop(`/alerts/silences/${made.id}`))
+    canSave &&
+    runAction(async () => {
+      const author = currentUser.value?.['signed-in'] ? undefined : await askForUserName()
+      const silenceId = id || crypto.getRandomValues(new Uint32Array(4)).join('-')
+      setId(silenceId)
+      const created = await request<Silence>('POST', '/alerts/silences', { ...silence, id: silenceId, ...(author ? { author } : {}) })
+      saveDraftInUrl()
+      navigate('/silences')
+      showMessage(`${describeSilence(created)} is silenced.`, () => deleteResource(`/alerts/silences/${created.id}`))
     })
-  const back = () => (cameFrom() ? history.back() : go('/'))
-  useKeys({ Escape: back, 'Ctrl Enter': save })
-  const hits = p ? count(p.hits, 'alert') : ''
-  const kept = p?.['kept-back']
+  const goBack = () => (getPreviousUrl() ? history.back() : navigate('/'))
+  useShortcuts({ Escape: goBack, 'Ctrl Enter': save })
+  const hits = preview ? pluralize(preview.hits, 'alert') : ''
+  const suppressed = preview?.['kept-back']
 
   return (
     <main class="split even">
@@ -248,52 +273,52 @@ export function NewSilence() {
           <h1>
             {!terms.length
               ? 'Choose the alerts to silence'
-              : p
-                ? `${count(p.hits, 'open alert')} would be silenced`
+              : preview
+                ? `${pluralize(preview.hits, 'open alert')} would be silenced`
                 : 'Searching for matching alerts'}
           </h1>
         </div>
-        <Refusal error={preview.error} />
-        {p && p.hits > 0 && (
-          <Section name="Matching alerts" n={p.hits} cols={['Open for', 'Status']}>
-            <Rows plot rows={p.events} />
+        <ErrorBanner error={response.error} />
+        {preview && preview.hits > 0 && (
+          <Section title="Matching alerts" count={preview.hits} columns={['Open for', 'Status']}>
+            <AlertRows withSparkline rows={preview.events} />
           </Section>
         )}
-        {p && p.loud > 0 && (
-          <Section name="Not silenced because of their level" n={p.loud} cols={['Open for', 'Status']}>
-            <Rows plot rows={p['loud-events']} />
+        {preview && preview.loud > 0 && (
+          <Section title="Not silenced because of their level" count={preview.loud} columns={['Open for', 'Status']}>
+            <AlertRows withSparkline rows={preview['loud-events']} />
           </Section>
         )}
         <div class="desk">
-          {kept && (
+          {suppressed && (
             <Section
-              name="In the last 24 h it would have suppressed"
-              more={
-                !kept.count
+              title="In the last 24 h it would have suppressed"
+              note={
+                !suppressed.count
                   ? 'nothing'
-                  : `${count(kept.count, 'notification')}, ${kept.levels.CRITICAL ? `${number(kept.levels.CRITICAL)} of them` : 'none of them'} critical`
+                  : `${pluralize(suppressed.count, 'notification')}, ${suppressed.levels.CRITICAL ? `${formatNumber(suppressed.levels.CRITICAL)} of them` : 'none of them'} critical`
               }
             >
-              {kept.count > 0 && (
+              {suppressed.count > 0 && (
                 <div class="pad">
-                  <Bars
-                    values={kept['half-hours']}
+                  <BarChart
+                    values={suppressed['half-hours']}
                     label="Notifications in each half hour of the last day"
                     wide
-                    level={[...LEVELS].reverse().find((l) => kept.levels[l as 'INFO'])}
+                    level={[...ASCENDING_LEVELS].reverse().find((level) => suppressed.levels[level as 'INFO'])}
                   />
                   <p class="axis">
                     {[24, 18, 12, 6].map((h) => (
-                      <span key={h}>{clock(now() - h * HOUR)}</span>
+                      <span key={h}>{formatTime(now() - h * HOUR)}</span>
                     ))}
                     <span>now</span>
                   </p>
                   <table class="plain">
-                    {kept.alerts.slice(0, 8).map((a) => (
-                      <tr key={a.topic + a.id}>
-                        <td class="msg">{nameId(a.id)}</td>
-                        <td class="msg">{a.message}</td>
-                        <td class="r">{count(a.count, 'time')}</td>
+                    {suppressed.alerts.slice(0, 8).map((alert) => (
+                      <tr key={alert.topic + alert.id}>
+                        <td class="msg">{formatAlertId(alert.id)}</td>
+                        <td class="msg">{alert.message}</td>
+                        <td class="r">{pluralize(alert.count, 'time')}</td>
                       </tr>
                     ))}
                   </table>
@@ -301,34 +326,34 @@ export function NewSilence() {
               )}
             </Section>
           )}
-          {p && <Section name="Not touched" more={`${count(p.others, 'alert')} elsewhere, including silenced ones`} />}
+          {preview && <Section title="Not touched" note={`${pluralize(preview.others, 'alert')} elsewhere, including silenced ones`} />}
         </div>
       </section>
       <section class="pane" aria-label="The silence">
         <div class="pad">
           <h2 class="big">New silence</h2>
         </div>
-        <Where
+        <TermsField
           terms={terms}
-          set={setTerms}
-          about={about}
-          only={termsOfOne(from, about)}
-          wider={wider}
-          finer={finer}
-          more={() => setFiner(true)}
+          onChange={setTerms}
+          alertId={alertId}
+          alertTerms={buildTermsForAlert(alertTopic, alertId)}
+          widerTerm={widerTerm}
+          isExpanded={isExpanded}
+          onExpand={() => setExpanded(true)}
         />
-        <div class="fl" hidden={!finer}>
+        <div class="fl" hidden={!isExpanded}>
           <span id="levels">Levels</span>
           <div>
             <div class="g" role="group" aria-labelledby="levels">
-              {LEVELS.map((l) => (
+              {ASCENDING_LEVELS.map((level) => (
                 <Button
-                  key={l}
-                  on={levels.includes(l)}
-                  act={() => setLevels(LEVELS.filter((o) => (o === l) !== levels.includes(o)))}
+                  key={level}
+                  pressed={levels.includes(level)}
+                  onClick={() => setLevels(ASCENDING_LEVELS.filter((other) => (other === level) !== levels.includes(other)))}
                   label={
                     <>
-                      <Mark level={l} size={13} plain /> {title(l)}
+                      <LevelIcon level={level} size={13} decorative /> {formatLevel(level)}
                     </>
                   }
                 />
@@ -341,70 +366,71 @@ export function NewSilence() {
           <span id="for">Duration</span>
           <div>
             <div class="g pick" role="group" aria-labelledby="for">
-              {CHOICES.map((c) => (
-                <Button key={c.label} label={c.label} on={c === choice} act={() => setWhen(c.label)} />
+              {DURATION_CHOICES.map((option) => (
+                <Button key={option.label} label={option.label} pressed={option === choice} onClick={() => setPeriod(option.label)} />
               ))}
-              <Button label="other…" on={!choice} act={() => setWhen('')} />
+              <Button label="other…" pressed={!choice} onClick={() => setPeriod('')} />
             </div>
-            {choice ? <p class="muted">{choice.text()}</p> : <Windows when={when} set={setWhen} />}
+            {choice ? <p class="muted">{choice.describe()}</p> : <CustomPeriodFields period={period} onChange={setPeriod} />}
           </div>
         </div>
         <div class="fl">
           <label for="why">Reason</label>
           <div>
-            <input id="why" class="field" value={comment} onInput={(e) => setComment(e.currentTarget.value)} />
+            <input id="why" class="field" value={comment} onInput={(event) => setComment(event.currentTarget.value)} />
             <p class="muted">Everybody sees this, together with your name.</p>
           </div>
         </div>
-        <Refusal error={error} what="Not silenced." />
+        <ErrorBanner error={error} title="Not silenced." />
         <div class="fl">
           <span />
           <div class="acts do">
-            <button type="button" class="b main" disabled={!possible || !mayRespond()} onClick={save}>
+            <button type="button" class="b main" disabled={!canSave || !mayRespond()} onClick={save}>
               <span>
                 Silence {hits}{' '}
                 <span class="desk">{choice && (choice.label.startsWith('until') ? choice.label : `for ${choice.label}`)}</span>
               </span>
-              <Key name="Ctrl" />
-              <Key name="Enter" />
+              <KeyHint name="Ctrl" />
+              <KeyHint name="Enter" />
             </button>
-            <button type="button" class="b" onClick={back}>
-              Cancel <Key name="Esc" />
+            <button type="button" class="b" onClick={goBack}>
+              Cancel <KeyHint name="Esc" />
             </button>
           </div>
         </div>
-        {line && (
+        {command && (
           <div class="part desk">
             <h2>
               The same as a command{' '}
-              <button type="button" class="text" onClick={() => copy(line, 'The command')}>
+              <button type="button" class="text" onClick={() => copyToClipboard(command, 'The command')}>
                 Copy
               </button>
             </h2>
-            <pre>{line}</pre>
+            <pre>{command}</pre>
           </div>
         )}
-        <Holding />
+        <ActiveSilences />
       </section>
     </main>
   )
 }
 
-/* What is kept quiet already. */
-function Holding() {
-  const here = useAnswer<SilenceList>(SILENCES, 'silences alerts').value?.silences.filter((s) => s.state === 'holds') ?? []
-  if (!here.length) return null
+/* Lists the silences that are in effect, so that the user does not create one twice. */
+function ActiveSilences() {
+  const active =
+    useResponse<SilenceList>(SILENCES_PATH, 'silences alerts').value?.silences.filter((silence) => silence.state === 'holds') ?? []
+  if (!active.length) return null
   return (
     <div class="part">
       <h2>Active silences</h2>
       <table class="hold">
         <tbody>
-          {here.slice(0, 10).map((s) => (
-            <tr key={s.id}>
-              <td class="mono">{describe(s)}</td>
-              <td class="r">{number(s.hits ?? 0)}</td>
-              <td>{until(s)}</td>
-              <td class="muted msg">{s.comment}</td>
+          {active.slice(0, 10).map((silence) => (
+            <tr key={silence.id}>
+              <td class="mono">{describeSilence(silence)}</td>
+              <td class="r">{formatNumber(silence.hits ?? 0)}</td>
+              <td>{describePeriod(silence)}</td>
+              <td class="muted msg">{silence.comment}</td>
             </tr>
           ))}
         </tbody>
@@ -413,58 +439,63 @@ function Holding() {
   )
 }
 
-const WEEK = 'mon,tue,wed,thu,fri,sat,sun'
+const WEEKDAYS = 'mon,tue,wed,thu,fri,sat,sun'
 
-/* "mon-fri" */
-const daysOf = (days = 'each day'): string => (days.length > 7 && WEEK.includes(days) ? `${days.slice(0, 3)}-${days.slice(-3)}` : days)
+/* Shortens consecutive days, as in "mon-fri". */
+const formatDays = (days = 'each day'): string =>
+  days.length > 7 && WEEKDAYS.includes(days) ? `${days.slice(0, 3)}-${days.slice(-3)}` : days
 
-function until(s: Silence): string {
-  const end = s.until ? 'until OK' : s.expires ? `until ${clock(s.expires)}` : 'until it is ended'
-  const zone = s.zone && s.zone !== findOwnZone() ? ` (${s.zone})` : ''
-  const from = Date.parse(s.starts ?? '') > now() ? [`from ${clock(s.starts)}`] : []
-  return [...(s.windows ?? []).map((w) => `${daysOf(w.days)} ${w.from} to ${w.to}${zone}`), ...from, end].join(', ')
+function describePeriod(silence: Silence): string {
+  const end = silence.until ? 'until OK' : silence.expires ? `until ${formatTime(silence.expires)}` : 'until it is ended'
+  const zone = silence.zone && silence.zone !== getBrowserZone() ? ` (${silence.zone})` : ''
+  const from = Date.parse(silence.starts ?? '') > now() ? [`from ${formatTime(silence.starts)}`] : []
+  return [...(silence.windows ?? []).map((w) => `${formatDays(w.days)} ${w.from} to ${w.to}${zone}`), ...from, end].join(', ')
 }
 
-export function Silences() {
-  const filter = place.use().query.get('filter') ?? ''
+export function SilencesScreen() {
+  const filter = route.use().query.get('filter') ?? ''
   const [limit, setLimit] = useState(100)
-  const answer = useAnswer<SilenceList>(`/alerts/silences?${new URLSearchParams({ limit: `${limit}`, filter })}`, 'silences alerts')
-  const [act, error] = useAction()
-  const last = useRef<SilenceList | undefined>(undefined) // until the next answer is here
-  last.current = answer.value ?? last.current
-  const { silences: all = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = last.current ?? {}
+  const response = useResponse<SilenceList>(`/alerts/silences?${new URLSearchParams({ limit: `${limit}`, filter })}`, 'silences alerts')
+  const [runAction, error] = useAction()
+  const lastList = useRef<SilenceList | undefined>(undefined) // The previous list stays visible while the next one loads.
+  lastList.current = response.value ?? lastList.current
+  const { silences: all = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
   useTitle('Silences')
-  const more = (s: Silence) => {
-    const { hits: _, state: __, ...rest } = s
-    const from = Math.max(now(), Date.parse(s.expires ?? ''))
-    return call('POST', '/alerts/silences', { ...rest, expires: new Date(from + 2 * HOUR).toISOString() })
+  const extend = (silence: Silence) => {
+    const { hits: _, state: __, ...rest } = silence
+    const from = Math.max(now(), Date.parse(silence.expires ?? ''))
+    return request('POST', '/alerts/silences', { ...rest, expires: new Date(from + 2 * HOUR).toISOString() })
   }
-  const end = async (s: Silence) => {
-    await drop(`/alerts/silences/${s.id}`)
-    const { hits: _, state: __, ...rest } = s
-    say(`The silence for ${describe(s)} has ended.`, () => call('POST', '/alerts/silences', rest))
+  const end = async (silence: Silence) => {
+    await deleteResource(`/alerts/silences/${silence.id}`)
+    const { hits: _, state: __, ...rest } = silence
+    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', rest))
   }
   return (
     <main>
       <div class="verdict">
         <h1>
-          {!last.current
+          {!lastList.current
             ? 'Silences'
             : filter
-              ? count(total, 'silence')
+              ? pluralize(total, 'silence')
               : total
-                ? `${count(total, 'silence')} ${total === 1 ? 'matches' : 'match'} ${count(hits, 'open alert')}`
+                ? `${pluralize(total, 'silence')} ${total === 1 ? 'matches' : 'match'} ${pluralize(hits, 'open alert')}`
                 : 'Nothing is silenced'}
         </h1>
-        {(total > 10 || filter) && <Narrow value={filter} />}
-        {mayRespond() && <Button main hint="n" label="New silence" act={() => go('/silences/new')} />}
-        {acknowledged > 0 && !filter && <p class="muted under">The list of alerts shows {number(acknowledged)} of them as acknowledged.</p>}
+        {(total > 10 || filter) && <FilterInput value={filter} />}
+        {mayRespond() && <Button primary shortcut="n" label="New silence" onClick={() => navigate('/silences/new')} />}
+        {acknowledged > 0 && !filter && (
+          <p class="muted under">The list of alerts shows {formatNumber(acknowledged)} of them as acknowledged.</p>
+        )}
       </div>
-      <Refusal error={error ?? answer.error} />
-      {last.current && !total && !filter && (
-        <Empty icon="Silences">A silence stops the notifications of matching alerts for a time, for example during maintenance.</Empty>
+      <ErrorBanner error={error ?? response.error} />
+      {lastList.current && !total && !filter && (
+        <EmptyState icon="Silences">
+          A silence stops the notifications of matching alerts for a time, for example during maintenance.
+        </EmptyState>
       )}
-      {total > all.length && <p class="pad muted">Showing the {number(all.length)} that end first.</p>}
+      {total > all.length && <p class="pad muted">Showing the {formatNumber(all.length)} that end first.</p>}
       {all.length > 0 && (
         <table class="wide-rows look-at">
           <thead>
@@ -480,28 +511,33 @@ export function Silences() {
             </tr>
           </thead>
           <tbody>
-            {all.map((s) => (
-              <tr key={s.id}>
+            {all.map((silence) => (
+              <tr key={silence.id}>
                 <td class="mono">
-                  {describe(s)} {s.levels && s.levels.length < 3 && <span class="muted">{s.levels.map(title).join(', ')}</span>}
+                  {describeSilence(silence)}{' '}
+                  {silence.levels && silence.levels.length < 3 && <span class="muted">{silence.levels.map(formatLevel).join(', ')}</span>}
                 </td>
-                <td class="desk">{number(s.hits ?? 0)}</td>
+                <td class="desk">{formatNumber(silence.hits ?? 0)}</td>
                 <td>
-                  {until(s)}
-                  {s.state === 'pending' && <span class="muted"> (not active now)</span>}
-                  {s.expires && Date.parse(s.expires) - now() < HOUR / 4 && <b> ends in {span(Date.parse(s.expires) - now())}</b>}
-                  <p class="phone muted">{[s.author, s.comment].filter(Boolean).join(': ')}</p>
+                  {describePeriod(silence)}
+                  {silence.state === 'pending' && <span class="muted"> (not active now)</span>}
+                  {silence.expires && Date.parse(silence.expires) - now() < HOUR / 4 && (
+                    <b> ends in {formatDuration(Date.parse(silence.expires) - now())}</b>
+                  )}
+                  <p class="phone muted">{[silence.author, silence.comment].filter(Boolean).join(': ')}</p>
                 </td>
-                <td class="desk msg">{s.comment}</td>
+                <td class="desk msg">{silence.comment}</td>
                 <td class="desk msg">
-                  {s.author && <Avatar name={s.author} />}
-                  {s.author}
+                  {silence.author && <Avatar name={silence.author} />}
+                  {silence.author}
                 </td>
                 <td class="r">
                   {mayRespond() && (
                     <span class="g">
-                      {s.expires && !s.until && <Button label="Extend by 2 h" act={() => act(() => more(s))} />}
-                      <Button label="End it" act={() => act(() => end(s))} />
+                      {silence.expires && !silence.until && (
+                        <Button label="Extend by 2 h" onClick={() => runAction(() => extend(silence))} />
+                      )}
+                      <Button label="End it" onClick={() => runAction(() => end(silence))} />
                     </span>
                   )}
                 </td>
@@ -512,7 +548,7 @@ export function Silences() {
       )}
       {total > all.length && limit < 1000 && (
         <p class="pad">
-          <Button label="Show more" act={() => setLimit(1000)} />
+          <Button label="Show more" onClick={() => setLimit(1000)} />
         </p>
       )}
     </main>

@@ -1,5 +1,6 @@
-/* What a silence is for, as people type it: host=db-*, host!=db-1, host=~"db-[12]", event=.., topic=.., task=.. */
-import { type AlertRow, isMany, type Level } from '../api/types'
+/* A term is one condition of a silence as users type it, such as host=db-*, host!=db-1 or host=~"db-[12]". This file builds the terms
+ * for given alerts, and puts them into the URL of the form for a new silence. */
+import { type AlertRow, isIncidentRow, type Level } from '../api/types'
 
 export interface Term {
   name: string
@@ -7,64 +8,66 @@ export interface Term {
   value: string
 }
 
-export const show = (t: Term): string => t.name + t.op + t.value
+export const formatTerm = (term: Term): string => term.name + term.op + term.value
 
-/* What means the alert's own, or the form's. A tag that has one of these names is "tag.topic". */
-const TAKEN = ['topic', 'event', 'task', 'level', 'id', 'severity', 'alertname', 'for', 'why', 'about', 'from', 'wider', 'as']
-export const TAG = 'tag.'
-export const tagName = (tag: string): string => (TAKEN.includes(tag) ? TAG + tag : tag)
+/* These names mean a property of the alert or a parameter of the form. A tag with such a name is written as in "tag.topic". */
+const RESERVED_NAMES = ['topic', 'event', 'task', 'level', 'id', 'severity', 'alertname', 'for', 'why', 'about', 'from', 'wider', 'as']
+export const TAG_PREFIX = 'tag.'
+export const escapeTagName = (tag: string): string => (RESERVED_NAMES.includes(tag) ? TAG_PREFIX + tag : tag)
 
-/* A term of a list's filter for a tag. */
-export const asWord = (tag: string, value: string): string =>
-  `${tagName(tag)}=${/^~|[\s"\\]/.test(value) ? `"${value.replace(/["\\]/g, '\\$&')}"` : value}`
+/* Returns tag=value for the filter of a list, with quotes if the value needs them. */
+export const formatFilterTerm = (tag: string, value: string): string =>
+  `${escapeTagName(tag)}=${/^~|[\s"\\]/.test(value) ? `"${value.replace(/["\\]/g, '\\$&')}"` : value}`
 
-/* As it is, where patterns are understood. */
-export const literal = (text: string): string => text.replace(/^~|[*?[\\]/g, '\\$&')
-export const exact = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
+/* Escapes a value so that a glob matches only that value. */
+export const escapeGlob = (text: string): string => text.replace(/^~|[*?[\\]/g, '\\$&')
+export const escapeRegex = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 
-/* As the address of the form has them, whose own parameters are taken names. */
-export function addTo(query: URLSearchParams, terms: Term[]): void {
+/* Encodes terms as query parameters. A negation adds "!" to the name, and a regular expression puts "~" before the value. */
+export function appendTermsToQuery(query: URLSearchParams, terms: Term[]): void {
   for (const { name, op, value } of terms) query.append(name + (op[0] === '!' ? '!' : ''), (op[1] === '~' ? '~' : '') + value)
 }
 
-const MANY = 12 // tags: more are not readable, and the address must contain them
+const MAX_TAGS = 12 // More tags would make the form unreadable and its URL too long.
 
-/* What all of these have in common and others do not. */
-export function termsOf(rows: AlertRow[]): Term[] {
+/* Returns terms that match all of the rows, and as few other alerts as possible. */
+export function buildTermsForRows(rows: AlertRow[]): Term[] {
   const [first, ...others] = rows
   if (!first) return []
-  const tags = Object.entries(first.tags ?? {}).filter(([k, v]) => others.every((e) => e.tags?.[k] === v))
-  const few = tags.length <= MANY ? tags : []
-  const terms: Term[] = few.map(([tag, value]) => ({ name: tagName(tag), op: '=', value: literal(value) }))
-  if (others.length && !rows.some(isMany)) return [{ name: 'event', op: '=~', value: rows.map((e) => exact(e.id)).join('|') }]
-  if (isMany(first) && first.task) terms.push({ name: 'task', op: '=', value: first.task })
-  return terms.length ? terms : termsOfOne(first.topic, first.id)
+  const tags = Object.entries(first.tags ?? {}).filter(([k, v]) => others.every((alert) => alert.tags?.[k] === v))
+  const usedTags = tags.length <= MAX_TAGS ? tags : []
+  const terms: Term[] = usedTags.map(([tag, value]) => ({ name: escapeTagName(tag), op: '=', value: escapeGlob(value) }))
+  if (others.length && !rows.some(isIncidentRow))
+    return [{ name: 'event', op: '=~', value: rows.map((alert) => escapeRegex(alert.id)).join('|') }]
+  if (isIncidentRow(first) && first.task) terms.push({ name: 'task', op: '=', value: first.task })
+  return terms.length ? terms : buildTermsForAlert(first.topic, first.id)
 }
 
-export const upTo = (rows: AlertRow[]): Level[] => {
+export const listLevelsUpToWorst = (rows: AlertRow[]): Level[] => {
   const all: Level[] = ['INFO', 'WARNING', 'CRITICAL']
-  return all.slice(0, Math.max(...rows.map((e) => all.indexOf(e.level))) + 1)
+  return all.slice(0, Math.max(...rows.map((alert) => all.indexOf(alert.level))) + 1)
 }
 
-/* This alert and no other: another task may use the same event ID in its own topic. */
-export const termsOfOne = (topic: string, id: string): Term[] => [
-  { name: 'topic', op: '=', value: literal(topic) },
-  { name: 'event', op: '=', value: literal(id) }
+/* Returns terms that match exactly one alert. They include the topic, because another task may use the same event ID. */
+export const buildTermsForAlert = (topic: string, id: string): Term[] => [
+  { name: 'topic', op: '=', value: escapeGlob(topic) },
+  { name: 'event', op: '=', value: escapeGlob(id) }
 ]
 
-/* The address of a new silence for these rows. For one alert, `wider` is what the form offers in its place. */
-export function silenceFrom(rows: AlertRow[]): string {
+/* Returns the URL of the form that silences the rows. For a single alert, the parameter `wider` suggests a broader term, such as its
+ * host. */
+export function getNewSilenceUrl(rows: AlertRow[]): string {
   const query = new URLSearchParams()
-  const [e] = rows
-  const one = rows.length === 1 && e && !isMany(e) ? e : undefined
-  const terms = termsOf(rows)
-  addTo(query, one ? termsOfOne(one.topic, one.id) : terms)
-  query.set('level', upTo(rows).join(',').toLowerCase())
-  if (one) {
-    const wider = terms.find((t) => t.name === 'host') ?? terms.find((t) => one.id.includes(t.value)) ?? terms[0]
-    query.set('about', one.id)
-    query.set('from', one.topic)
-    if (wider && wider.name !== 'topic') query.set('wider', show(wider))
+  const [first] = rows
+  const single = rows.length === 1 && first && !isIncidentRow(first) ? first : undefined
+  const terms = buildTermsForRows(rows)
+  appendTermsToQuery(query, single ? buildTermsForAlert(single.topic, single.id) : terms)
+  query.set('level', listLevelsUpToWorst(rows).join(',').toLowerCase())
+  if (single) {
+    const wider = terms.find((term) => term.name === 'host') ?? terms.find((term) => single.id.includes(term.value)) ?? terms[0]
+    query.set('about', single.id)
+    query.set('from', single.topic)
+    if (wider && wider.name !== 'topic') query.set('wider', formatTerm(wider))
   }
   return `/silences/new?${query}`
 }

@@ -1,87 +1,101 @@
-/* Why did this fire, or not? One sentence from the condition that was nearest to holding, then the proof. */
+/* Explains why an alert did or did not fire at a given time: in one sentence, in a plot, and in a table of its conditions. */
 
-import { nameId } from '../alerts/history_texts'
-import { useAnswer } from '../api/client'
-import type { AlertRow, Change, Delivery, History, Why } from '../api/types'
+import { formatAlertId } from '../alerts/history_texts'
+import { useResponse } from '../api/client'
+import type { AlertChange, AlertHistory, AlertRow, Delivery, Evaluation } from '../api/types'
 import { Plot } from '../charts/plot'
-import { addressOf, Mark, Refusal } from '../components/button'
-import { clock, now, number, title, took, word } from '../lib/format'
-import { go, withQuery } from '../lib/router'
+import { ErrorBanner, getAlertUrl, LevelIcon } from '../components/button'
+import { formatLatency, formatLevel, formatLevelLowercase, formatNumber, formatTime, now } from '../lib/format'
+import { navigate, withQuery } from '../lib/router'
 
 const DAY = 86_400_000
 
-/* For a field of the browser: local, to the second. */
-const local = (time: string): string => {
+/* Formats a time for <input type="datetime-local">, with seconds. */
+const toDateTimeInput = (time: string): string => {
   const at = new Date(time)
   return new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
 }
 
-const text = (v: unknown): string => (typeof v === 'number' ? number(v) : String(v))
+const formatValue = (value: unknown): string => (typeof value === 'number' ? formatNumber(value) : String(value))
 
-const NEEDS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
+const LEVEL_SUBJECTS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
 
-/* "used was 84. A warning needs more than 85." */
-export const sentence = (why: Why): string =>
-  why.sentence
-    ? `${why.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => number(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${NEEDS[l]} needs`)}.`
-    : `${title(why.level ?? 'OK')}: its conditions compare no numbers.`
+/* Rounds the numbers in the server's sentence, and returns a text such as "used was 84. A warning needs more than 85." */
+export const describeEvaluation = (evaluation: Evaluation): string =>
+  evaluation.sentence
+    ? `${evaluation.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => formatNumber(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${LEVEL_SUBJECTS[l]} needs`)}.`
+    : `${formatLevel(evaluation.level ?? 'OK')}: its conditions compare no numbers.`
 
-function Question({ why }: { why: Why }) {
-  const set = (changes: Record<string, string>) => go(withQuery(changes), true)
+function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
+  const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), true)
   return (
-    <form class="ask" onSubmit={(e) => e.preventDefault()}>
+    <form class="ask" onSubmit={(event) => event.preventDefault()}>
       <label>
         Why did{' '}
         <input
           class="field"
           aria-label="Alert"
           list="events"
-          defaultValue={why.event}
-          key={why.event}
-          size={Math.max(8, Math.min(40, why.event.length))}
-          onFocus={(e) => e.currentTarget.select()}
-          onChange={(e) => set({ why: e.currentTarget.value })}
+          defaultValue={evaluation.event}
+          key={evaluation.event}
+          size={Math.max(8, Math.min(40, evaluation.event.length))}
+          onFocus={(event) => event.currentTarget.select()}
+          onChange={(event) => updateQuery({ why: event.currentTarget.value })}
         />
       </label>
       <datalist id="events">
-        {why.events?.map((e) => (
-          <option key={e} value={e} />
+        {evaluation.events?.map((event) => (
+          <option key={event} value={event} />
         ))}
       </datalist>
       <label>
-        {(why.level ?? 'OK') === 'OK' && 'not '}alert at{' '}
+        {(evaluation.level ?? 'OK') === 'OK' && 'not '}alert at{' '}
         <input
           class="field"
           type="datetime-local"
           step="1"
-          value={why.at && local(why.at)}
-          onChange={(e) => e.currentTarget.value && set({ why: why.event, at: new Date(e.currentTarget.value).toISOString() })}
+          value={evaluation.at && toDateTimeInput(evaluation.at)}
+          onChange={(event) =>
+            event.currentTarget.value && updateQuery({ why: evaluation.event, at: new Date(event.currentTarget.value).toISOString() })
+          }
         />
       </label>
     </form>
   )
 }
 
-function Conditions({ why }: { why: Why }) {
+function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
   return (
     <table class="wide-rows">
       <thead>
         <tr>
           <th>Level</th>
           <th>Condition</th>
-          <th>At {clock(why.at, true)}</th>
+          <th>At {formatTime(evaluation.at, true)}</th>
           <th>Met</th>
         </tr>
       </thead>
       <tbody>
-        {why.conditions?.map((c) => (
-          <tr key={c.level + c.text}>
+        {evaluation.conditions?.map((condition) => (
+          <tr key={condition.level + condition.text}>
             <td>
-              <Mark level={c.level} size={13} plain /> {title(c.level)}
+              <LevelIcon level={condition.level} size={13} decorative /> {formatLevel(condition.level)}
             </td>
-            <td class="mono">{c.text}</td>
-            <td>{c.operands?.map((o) => `${(c.operands?.length ?? 0) > 1 ? `${o.text} is ` : ''}${text(o.value)}`).join(', ')}</td>
-            <td>{c.holds === undefined ? 'not known' : c.holds ? 'yes' : c.nearest ? `no, ${number(c.nearest.short)} short` : 'no'}</td>
+            <td class="mono">{condition.text}</td>
+            <td>
+              {condition.operands
+                ?.map((operand) => `${(condition.operands?.length ?? 0) > 1 ? `${operand.text} is ` : ''}${formatValue(operand.value)}`)
+                .join(', ')}
+            </td>
+            <td>
+              {condition.holds === undefined
+                ? 'not known'
+                : condition.holds
+                  ? 'yes'
+                  : condition.nearest
+                    ? `no, ${formatNumber(condition.nearest.short)} short`
+                    : 'no'}
+            </td>
           </tr>
         ))}
       </tbody>
@@ -89,71 +103,81 @@ function Conditions({ why }: { why: Why }) {
   )
 }
 
-/* `error`: of the node, where no condition could be evaluated. */
-export function Reason({ why, error }: { why: Why; error?: string | undefined }) {
-  if (!why.at)
+/* `error` is the error of a node, if no condition could be evaluated. */
+export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluation; error?: string | undefined }) {
+  if (!evaluation.at)
     return (
       <div class="pad">
-        <Question why={why} />
+        <AlertAndTimeForm evaluation={evaluation} />
         <h1>No values are stored for that time</h1>
         <p class="muted">
-          The oldest stored value of {why.event} is from {clock(why.series?.from, true)}.
+          The oldest stored value of {evaluation.event} is from {formatTime(evaluation.series?.from, true)}.
         </p>
       </div>
     )
   return (
     <>
       <div class="pad">
-        <Question why={why} />
-        <h1>{error ?? sentence(why)}</h1>
+        <AlertAndTimeForm evaluation={evaluation} />
+        <h1>{error ?? describeEvaluation(evaluation)}</h1>
       </div>
       <div class="pad plotted">
-        <Plot why={why} height={300} pick={(at) => go(withQuery({ why: why.event, at: new Date(at).toISOString() }), true)} />
+        <Plot
+          evaluation={evaluation}
+          height={300}
+          onPickTime={(at) => navigate(withQuery({ why: evaluation.event, at: new Date(at).toISOString() }), true)}
+        />
       </div>
-      <Conditions why={why} />
+      <ConditionsTable evaluation={evaluation} />
     </>
   )
 }
 
-const told = (c: Change, deliveries: Delivery[]): string =>
-  c.silenced
+const describeDeliveries = (change: AlertChange, deliveries: Delivery[]): string =>
+  change.silenced
     ? 'silenced'
     : deliveries
-        .filter((d) => d.topic === c.topic && d.event === c.id && d.level === c.level && d.time === c.time)
-        .map((d) => `${d.handler} ${d.state === 'sent' ? took(d.duration) : 'did not accept it'}`)
+        .filter(
+          (delivery) =>
+            delivery.topic === change.topic &&
+            delivery.event === change.id &&
+            delivery.level === change.level &&
+            delivery.time === change.time
+        )
+        .map((delivery) => `${delivery.handler} ${delivery.state === 'sent' ? formatLatency(delivery.duration) : 'did not accept it'}`)
         .join(', ')
 
-export function Changes({ task, field }: { task: string; field?: string | undefined }) {
+export function LevelChanges({ task, field }: { task: string; field?: string | undefined }) {
   const from = new Date(Math.floor(now() / DAY) * DAY - 30 * DAY).toISOString()
-  const { value, error } = useAnswer<History>(`/alerts/history?${new URLSearchParams({ task, from, limit: '20' })}`, 'alerts')
-  const deliveries = useAnswer<{ deliveries: Delivery[] }>('/alerts/deliveries?done=true&limit=200', 'deliveries').value?.deliveries ?? []
+  const { value, error } = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ task, from, limit: '20' })}`, 'alerts')
+  const deliveries = useResponse<{ deliveries: Delivery[] }>('/alerts/deliveries?done=true&limit=200', 'deliveries').value?.deliveries ?? []
   return (
     <div class="part">
       <h2>Level changes in the last 30 days</h2>
-      <Refusal error={error} />
+      <ErrorBanner error={error} />
       {value && !value.changes.length && <p class="muted">None.</p>}
       <table class="chg">
         <tbody>
-          {value?.changes.map((c) => {
-            const judged = field === undefined ? undefined : c.fields?.[field]
+          {value?.changes.map((change) => {
+            const fieldValue = field === undefined ? undefined : change.fields?.[field]
             return (
-              <tr key={c.time + c.id + c.level}>
+              <tr key={change.time + change.id + change.level}>
                 <td>
-                  <time dateTime={c.time}>{clock(c.time, true)}</time>
+                  <time dateTime={change.time}>{formatTime(change.time, true)}</time>
                 </td>
                 <td>
-                  <Mark level={c.level} size={13} />
+                  <LevelIcon level={change.level} size={13} />
                 </td>
                 <td>
-                  <a class="id" href={addressOf(c as unknown as AlertRow)}>
-                    {nameId(c.id)}
+                  <a class="id" href={getAlertUrl(change as unknown as AlertRow)}>
+                    {formatAlertId(change.id)}
                   </a>
                 </td>
                 <td>
-                  {title(c.previous)} to {word(c.level)}
+                  {formatLevel(change.previous)} to {formatLevelLowercase(change.level)}
                 </td>
-                <td class="r">{judged === undefined ? '' : text(judged)}</td>
-                <td class="muted desk">{told(c, deliveries)}</td>
+                <td class="r">{fieldValue === undefined ? '' : formatValue(fieldValue)}</td>
+                <td class="muted desk">{describeDeliveries(change, deliveries)}</td>
               </tr>
             )
           })}

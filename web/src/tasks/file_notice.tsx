@@ -1,12 +1,12 @@
 /* The notice for a task that `kapacitor apply` or the load directory has defined. */
 
-import { useAnswer } from '../api/client'
+import { useResponse } from '../api/client'
 import type { Responses } from '../api/types'
 import { Warning } from '../components/validation'
-import { path } from '../lib/router'
+import { buildPath } from '../lib/router'
 
 export function FileNotice({ id }: { id: string }) {
-  const file = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.file
+  const file = useResponse<Responses['listVersions']>(id && `${buildPath('tasks', id)}/versions`).value?.file
   return file ? (
     <Warning>
       <span>

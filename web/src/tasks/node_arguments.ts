@@ -1,44 +1,44 @@
-/* What a node was made with, as the script has it: "measurement disk, groupBy host". */
+/* Summarizes the arguments and properties of a node from the text of its TICKscript, as in "measurement disk, groupBy host". */
 
-const OPEN = '([{'
-const CLOSE = ')]}'
+const OPENING_BRACKETS = '([{'
+const CLOSING_BRACKETS = ')]}'
 
-/* Behind the text that begins at `i`: 'one' or '''many lines'''. */
-function afterText(script: string, i: number): number {
-  const quote = script[i] as string
-  const mark = script.startsWith(quote.repeat(3), i) ? quote.repeat(3) : quote
-  for (let k = i + mark.length; k < script.length; k++) {
-    if (script[k] === '\\' && mark.length === 1) k++
-    else if (script.startsWith(mark, k)) return k + mark.length
+/* Returns the offset after the string that begins at `start`. It may have single or triple quotes. */
+function skipString(script: string, start: number): number {
+  const quote = script[start] as string
+  const delimiter = script.startsWith(quote.repeat(3), start) ? quote.repeat(3) : quote
+  for (let offset = start + delimiter.length; offset < script.length; offset++) {
+    if (script[offset] === '\\' && delimiter.length === 1) offset++
+    else if (script.startsWith(delimiter, offset)) return offset + delimiter.length
   }
   return script.length
 }
 
-/* Behind the bracket that closes the one at `i`. */
-function afterBrackets(script: string, i: number): number {
+/* Returns the offset after the bracket that closes the one at `start`. */
+function skipBrackets(script: string, start: number): number {
   let depth = 0
-  for (let k = i; k < script.length; ) {
-    const c = script[k] as string
-    if (c === "'" || c === '"') {
-      k = afterText(script, k)
+  for (let offset = start; offset < script.length; ) {
+    const char = script[offset] as string
+    if (char === "'" || char === '"') {
+      offset = skipString(script, offset)
       continue
     }
-    if (OPEN.includes(c)) depth++
-    if (CLOSE.includes(c) && --depth === 0) return k + 1
-    k++
+    if (OPENING_BRACKETS.includes(char)) depth++
+    if (CLOSING_BRACKETS.includes(char) && --depth === 0) return offset + 1
+    offset++
   }
   return script.length
 }
 
-const plain = (text: string): string =>
+const simplifyArguments = (text: string): string =>
   text
     .replace(/lambda:\s*/g, '')
     .replace(/'([^'\\]*)'/g, '$1')
     .replace(/\s+/g, ' ')
     .trim()
 
-/* `line` and `character` are those of its name, from 1; `only`: of the properties this one. */
-export function madeWith(script: string, line = 0, character = 0, only?: string): string {
+/* `line` and `character` locate the name of the node, and count from 1. With `onlyProperty`, all other properties are left out. */
+export function describeNodeArguments(script: string, line = 0, character = 0, onlyProperty?: string): string {
   const from =
     script
       .split('\n')
@@ -48,16 +48,16 @@ export function madeWith(script: string, line = 0, character = 0, only?: string)
     character -
     1
   const parts: string[] = []
-  const next = /\s*(?:\/\/[^\n]*\n\s*)*(\.?)\s*(\w+)\s*\(/y
-  next.lastIndex = from
-  for (let m = line && next.exec(script); m; m = next.exec(script)) {
-    if (parts.length && !m[1]) break // another statement
-    const start = next.lastIndex - 1
-    const end = afterBrackets(script, start)
-    const args = plain(script.slice(start + 1, end - 1))
-    const name = parts.length ? (m[2] as string) : ''
-    parts.push(only && name !== only ? '' : [name, args].filter(Boolean).join(' '))
-    next.lastIndex = end
+  const callPattern = /\s*(?:\/\/[^\n]*\n\s*)*(\.?)\s*(\w+)\s*\(/y
+  callPattern.lastIndex = from
+  for (let match = line && callPattern.exec(script); match; match = callPattern.exec(script)) {
+    if (parts.length && !match[1]) break // A call without a dot begins another statement.
+    const start = callPattern.lastIndex - 1
+    const end = skipBrackets(script, start)
+    const args = simplifyArguments(script.slice(start + 1, end - 1))
+    const name = parts.length ? (match[2] as string) : ''
+    parts.push(onlyProperty && name !== onlyProperty ? '' : [name, args].filter(Boolean).join(' '))
+    callPattern.lastIndex = end
   }
   return parts.filter(Boolean).join(', ')
 }

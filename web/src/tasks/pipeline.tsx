@@ -1,121 +1,140 @@
-/* The way of the points through a task: what each node does with them, live, and what it had passed on at a chosen time. */
+/* Draws the nodes of a task, with the points that each one emits and drops, and its output at the selected time. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Node, Why } from '../api/types'
-import { bytes, count, number, percent, word } from '../lib/format'
-import { madeWith } from './node_arguments'
+import type { Evaluation, PipelineNode } from '../api/types'
+import { formatBytes, formatLevelLowercase, formatNumber, formatPercent, pluralize } from '../lib/format'
+import { describeNodeArguments } from './node_arguments'
 
-interface Rate {
-  at: number
-  nodes: Node[]
+interface Snapshot {
+  time: number
+  nodes: PipelineNode[]
 }
 
 const MINUTE = 60_000
 
-/* Per ms, over up to two minutes: points arrive in bursts, and windows rarely. Nothing: not known yet. */
-export function useRates(nodes: Node[] | undefined, at: number): (name: string, of: (n: Node) => number) => number | undefined {
-  const seen = useRef<Rate[]>([])
-  const [before, setBefore] = useState<Rate>()
+/* Returns a function that gives the increase of a node's counter per millisecond, or undefined while that is unknown. It averages over
+ * up to two minutes, because points arrive in bursts and windows are emitted rarely. */
+export function useRates(
+  nodes: PipelineNode[] | undefined,
+  time: number
+): (name: string, getCounter: (node: PipelineNode) => number) => number | undefined {
+  const snapshots = useRef<Snapshot[]>([])
+  const [oldest, setOldest] = useState<Snapshot>()
   useEffect(() => {
     if (!nodes) return
-    seen.current = [...seen.current.filter((r) => at - r.at < 2 * MINUTE), { at, nodes }]
-    setBefore(seen.current[0])
+    snapshots.current = [...snapshots.current.filter((item) => time - item.time < 2 * MINUTE), { time, nodes }]
+    setOldest(snapshots.current[0])
   }, [nodes])
-  return (name, of) => {
-    const now = nodes?.find((n) => n.node === name)
-    const old = before?.nodes.find((n) => n.node === name)
-    const ms = at - (before?.at ?? at)
-    if (!now || !old || ms < 4000) return undefined
-    const more = of(now) - of(old)
-    return more > 0 || ms > MINUTE || !of(now) ? Math.max(0, more) / ms : undefined
+  return (name, getCounter) => {
+    const current = nodes?.find((node) => node.node === name)
+    const old = oldest?.nodes.find((node) => node.node === name)
+    const ms = time - (oldest?.time ?? time)
+    if (!current || !old || ms < 4000) return undefined
+    const increase = getCounter(current) - getCounter(old)
+    return increase > 0 || ms > MINUTE || !getCounter(current) ? Math.max(0, increase) / ms : undefined
   }
 }
 
-const value = (v: number): string => number(Number(v.toPrecision(6)))
+const formatValue = (v: number): string => formatNumber(Number(v.toPrecision(6)))
 
-/* "OK, 1 below a warning" */
-function judged(why: Why): string {
-  const next = [...(why.conditions ?? [])].reverse().find((c) => c.holds === false && c.nearest)
-  const level = word(why.level ?? 'OK')
+/* Returns the level and the distance to the next one, as in "OK, 1 below warning". */
+function describeLevel(evaluation: Evaluation): string {
+  const next = [...(evaluation.conditions ?? [])].reverse().find((c) => c.holds === false && c.nearest)
+  const level = formatLevelLowercase(evaluation.level ?? 'OK')
   if (!next?.nearest) return level
-  return `${level}, ${value(next.nearest.short)} ${next.nearest.op.startsWith('>') ? 'below' : 'above'} ${word(next.level)}`
+  return `${level}, ${formatValue(next.nearest.short)} ${next.nearest.op.startsWith('>') ? 'below' : 'above'} ${formatLevelLowercase(next.level)}`
 }
 
-function Passed({ n, why }: { n: Node; why: Why | undefined }) {
-  const texts = Object.entries(n.values ?? {}).map(([k, v]) => `${k} ${value(v)}`)
-  for (const [k, [low, high]] of Object.entries(n.ranges ?? {})) texts.push(`${k} ${value(low)}${low === high ? '' : ` to ${value(high)}`}`)
-  if (n.points) texts.unshift(count(n.points, 'point'))
-  if (why?.at && n.node === why.node) texts.push(judged(why))
+function NodeOutput({ node, evaluation }: { node: PipelineNode; evaluation: Evaluation | undefined }) {
+  const texts = Object.entries(node.values ?? {}).map(([field, v]) => `${field} ${formatValue(v)}`)
+  for (const [field, [low, high]] of Object.entries(node.ranges ?? {}))
+    texts.push(`${field} ${formatValue(low)}${low === high ? '' : ` to ${formatValue(high)}`}`)
+  if (node.points) texts.unshift(pluralize(node.points, 'point'))
+  if (evaluation?.at && node.node === evaluation.node) texts.push(describeLevel(evaluation))
   return texts.length ? <div class="vl">{texts.join(', ')}</div> : null
 }
 
-function Step({ n, why, script, sub, width, rate }: StepProps) {
-  const live = rate(n.node, (o) => o.out) !== undefined
-  const a = (of: (n: Node) => number): string => number(live ? Math.round((rate(n.node, of) ?? 0) * MINUTE) : of(n))
-  const text = madeWith(script, n.line, n.character, n.kind === 'alert' ? 'topic' : undefined)
+function NodeItem({ node, evaluation, script, isBranch, width, rate }: NodeItemProps) {
+  const hasRate = rate(node.node, (other) => other.out) !== undefined
+  const formatCounter = (getCounter: (node: PipelineNode) => number): string =>
+    formatNumber(hasRate ? Math.round((rate(node.node, getCounter) ?? 0) * MINUTE) : getCounter(node))
+  const text = describeNodeArguments(script, node.line, node.character, node.kind === 'alert' ? 'topic' : undefined)
   return (
-    <li class={sub ? 'sub' : ''} style={{ '--w': `${width}px` }}>
+    <li class={isBranch ? 'sub' : ''} style={{ '--w': `${width}px` }}>
       <p>
-        <b>{n.node}</b> <span class="mono muted">{text}</span>
+        <b>{node.node}</b> <span class="mono muted">{text}</span>
       </p>
-      <Passed n={n} why={why} />
-      {n.dropped.map((d) => (
-        <div key={d.why} class="dr">
-          <b>{a((o) => o.dropped.find((x) => x.why === d.why)?.count ?? 0)}</b> dropped: {d.why}
+      <NodeOutput node={node} evaluation={evaluation} />
+      {node.dropped.map((drop) => (
+        <div key={drop.why} class="dr">
+          <b>{formatCounter((other) => other.dropped.find((x) => x.why === drop.why)?.count ?? 0)}</b> dropped: {drop.why}
         </div>
       ))}
-      {n.errors.map((e) => (
-        <div key={e.error} class="dr bad">
-          <b>{number(e.count)}</b> failed: {e.error}
+      {node.errors.map((failure) => (
+        <div key={failure.error} class="dr bad">
+          <b>{formatNumber(failure.count)}</b> failed: {failure.error}
         </div>
       ))}
-      {n.edges?.length ? (
+      {node.edges?.length ? (
         <div class="eg">
           <b>
-            {a((o) => o.out)}
-            {n.emits === 'batches' && ' batches'}
+            {formatCounter((other) => other.out)}
+            {node.emits === 'batches' && ' batches'}
           </b>{' '}
-          {live ? 'a minute' : 'so far'}
+          {hasRate ? 'a minute' : 'so far'}
         </div>
       ) : null}
     </li>
   )
 }
 
-interface StepProps {
-  n: Node
-  why: Why | undefined
+interface NodeItemProps {
+  node: PipelineNode
+  evaluation: Evaluation | undefined
   script: string
-  sub: boolean
+  isBranch: boolean
   width: number
   rate: ReturnType<typeof useRates>
 }
 
-export function Flow({ nodes, why, script, rate }: { nodes: Node[]; why: Why | undefined; script: string; rate: StepProps['rate'] }) {
-  const most = Math.max(1, ...nodes.map((n) => n.out))
+export function Pipeline({
+  nodes,
+  evaluation,
+  script,
+  rate
+}: {
+  nodes: PipelineNode[]
+  evaluation: Evaluation | undefined
+  script: string
+  rate: NodeItemProps['rate']
+}) {
+  const maxOutput = Math.max(1, ...nodes.map((node) => node.out))
   return (
     <ol class="flow">
-      {nodes.map((n, i) => (
-        <Step
-          key={n.node}
-          {...{ n, why, script, rate }}
-          sub={i > 0 && n.parents[0] !== nodes[i - 1]?.node && nodes.slice(i + 1).some((o) => o.parents[0] === n.parents[0])}
-          width={2 + Math.round((12 * n.out) / most)}
+      {nodes.map((node, i) => (
+        <NodeItem
+          key={node.node}
+          {...{ node, evaluation, script, rate }}
+          isBranch={
+            i > 0 && node.parents[0] !== nodes[i - 1]?.node && nodes.slice(i + 1).some((other) => other.parents[0] === node.parents[0])
+          }
+          width={2 + Math.round((12 * node.out) / maxOutput)}
         />
       ))}
     </ol>
   )
 }
 
-/* Of all its nodes. */
-export function Cost({ nodes, rate }: { nodes: Node[]; rate: StepProps['rate'] }) {
-  const held = nodes.reduce((sum, n) => sum + n.bytes, 0)
-  const groups = Math.max(...nodes.map((n) => n.groups))
-  const cpu = nodes.map((n) => rate(n.node, (o) => o.cpu_ns)).reduce<number>((sum, r) => sum + (r ?? 0), 0) / 1e6
+/* Shows the processor time and the memory of all nodes together. */
+export function ResourceUse({ nodes, rate }: { nodes: PipelineNode[]; rate: NodeItemProps['rate'] }) {
+  const memoryBytes = nodes.reduce((sum, node) => sum + node.bytes, 0)
+  const groups = Math.max(...nodes.map((node) => node.groups))
+  const cpu = nodes.map((node) => rate(node.node, (other) => other.cpu_ns)).reduce<number>((sum, item) => sum + (item ?? 0), 0) / 1e6
   return (
     <div class="part last">
       <h2>Resource use</h2>
       <p class="muted">
-        {percent(cpu)} of one processor, {bytes(held)}. {groups > 0 && `${bytes(held / groups)} per series.`}
+        {formatPercent(cpu)} of one processor, {formatBytes(memoryBytes)}.{' '}
+        {groups > 0 && `${formatBytes(memoryBytes / groups)} per series.`}
       </p>
     </div>
   )

@@ -1,14 +1,14 @@
 /* The alerting rules of a task that queries Prometheus: expression, curve, pending alerts and the latest error. */
 import { useEffect, useState } from 'preact/hooks'
-import { call, type Refused, useAnswer } from '../api/client'
-import type { Why } from '../api/types'
+import { type ApiError, request, useResponse } from '../api/client'
+import type { Evaluation } from '../api/types'
 import { Plot } from '../charts/plot'
-import { Refusal } from '../components/button'
-import { clock, now, number, span } from '../lib/format'
+import { ErrorBanner } from '../components/button'
+import { formatDuration, formatNumber, formatTime, now } from '../lib/format'
 
 /* These responses have the forms of Prometheus' API. */
 type Labels = Record<string, string>
-interface Rule {
+interface PrometheusRule {
   name: string
   query: string
   duration: number
@@ -19,48 +19,48 @@ interface Series {
   metric: Labels
   values?: [number, string][]
 }
-interface Range {
-  times: number[] // in seconds
+interface RangeResult {
+  times: number[] // The times are in seconds.
   series: Series[]
 }
 
-const PROMETHEUS = '/../../api/v1' // relative to Kapacitor's API
+const PROMETHEUS_API = '/../../api/v1' // This path is relative to Kapacitor's API.
 const HOURS = [1, 6, 24, 168]
 const STEPS = 240
-const LISTED = 100
+const MAX_LISTED = 100
 
 const formatLabels = ({ __name__ = '', alertname: _, ...labels }: Labels): string =>
   `${__name__}{${Object.entries(labels)
     .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
     .join(', ')}}`
 
-async function fetchRange(task: string, hours: number): Promise<Range> {
+async function fetchRange(task: string, hours: number): Promise<RangeResult> {
   const step = (hours * 3600) / STEPS
   const end = Math.floor(now() / 1000)
   const start = end - STEPS * step
   const query = new URLSearchParams({ task, start: `${start}`, end: `${end}`, step: `${step}` })
-  const { data } = await call<{ data: { result: Series[] } }>('GET', `${PROMETHEUS}/query_range?${query}`)
+  const { data } = await request<{ data: { result: Series[] } }>('GET', `${PROMETHEUS_API}/query_range?${query}`)
   return { times: Array.from({ length: STEPS + 1 }, (_, i) => start + i * step), series: data.result }
 }
 
 /* A store may shift the samples to multiples of the step. Missing samples, NaN and Inf are gaps. */
-function makePlot(times: number[], series: Series): Why {
+function makePlot(times: number[], series: Series): Evaluation {
   const [start = 0, second = 1] = times
   const samples = new Map(series.values?.map(([time, value]) => [Math.round((time - start) / (second - start)), Number(value)]))
   const values = times.map((_, i) => (Number.isFinite(samples.get(i)) ? samples.get(i) : null))
-  return { series: { field: 'value', times: times.map((t) => t * 1000), values } } as Why
+  return { series: { field: 'value', times: times.map((t) => t * 1000), values } } as Evaluation
 }
 
-function Curve({ task }: { task: string }) {
+function ExpressionPlot({ task }: { task: string }) {
   const [hours, setHours] = useState(1)
-  const [chosen, choose] = useState('')
-  const [{ range, error }, setResult] = useState<{ range?: Range; error?: Refused }>({})
+  const [chosen, setChosen] = useState('')
+  const [{ range, error }, setResult] = useState<{ range?: RangeResult; error?: ApiError }>({})
   useEffect(() => {
     let isCurrent = true
     const update = () =>
       fetchRange(task, hours).then(
         (range) => isCurrent && setResult({ range }),
-        (error: Refused) => isCurrent && setResult({ error })
+        (error: ApiError) => isCurrent && setResult({ error })
       )
     update()
     const timer = setInterval(() => document.hidden || update(), (hours * 3_600_000) / STEPS)
@@ -72,19 +72,19 @@ function Curve({ task }: { task: string }) {
   const names = range?.series.map((s) => formatLabels(s.metric)) ?? []
   const index = Math.max(0, names.indexOf(chosen))
   const series = range?.series[index]
-  const why = range && series && makePlot(range.times, series)
+  const evaluation = range && series && makePlot(range.times, series)
   return (
     <>
       <p>
-        <select class="field" aria-label="Range" value={hours} onChange={(e) => setHours(Number(e.currentTarget.value))}>
+        <select class="field" aria-label="Range" value={hours} onChange={(event) => setHours(Number(event.currentTarget.value))}>
           {HOURS.map((h) => (
             <option key={h} value={h}>
-              {span(h * 3_600_000)}
+              {formatDuration(h * 3_600_000)}
             </option>
           ))}
         </select>{' '}
         {series && (
-          <select class="field" aria-label="Series" value={names[index]} onChange={(e) => choose(e.currentTarget.value)}>
+          <select class="field" aria-label="Series" value={names[index]} onChange={(event) => setChosen(event.currentTarget.value)}>
             {names.map((name) => (
               <option key={name} value={name}>
                 {name}
@@ -93,9 +93,9 @@ function Curve({ task }: { task: string }) {
           </select>
         )}
       </p>
-      <Refusal error={error} />
-      {why?.series?.values?.some((v) => v !== null) ? (
-        <Plot why={why} />
+      <ErrorBanner error={error} />
+      {evaluation?.series?.values?.some((v) => v !== null) ? (
+        <Plot evaluation={evaluation} />
       ) : (
         range && <p class="muted">The expression has no values in this range.</p>
       )}
@@ -103,13 +103,13 @@ function Curve({ task }: { task: string }) {
   )
 }
 
-function Pending({ rule }: { rule: Rule }) {
-  const pending = rule.alerts.filter((a) => a.state === 'pending')
+function PendingAlerts({ rule }: { rule: PrometheusRule }) {
+  const pending = rule.alerts.filter((alert) => alert.state === 'pending')
   return (
     <>
       <p>
-        {number(rule.alerts.length - pending.length)} firing, {number(pending.length)} pending
-        {pending.length > LISTED && `, of which ${LISTED} are listed`}
+        {formatNumber(rule.alerts.length - pending.length)} firing, {formatNumber(pending.length)} pending
+        {pending.length > MAX_LISTED && `, of which ${MAX_LISTED} are listed`}
       </p>
       {pending.length > 0 && (
         <table class="wide-rows">
@@ -122,12 +122,12 @@ function Pending({ rule }: { rule: Rule }) {
             </tr>
           </thead>
           <tbody>
-            {pending.slice(0, LISTED).map((a) => (
-              <tr key={formatLabels(a.labels)}>
-                <td class="mono">{formatLabels(a.labels)}</td>
-                <td>{Number.isFinite(Number(a.value)) ? number(Number(a.value)) : a.value}</td>
-                <td>{clock(a.activeAt, true)}</td>
-                <td>{clock(Date.parse(a.activeAt) + rule.duration * 1000, true)}</td>
+            {pending.slice(0, MAX_LISTED).map((alert) => (
+              <tr key={formatLabels(alert.labels)}>
+                <td class="mono">{formatLabels(alert.labels)}</td>
+                <td>{Number.isFinite(Number(alert.value)) ? formatNumber(Number(alert.value)) : alert.value}</td>
+                <td>{formatTime(alert.activeAt, true)}</td>
+                <td>{formatTime(Date.parse(alert.activeAt) + rule.duration * 1000, true)}</td>
               </tr>
             ))}
           </tbody>
@@ -138,13 +138,13 @@ function Pending({ rule }: { rule: Rule }) {
 }
 
 /* The server has the curve of a task's first expression only. */
-export function AlertingRules({ task }: { task: string }) {
-  const path = `${PROMETHEUS}/rules?${new URLSearchParams({ task })}`
-  const { value, error } = useAnswer<{ data: { groups: { rules: Rule[] }[] } }>(path, 'alerts', 5000)
+export function PrometheusRules({ task }: { task: string }) {
+  const path = `${PROMETHEUS_API}/rules?${new URLSearchParams({ task })}`
+  const { value, error } = useResponse<{ data: { groups: { rules: PrometheusRule[] }[] } }>(path, 'alerts', 5000)
   const rules = value?.data.groups.flatMap((g) => g.rules).filter((r) => r.query)
   return (
     <>
-      <Refusal error={error} />
+      <ErrorBanner error={error} />
       {rules?.map((rule, i) => (
         <section
           key={rule.name}
@@ -153,12 +153,12 @@ export function AlertingRules({ task }: { task: string }) {
           aria-label={`Rule ${rule.name}`}
         >
           <h2>
-            {rule.name} {rule.duration > 0 && <span class="muted">for {span(rule.duration * 1000)}</span>}
+            {rule.name} {rule.duration > 0 && <span class="muted">for {formatDuration(rule.duration * 1000)}</span>}
           </h2>
           <pre>{rule.query}</pre>
           {rule.lastError && <p class="bad">The latest evaluation has failed: {rule.lastError}</p>}
-          {i === 0 && <Curve key={task + rule.query} task={task} />}
-          <Pending rule={rule} />
+          {i === 0 && <ExpressionPlot key={task + rule.query} task={task} />}
+          <PendingAlerts rule={rule} />
         </section>
       ))}
     </>

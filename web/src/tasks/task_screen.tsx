@@ -1,97 +1,107 @@
-/* One task: its pipeline, and why it alerted, or did not. */
+/* The screen of one task: its pipeline, and why it has or has not alerted. */
 import { useEffect } from 'preact/hooks'
-import { call, drop, mayChange, useAnswer, useMembers } from '../api/client'
+import { deleteResource, mayChange, request, useMembers, useResponse } from '../api/client'
 import type { AlertList, Explanation, Task } from '../api/types'
-import { Button, copyLink, Refusal, say, useAction, useTitle } from '../components/button'
-import { ask } from '../components/prompt'
-import { clock, count, LEVELS, number } from '../lib/format'
-import { go, path, place, withQuery } from '../lib/router'
-import { useKeys } from '../lib/shortcuts'
-import { Changes, Reason } from './evaluation'
+import { Button, copyLink, ErrorBanner, showMessage, useAction, useTitle } from '../components/button'
+import { promptForText } from '../components/prompt'
+import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
+import { buildPath, navigate, route, withQuery } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { EvaluationDetails, LevelChanges } from './evaluation'
 import { FileNotice } from './file_notice'
-import { Cost, Flow, useRates } from './pipeline'
-import { AlertingRules } from './prometheus_rules'
+import { Pipeline, ResourceUse, useRates } from './pipeline'
+import { PrometheusRules } from './prometheus_rules'
 
-const EVERY = 5000
+const POLL_MS = 5000
 
-/* "runs on 2 of 3 members, watches 260 series, 2 are open" */
+/* Returns a summary such as "runs on 2 of 3 members, watches 260 series, 2 open alerts". */
 function useSummary(id: string, series: number): string {
-  const runs = useAnswer<{ tasks: { members: unknown[] }[] }>(`/cluster/tasks?task=${encodeURIComponent(id)}`, 'members').value?.tasks[0]
-  const all = useMembers()?.length ?? 0
-  const counts = useAnswer<AlertList>(`/alerts/events?${new URLSearchParams({ task: id, limit: '1' })}`, 'alerts silences').value?.counts
+  const placement = useResponse<{ tasks: { members: unknown[] }[] }>(`/cluster/tasks?task=${encodeURIComponent(id)}`, 'members').value
+    ?.tasks[0]
+  const memberCount = useMembers()?.length ?? 0
+  const counts = useResponse<AlertList>(`/alerts/events?${new URLSearchParams({ task: id, limit: '1' })}`, 'alerts silences').value?.counts
   const open = counts ? LEVELS.reduce((sum, l) => sum + counts.free[l] + counts.taken[l], 0) : 0
-  const on = runs?.members.length ?? 0
+  const runningCount = placement?.members.length ?? 0
   return [
-    on === all ? `runs on ${all === 1 ? 'this member' : `all ${all} members`}` : `runs on ${on} of ${all} members`,
-    series > 0 && `watches ${number(series)} series`,
-    open > 0 ? count(open, 'open alert') : 'no open alerts'
+    runningCount === memberCount
+      ? `runs on ${memberCount === 1 ? 'this member' : `all ${memberCount} members`}`
+      : `runs on ${runningCount} of ${memberCount} members`,
+    series > 0 && `watches ${formatNumber(series)} series`,
+    open > 0 ? pluralize(open, 'open alert') : 'no open alerts'
   ]
     .filter(Boolean)
     .join(', ')
 }
 
-export function OneTask({ id }: { id: string }) {
-  const { query } = place.use()
-  const task = useAnswer<Task>(`${path('tasks', id)}?script-format=raw`, '', 15_000)
-  const about = query.get('about') // a part of the event ID, as typed
+export function TaskScreen({ id }: { id: string }) {
+  const { query } = route.use()
+  const taskResponse = useResponse<Task>(`${buildPath('tasks', id)}?script-format=raw`, '', 15_000)
+  const searchTerm = query.get('about') // The search dialog passes a part of an event ID.
   const event = query.get('why') ?? ''
   const at = query.get('at') ?? ''
-  const question = new URLSearchParams({ event, ...(at ? { at } : {}) })
-  const answer = useAnswer<Explanation>(`${path('explain', id)}?${question}`, 'alerts', EVERY)
-  const [act, error] = useAction()
-  const t = task.value
-  const e = answer.value
-  const named = about && !event && e?.why?.events?.find((id) => id.toLowerCase().includes(about.toLowerCase()))
+  const explainQuery = new URLSearchParams({ event, ...(at ? { at } : {}) })
+  const response = useResponse<Explanation>(`${buildPath('explain', id)}?${explainQuery}`, 'alerts', POLL_MS)
+  const [runAction, error] = useAction()
+  const task = taskResponse.value
+  const explanation = response.value
+  const foundEvent = searchTerm && !event && explanation?.why?.events?.find((id) => id.toLowerCase().includes(searchTerm.toLowerCase()))
   useEffect(() => {
-    if (named) go(withQuery({ why: named, about: '' }), true)
-  }, [named])
-  const why = about && !event ? undefined : e?.why
-  const isUnknown = !why && !!e && !!(event || about)
-  const failing = e?.nodes.find((n) => n.errors.length)
-  const rate = useRates(e?.nodes, answer.at)
-  const summary = useSummary(id, Math.max(0, ...(e?.nodes.map((n) => n.groups) ?? [])))
-  const on = t?.status === 'enabled'
+    if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), true)
+  }, [foundEvent])
+  const evaluation = searchTerm && !event ? undefined : explanation?.why
+  const isUnknown = !evaluation && !!explanation && !!(event || searchTerm)
+  const failing = explanation?.nodes.find((node) => node.errors.length)
+  const rate = useRates(explanation?.nodes, response.receivedAt)
+  const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
+  const isEnabled = task?.status === 'enabled'
   useTitle(id)
-  useKeys({ Escape: () => go('/tasks') })
+  useShortcuts({ Escape: () => navigate('/tasks') })
   const toggle = async () => {
-    if (on && !(await ask(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
-    await call('PATCH', path('tasks', id), { status: on ? 'disabled' : 'enabled' })
+    if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
+    await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
   }
   const remove = async () => {
-    if (!(await ask(`Delete ${id}`, 'Its script and versions are deleted, and its alerts end. Type its name.', id))) return
-    await drop(path('tasks', id))
-    say(`${id} is deleted.`)
-    go('/tasks')
+    if (!(await promptForText(`Delete ${id}`, 'Its script and versions are deleted, and its alerts end. Type its name.', id))) return
+    await deleteResource(buildPath('tasks', id))
+    showMessage(`${id} is deleted.`)
+    navigate('/tasks')
   }
   return (
     <main class="task">
       <div class="verdict">
-        {why || isUnknown ? <h2 class="big">{id}</h2> : <h1>{id}</h1>}
-        <span class="muted grow">{t && (t.error ? <b class="bad">{t.error}</b> : on ? summary : 'is disabled')}</span>
-        <Button hint="v" label="Versions" act={() => go(`${path('tasks', id)}/versions`)} />
-        {t && mayChange() && <Button hint="e" label="Edit" act={() => go(`${path('tasks', id)}/edit`)} />}
-        {t && mayChange() && <Button label={on ? 'Disable…' : 'Enable'} act={() => act(toggle)} />}
-        {t && mayChange() && <Button label="Delete…" act={() => act(remove)} />}
-        <Button hint="y" label="Copy link" act={copyLink} />
+        {evaluation || isUnknown ? <h2 class="big">{id}</h2> : <h1>{id}</h1>}
+        <span class="muted grow">{task && (task.error ? <b class="bad">{task.error}</b> : isEnabled ? summary : 'is disabled')}</span>
+        <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />
+        {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
+        {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggle)} />}
+        {task && mayChange() && <Button label="Delete…" onClick={() => runAction(remove)} />}
+        <Button shortcut="y" label="Copy link" onClick={copyLink} />
       </div>
-      <Refusal error={error ?? task.error} />
-      {t && mayChange() && <FileNotice id={id} />}
-      <div class={why ? 'split flowing asked' : 'split flowing'}>
+      <ErrorBanner error={error ?? taskResponse.error} />
+      {task && mayChange() && <FileNotice id={id} />}
+      <div class={evaluation ? 'split flowing asked' : 'split flowing'}>
         <section class="pane" aria-label="Pipeline">
           <div class="pad">
             <h2>Pipeline</h2>
-            <p class="muted">Counts are live.{why?.at && ` The shaded values are those of ${why.event} at ${clock(why.at, true)}.`}</p>
+            <p class="muted">
+              Counts are live.
+              {evaluation?.at && ` The shaded values are those of ${evaluation.event} at ${formatTime(evaluation.at, true)}.`}
+            </p>
           </div>
-          {e ? <Flow nodes={e.nodes} why={why} script={t?.script ?? ''} rate={rate} /> : on && <Refusal error={answer.error} />}
-          {e && <Cost nodes={e.nodes} rate={rate} />}
+          {explanation ? (
+            <Pipeline nodes={explanation.nodes} evaluation={evaluation} script={task?.script ?? ''} rate={rate} />
+          ) : (
+            isEnabled && <ErrorBanner error={response.error} />
+          )}
+          {explanation && <ResourceUse nodes={explanation.nodes} rate={rate} />}
         </section>
         <section class="pane" aria-label="Why">
-          {why ? (
-            <Reason why={why} error={why.sentence ? undefined : failing?.errors[0]?.error} />
+          {evaluation ? (
+            <EvaluationDetails evaluation={evaluation} error={evaluation.sentence ? undefined : failing?.errors[0]?.error} />
           ) : (
             isUnknown && (
               <div class="pad">
-                <h1>No data for {event || about}</h1>
+                <h1>No data for {event || searchTerm}</h1>
                 <p class="muted">
                   {failing
                     ? `${failing.node} fails: ${failing.errors[0]?.error}`
@@ -100,12 +110,12 @@ export function OneTask({ id }: { id: string }) {
               </div>
             )
           )}
-          {on && t.script?.includes('queryProm') && <AlertingRules task={id} />}
-          <Changes task={id} field={why?.series?.field} />
-          {t && (
-            <details class="part" open={!why}>
+          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} />}
+          <LevelChanges task={id} field={evaluation?.series?.field} />
+          {task && (
+            <details class="part" open={!evaluation}>
               <summary>Script</summary>
-              <pre>{t.script}</pre>
+              <pre>{task.script}</pre>
             </details>
           )}
         </section>

@@ -1,20 +1,19 @@
-/* Tasks: the list, with those that cannot alert and those that are noise; one of them; and the screens that change rules, which are loaded
- * when they are opened. */
+/* The screen "Tasks": all tasks with their activity, headed by those that cannot alert or are noisy. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { mayChange, useAnswer, useMembers } from '../api/client'
+import { mayChange, useMembers, useResponse } from '../api/client'
 import type { Explanation, TaskList, TaskRow } from '../api/types'
-import { NextStep } from '../app/onboarding'
-import { Bars } from '../charts/bar_chart'
-import { Button, Mark, Narrow, Refusal, Section, useTitle } from '../components/button'
-import { clock, count, duration, LEVELS, now, number, percent } from '../lib/format'
-import { go, path, place, withQuery } from '../lib/router'
-import { cell } from '../lib/store'
-import { OneTask } from './task_screen'
+import { OnboardingStep } from '../app/onboarding'
+import { BarChart } from '../charts/bar_chart'
+import { Button, ErrorBanner, FilterInput, LevelIcon, Section, useTitle } from '../components/button'
+import { formatNumber, formatPercent, formatTime, LEVELS, now, parseDuration, pluralize } from '../lib/format'
+import { buildPath, navigate, route, withQuery } from '../lib/router'
+import { createStore } from '../lib/store'
+import { TaskScreen } from './task_screen'
 
-const PAGE = 100
-const FEW = 10
+const PAGE_SIZE = 100
+const INITIAL_TROUBLED = 10
 
-const TROUBLE = {
+const TROUBLE_LABELS = {
   'does-not-run': 'does not run',
   'all-fail': 'all points fail',
   'no-data': 'gets no data',
@@ -22,106 +21,108 @@ const TROUBLE = {
   'never-alerted': 'never alerted'
 }
 
-/* In the words of the node that cannot work with them. */
-function Fails({ t }: { t: TaskRow }) {
-  const nodes = useAnswer<Explanation>(path('explain', t.id)).value?.nodes
-  const error = nodes?.find((n) => n.node === t.activity?.failing)?.errors[0]
+/* Shows the error of the node at which the task's points fail. */
+function NodeError({ task }: { task: TaskRow }) {
+  const nodes = useResponse<Explanation>(buildPath('explain', task.id)).value?.nodes
+  const error = nodes?.find((node) => node.node === task.activity?.failing)?.errors[0]
   return (
     <>
-      {number(error?.count ?? t.activity?.errors ?? 0)} at {t.activity?.failing}
+      {formatNumber(error?.count ?? task.activity?.errors ?? 0)} at {task.activity?.failing}
       {error && `: ${error.error}`}
     </>
   )
 }
 
-const Name = ({ t }: { t: TaskRow }) => (
+const NameCell = ({ task }: { task: TaskRow }) => (
   <td>
-    <a class="id" href={path('tasks', t.id)}>
-      {t.id}
+    <a class="id" href={buildPath('tasks', task.id)}>
+      {task.id}
     </a>
   </td>
 )
 
-function Row({ t, uptime }: { t: TaskRow; uptime: number }) {
-  const { week: w, activity: a } = t
-  const levels = LEVELS.filter((l) => t.open[l])
-  const ran = Math.max(1000, Math.min(now() - Date.parse(t['last-enabled'] ?? ''), uptime))
+function TaskTableRow({ task, uptime }: { task: TaskRow; uptime: number }) {
+  const { week, activity } = task
+  const levels = LEVELS.filter((level) => task.open[level])
+  const runningMs = Math.max(1000, Math.min(now() - Date.parse(task['last-enabled'] ?? ''), uptime))
   return (
     <tr>
-      <Name t={t} />
+      <NameCell task={task} />
       <td>
-        {levels.map((l) => (
-          <span key={l} class="lv">
-            <Mark level={l} size={13} /> {number(t.open[l])}{' '}
+        {levels.map((level) => (
+          <span key={level} class="lv">
+            <LevelIcon level={level} size={13} /> {formatNumber(task.open[level])}{' '}
           </span>
         ))}
         {!levels.length && <span class="muted">none</span>}
       </td>
-      <td class="r desk">{w.alerts > 0 && <Bars values={w.days} label="Alerts a day" />}</td>
-      <td class="r few">{w.alerts > 0 && number(w.alerts)}</td>
-      <td class="r">{w.messages > 0 && number(w.messages)}</td>
-      <td class="r desk">{w.ended > 0 && percent(w.brief / w.ended)}</td>
-      {a ? (
+      <td class="r desk">{week.alerts > 0 && <BarChart values={week.days} label="Alerts a day" />}</td>
+      <td class="r few">{week.alerts > 0 && formatNumber(week.alerts)}</td>
+      <td class="r">{week.messages > 0 && formatNumber(week.messages)}</td>
+      <td class="r desk">{week.ended > 0 && formatPercent(week.brief / week.ended)}</td>
+      {activity ? (
         <>
-          <td class="r desk">{number(a.series)}</td>
-          <td class="r desk">{number(Math.round(a['points-per-second'] * 60))}</td>
-          <td class="r desk">{percent(a['cpu-ns'] / 1e6 / ran)}</td>
+          <td class="r desk">{formatNumber(activity.series)}</td>
+          <td class="r desk">{formatNumber(Math.round(activity['points-per-second'] * 60))}</td>
+          <td class="r desk">{formatPercent(activity['cpu-ns'] / 1e6 / runningMs)}</td>
         </>
       ) : (
-        <td class={t.error ? 'desk bad r' : 'desk muted r'} colSpan={3}>
-          {t.error ? 'does not run' : t.status === 'enabled' ? 'is about to start' : 'is disabled'}
+        <td class={task.error ? 'desk bad r' : 'desk muted r'} colSpan={3}>
+          {task.error ? 'does not run' : task.status === 'enabled' ? 'is about to start' : 'is disabled'}
         </td>
       )}
-      <td class="r desk muted">{clock(t.modified)}</td>
+      <td class="r desk muted">{formatTime(task.modified)}</td>
     </tr>
   )
 }
 
-function List() {
-  const { query } = place.use()
+function TasksScreen() {
+  const { query } = route.use()
   const filter = query.get('filter') ?? ''
   const page = Number(query.get('page'))
-  const [look, setLook] = useState(FEW)
-  const question = { filter, offset: `${page * PAGE}`, limit: `${PAGE}`, look: `${look}` }
-  const answer = useAnswer<TaskList>(`/activity?${new URLSearchParams(question)}`, 'members', 15_000)
-  const last = useRef<TaskList | undefined>(undefined) // until the next page is here
-  if (answer.value) last.current = answer.value
-  const list = last.current
-  const dead = list?.['cannot-alert']
-  const at = list?.['look-at']
-  const uptime = useMembers()?.find((m) => m.asked)?.figures?.uptime
+  const [troubledLimit, setTroubledLimit] = useState(INITIAL_TROUBLED)
+  const parameters = { filter, offset: `${page * PAGE_SIZE}`, limit: `${PAGE_SIZE}`, look: `${troubledLimit}` }
+  const response = useResponse<TaskList>(`/activity?${new URLSearchParams(parameters)}`, 'members', 15_000)
+  const lastList = useRef<TaskList | undefined>(undefined) // The previous page stays visible while the next one loads.
+  if (response.value) lastList.current = response.value
+  const list = lastList.current
+  const cannotAlert = list?.['cannot-alert']
+  const troubled = list?.['look-at']
+  const uptime = useMembers()?.find((member) => member.asked)?.figures?.uptime
   useTitle('Tasks')
   return (
     <main>
       <div class="verdict">
-        <h1>{!list ? 'Tasks' : count(list.all, 'task') + (dead ? `, ${number(dead)} of them cannot alert` : '')}</h1>
-        <Narrow value={filter} />
-        {mayChange() && <Button main hint="n" label="New rule" act={() => go('/new')} />}
+        <h1>
+          {!list ? 'Tasks' : pluralize(list.all, 'task') + (cannotAlert ? `, ${formatNumber(cannotAlert)} of them cannot alert` : '')}
+        </h1>
+        <FilterInput value={filter} />
+        {mayChange() && <Button primary shortcut="n" label="New rule" onClick={() => navigate('/new')} />}
       </div>
-      <Refusal error={answer.error} />
-      {list?.all === 0 && mayChange() && <NextStep />}
-      {at && at.total > 0 && !filter && (
-        <Section name="Need attention" n={at.total}>
+      <ErrorBanner error={response.error} />
+      {list?.all === 0 && mayChange() && <OnboardingStep />}
+      {troubled && troubled.total > 0 && !filter && (
+        <Section title="Need attention" count={troubled.total}>
           <table class="wide-rows look-at">
             <tbody>
-              {at.tasks.map((t) => (
-                <tr key={t.id}>
-                  <Name t={t} />
-                  <td class={t.trouble?.['cannot-alert'] ? 'bad' : ''}>{t.trouble && TROUBLE[t.trouble.kind]}</td>
-                  <td class="msg">{t.trouble?.text || <Fails t={t} />}</td>
+              {troubled.tasks.map((task) => (
+                <tr key={task.id}>
+                  <NameCell task={task} />
+                  <td class={task.trouble?.['cannot-alert'] ? 'bad' : ''}>{task.trouble && TROUBLE_LABELS[task.trouble.kind]}</td>
+                  <td class="msg">{task.trouble?.text || <NodeError task={task} />}</td>
                 </tr>
               ))}
             </tbody>
           </table>
-          {at.total > at.tasks.length && (
+          {troubled.total > troubled.tasks.length && (
             <p class="pad">
-              <Button label={`All ${number(at.total)}`} act={() => setLook(1000)} />
+              <Button label={`All ${formatNumber(troubled.total)}`} onClick={() => setTroubledLimit(1000)} />
             </p>
           )}
         </Section>
       )}
       {!!list?.all && (
-        <Section name={filter ? 'Found' : 'All'} n={`${number(list.total)}, the noisiest first`}>
+        <Section title={filter ? 'Found' : 'All'} count={`${formatNumber(list.total)}, the noisiest first`}>
           <div>
             <table class="wide-rows">
               <thead>
@@ -143,41 +144,45 @@ function List() {
                 </tr>
               </thead>
               <tbody>
-                {list.tasks.map((t) => (
-                  <Row key={t.id} t={t} uptime={uptime ? duration(uptime) : Number.POSITIVE_INFINITY} />
+                {list.tasks.map((task) => (
+                  <TaskTableRow key={task.id} task={task} uptime={uptime ? parseDuration(uptime) : Number.POSITIVE_INFINITY} />
                 ))}
               </tbody>
             </table>
           </div>
         </Section>
       )}
-      {list && list.total > PAGE && (
+      {list && list.total > PAGE_SIZE && (
         <p class="verdict">
           <span class="muted">
-            {number(page * PAGE + 1)} to {number(page * PAGE + list.tasks.length)} of {number(list.total)}
+            {formatNumber(page * PAGE_SIZE + 1)} to {formatNumber(page * PAGE_SIZE + list.tasks.length)} of {formatNumber(list.total)}
           </span>
-          <Button label="Previous" disabled={!page} act={() => go(withQuery({ page: page > 1 ? `${page - 1}` : '' }))} />
-          <Button label="Next" disabled={(page + 1) * PAGE >= list.total} act={() => go(withQuery({ page: `${page + 1}` }))} />
+          <Button label="Previous" disabled={!page} onClick={() => navigate(withQuery({ page: page > 1 ? `${page - 1}` : '' }))} />
+          <Button
+            label="Next"
+            disabled={(page + 1) * PAGE_SIZE >= list.total}
+            onClick={() => navigate(withQuery({ page: `${page + 1}` }))}
+          />
         </p>
       )}
     </main>
   )
 }
 
-const rules = cell<typeof import('../rules') | undefined>(undefined)
+const ruleScreens = createStore<typeof import('../rules') | undefined>(undefined)
 
-function Changing({ id, screen }: { id: string; screen: string }) {
-  const { Rules } = rules.use() ?? {}
+function LazyRuleScreen({ id, screen }: { id: string; screen: string }) {
+  const { RuleRoutes } = ruleScreens.use() ?? {}
   const [failed, setFailed] = useState(false)
   useEffect(() => {
-    import('../rules').then(rules.set, () => setFailed(true))
+    import('../rules').then(ruleScreens.set, () => setFailed(true))
   }, [])
-  if (Rules) return <Rules id={id} screen={screen} />
+  if (RuleRoutes) return <RuleRoutes id={id} screen={screen} />
   return <main>{failed && <p class="say">This screen could not be loaded. Reload the page when the server answers.</p>}</main>
 }
 
-export function Tasks() {
-  const [first, id = '', screen = ''] = place.use().path
+export function TaskRoutes() {
+  const [first, id = '', screen = ''] = route.use().path
   if (first !== 'tasks' && first !== 'new')
     return (
       <main class="pad">
@@ -185,6 +190,6 @@ export function Tasks() {
         <a href="/">All alerts</a>
       </main>
     )
-  if (first === 'new' || screen) return <Changing id={id} screen={screen || 'new'} />
-  return id ? <OneTask key={id} id={id} /> : <List />
+  if (first === 'new' || screen) return <LazyRuleScreen id={id} screen={screen || 'new'} />
+  return id ? <TaskScreen key={id} id={id} /> : <TasksScreen />
 }

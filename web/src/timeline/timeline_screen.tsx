@@ -1,64 +1,76 @@
-/* What happened lately: for who comes on duty, and for the report in the chat. */
+/* The screen "Timeline": the incidents of the last hours or days, for the handover of a shift. It can be copied as text. */
 
 import { quoteNote } from '../alerts/history_texts'
-import { useAnswer } from '../api/client'
-import type { Incident, Report } from '../api/types'
-import { nameMembers } from '../cluster/member_names'
+import { useResponse } from '../api/client'
+import type { Incident, IncidentReport } from '../api/types'
+import { replaceMemberAddresses } from '../cluster/member_names'
 import { Avatar } from '../components/avatar'
-import { Button, copy, Mark, Section, State, useTitle } from '../components/button'
-import { Empty } from '../components/empty_state'
-import { clock, count, span } from '../lib/format'
-import { go, place, withQuery } from '../lib/router'
+import { Button, copyToClipboard, LevelIcon, ResponseStatus, Section, useTitle } from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { formatDuration, formatTime, pluralize } from '../lib/format'
+import { navigate, route, withQuery } from '../lib/router'
 
 const PERIODS = ['12h', '24h', '3d', '7d']
 
-const name = (i: Incident): string => (nameMembers(i.title) || i.name) + (i.times > 1 ? ` (${i.times} times)` : '')
-const when = (i: Incident): string => (i.ended ? `${clock(i.begun)}–${clock(i.ended)}` : `since ${clock(i.begun)}`)
+const formatName = (incident: Incident): string =>
+  (replaceMemberAddresses(incident.title) || incident.name) + (incident.times > 1 ? ` (${incident.times} times)` : '')
+const formatPeriod = (incident: Incident): string =>
+  incident.ended ? `${formatTime(incident.begun)}–${formatTime(incident.ended)}` : `since ${formatTime(incident.begun)}`
 
 /* An open incident has its present level, as in the list of alerts. One that has ended has its highest level. */
-const levelOf = (i: Incident) => (i.open && i['open-level']) || i.level
+const getLevel = (incident: Incident) => (incident.open && incident['open-level']) || incident.level
 
-/* "ben (1 of 11) after 2 min: “a new disk comes”" */
-function describeResponder(i: Incident, b: Incident['by'][number]): string {
-  const all = i.open - i.silenced
-  const share = b.count < all ? ` (${b.count} of ${all})` : ''
-  return `${b.name}${share} after ${span(Date.parse(b.since) - Date.parse(i.begun))}${b.note ? `: ${quoteNote(b.note)}` : ''}`
+/* Returns a text such as "ben (1 of 11) after 2 min: “a new disk is ordered”". */
+function describeResponder(incident: Incident, responder: Incident['by'][number]): string {
+  const all = incident.open - incident.silenced
+  const share = responder.count < all ? ` (${responder.count} of ${all})` : ''
+  return `${responder.name}${share} after ${formatDuration(Date.parse(responder.since) - Date.parse(incident.begun))}${responder.note ? `: ${quoteNote(responder.note)}` : ''}`
 }
 
-const who = (i: Incident): string => i.by.map((b) => describeResponder(i, b)).join(', ') || 'nobody'
+const describeResponders = (incident: Incident): string => incident.by.map((b) => describeResponder(incident, b)).join(', ') || 'nobody'
 
-const sent = (i: Pick<Incident, 'pages' | 'messages' | 'failed'>): string =>
-  [i.pages && count(i.pages, 'page'), i.messages && count(i.messages, 'message'), i.failed && `${i.failed} failed`]
+const describeSent = (incident: Pick<Incident, 'pages' | 'messages' | 'failed'>): string =>
+  [
+    incident.pages && pluralize(incident.pages, 'page'),
+    incident.messages && pluralize(incident.messages, 'message'),
+    incident.failed && `${incident.failed} failed`
+  ]
     .filter(Boolean)
     .join(', ') || 'no messages'
 
-const asText = (r: Report): string =>
-  [['Open', r.open] as const, ['Ended', r.ended] as const]
+const formatReport = (report: IncidentReport): string =>
+  [['Open', report.open] as const, ['Ended', report.ended] as const]
     .filter(([, all]) => all.length)
-    .map(([head, all]) => `${head}\n${all.map((i) => `  ${levelOf(i)}  ${name(i)}  ${when(i)}  ${who(i)}; ${sent(i)}`).join('\n')}`)
+    .map(
+      ([head, all]) =>
+        `${head}\n${all.map((incident) => `  ${getLevel(incident)}  ${formatName(incident)}  ${formatPeriod(incident)}  ${describeResponders(incident)}; ${describeSent(incident)}`).join('\n')}`
+    )
     .join('\n') || 'No alerts'
 
 /* The bars share an axis, which begins with the first incident, but not before the report. */
-const findAxisStart = (r: Report): number =>
+const findAxisStart = (report: IncidentReport): number =>
   Math.max(
-    Date.parse(r.from),
-    [...r.open, ...r.ended].reduce((first, i) => Math.min(first, Date.parse(i.begun)), Date.parse(r.to) - 60_000)
+    Date.parse(report.from),
+    [...report.open, ...report.ended].reduce(
+      (first, incident) => Math.min(first, Date.parse(incident.begun)),
+      Date.parse(report.to) - 60_000
+    )
   )
 
-/* When it was open, within the time of the report. */
-function Span({ of, r, from }: { of: Incident; r: Report; from: number }) {
-  const to = Date.parse(r.to)
+/* Draws the time for which the incident was open, on an axis from `from` to the end of the report. */
+function PeriodBar({ incident, report, from }: { incident: Incident; report: IncidentReport; from: number }) {
+  const to = Date.parse(report.to)
   const x = (time: string) => (200 * Math.max(0, Date.parse(time) - from)) / (to - from)
-  const width = Math.max(3, x(of.ended ?? r.to) - x(of.begun))
+  const width = Math.max(3, x(incident.ended ?? report.to) - x(incident.begun))
   return (
     <svg class="bars wide" viewBox="0 0 200 10" preserveAspectRatio="none" height="10" aria-hidden="true">
       <rect class="track" width="200" height="10" />
-      <rect class={`f-${levelOf(of)}`} x={Math.min(x(of.begun), 200 - width)} width={width} height="10" />
+      <rect class={`f-${getLevel(incident)}`} x={Math.min(x(incident.begun), 200 - width)} width={width} height="10" />
     </svg>
   )
 }
 
-const Rows = ({ all, r, from }: { all: Incident[]; r: Report; from: number }) => (
+const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; report: IncidentReport; from: number }) => (
   <table class="wide-rows timeline">
     <thead class="desk">
       <tr>
@@ -66,7 +78,7 @@ const Rows = ({ all, r, from }: { all: Incident[]; r: Report; from: number }) =>
         <th>Time</th>
         <th>
           <span class="ends">
-            <span>{clock(from)}</span> now
+            <span>{formatTime(from)}</span> now
           </span>
         </th>
         <th>Acknowledged by</th>
@@ -74,50 +86,52 @@ const Rows = ({ all, r, from }: { all: Incident[]; r: Report; from: number }) =>
       </tr>
     </thead>
     <tbody>
-      {all.map((i) => (
-        <tr key={i.id}>
+      {incidents.map((incident) => (
+        <tr key={incident.id}>
           <td>
-            <Mark level={levelOf(i)} />{' '}
-            <a class="id" href={`/?fold=${i.id}`}>
-              <bdi>{name(i)}</bdi>
+            <LevelIcon level={getLevel(incident)} />{' '}
+            <a class="id" href={`/?fold=${incident.id}`}>
+              <bdi>{formatName(incident)}</bdi>
             </a>
           </td>
-          <td class="muted">{when(i)}</td>
+          <td class="muted">{formatPeriod(incident)}</td>
           <td class="desk">
-            <Span of={i} r={r} from={from} />
+            <PeriodBar incident={incident} report={report} from={from} />
           </td>
           <td>
-            {i.by.map((b) => (
-              <p key={b.name}>
-                <Avatar name={b.name} />
-                {describeResponder(i, b)}
+            {incident.by.map((responder) => (
+              <p key={responder.name}>
+                <Avatar name={responder.name} />
+                {describeResponder(incident, responder)}
               </p>
             ))}
-            {!i.by.length && <span class="muted">{i.state === 'silenced' ? 'silenced' : 'not acknowledged'}</span>}
+            {!incident.by.length && <span class="muted">{incident.state === 'silenced' ? 'silenced' : 'not acknowledged'}</span>}
           </td>
-          <td class={i.failed ? 'desk bad' : 'desk muted'}>{sent(i)}</td>
+          <td class={incident.failed ? 'desk bad' : 'desk muted'}>{describeSent(incident)}</td>
         </tr>
       ))}
     </tbody>
   </table>
 )
 
-function verdict(r: Report): string {
-  const ended = `${r.ended.length ? count(r.ended.length, 'incident') : 'none'} ended`
-  if (!r.open.length) return r.ended.length ? `Nothing is open, ${ended}` : 'No alerts'
-  return `${count(r.open.length, 'open incident')}, ${ended}`
+function formatHeadline(report: IncidentReport): string {
+  const ended = `${report.ended.length ? pluralize(report.ended.length, 'incident') : 'none'} ended`
+  if (!report.open.length) return report.ended.length ? `Nothing is open, ${ended}` : 'No alerts'
+  return `${pluralize(report.open.length, 'open incident')}, ${ended}`
 }
 
-/* What the messages were about, if few incidents caused many. */
-function Noise({ r }: { r: Report }) {
-  const all = [...r.open, ...r.ended].filter((i) => (i.messages ?? 0) > 1).sort((a, b) => (b.messages ?? 0) - (a.messages ?? 0))
+/* Names the three incidents that caused the most messages. */
+function NoisiestIncidents({ report }: { report: IncidentReport }) {
+  const all = [...report.open, ...report.ended]
+    .filter((incident) => (incident.messages ?? 0) > 1)
+    .sort((a, b) => (b.messages ?? 0) - (a.messages ?? 0))
   return all.length ? (
     <>
       Most of them were about{' '}
-      {all.slice(0, 3).map((i, n) => (
-        <span key={i.id}>
-          {n > 0 && ', '}
-          <a href={`/?fold=${i.id}`}>{i.name}</a> ({i.messages})
+      {all.slice(0, 3).map((incident, index) => (
+        <span key={incident.id}>
+          {index > 0 && ', '}
+          <a href={`/?fold=${incident.id}`}>{incident.name}</a> ({incident.messages})
         </span>
       ))}
       .{' '}
@@ -125,42 +139,42 @@ function Noise({ r }: { r: Report }) {
   ) : null
 }
 
-export function Timeline() {
-  const last = place.use().query.get('last') ?? '12h'
-  const answer = useAnswer<Report>(`/alerts/report?${new URLSearchParams({ last })}`, 'alerts silences deliveries', 30_000)
-  const r = answer.value
+export function TimelineScreen() {
+  const last = route.use().query.get('last') ?? '12h'
+  const response = useResponse<IncidentReport>(`/alerts/report?${new URLSearchParams({ last })}`, 'alerts silences deliveries', 30_000)
+  const report = response.value
   useTitle('Timeline')
   return (
     <main>
-      <State of={answer} />
+      <ResponseStatus response={response} />
       <div class="verdict">
-        <h1>{r ? verdict(r) : 'Timeline'}</h1>
+        <h1>{report ? formatHeadline(report) : 'Timeline'}</h1>
         <span class="segments">
-          {PERIODS.map((p) => (
-            <Button key={p} label={p} on={p === last} act={() => go(withQuery({ last: p }), true)} />
+          {PERIODS.map((period) => (
+            <Button key={period} label={period} pressed={period === last} onClick={() => navigate(withQuery({ last: period }), true)} />
           ))}
         </span>
-        {r && <Button hint="y" label="Copy as text" act={() => copy(asText(r), 'The report')} />}
+        {report && <Button shortcut="y" label="Copy as text" onClick={() => copyToClipboard(formatReport(report), 'The report')} />}
       </div>
-      {r && (
+      {report && (
         <>
-          {!r.open.length && !r.ended.length && (
-            <Empty icon="Timeline">No incident was open in the last {last}. Choose a longer period to see earlier ones.</Empty>
+          {!report.open.length && !report.ended.length && (
+            <EmptyState icon="Timeline">No incident was open in the last {last}. Choose a longer period to see earlier ones.</EmptyState>
           )}
-          {r.open.length > 0 && (
-            <Section name="Open" n={r.open.length}>
-              <Rows all={r.open} r={r} from={findAxisStart(r)} />
+          {report.open.length > 0 && (
+            <Section title="Open" count={report.open.length}>
+              <IncidentTable incidents={report.open} report={report} from={findAxisStart(report)} />
             </Section>
           )}
-          {r.ended.length > 0 && (
-            <Section name="Ended" n={r.ended.length}>
-              <Rows all={r.ended} r={r} from={findAxisStart(r)} />
+          {report.ended.length > 0 && (
+            <Section title="Ended" count={report.ended.length}>
+              <IncidentTable incidents={report.ended} report={report} from={findAxisStart(report)} />
             </Section>
           )}
           <p class="pad muted">
-            In the last {last}: {count(r.messages ?? 0, 'message')} to people. <Noise r={r} />
-            {r.failed ? <a href="/deliveries">{count(r.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
-            {count(r['silences-ending'], 'silence')} end{r['silences-ending'] === 1 ? 's' : ''} in the next {last}.
+            In the last {last}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
+            {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
+            {pluralize(report['silences-ending'], 'silence')} end{report['silences-ending'] === 1 ? 's' : ''} in the next {last}.
           </p>
         </>
       )}

@@ -1,61 +1,69 @@
-/* Acknowledgements, and the name of the user. */
+/* Acknowledges alerts and incidents. The server stores an acknowledgement as a kind of silence, so deleting that silence undoes it. */
 
-import { call, drop, me, refresh } from '../../api/client'
-import { type AlertRow, isMany, type Silence } from '../../api/types'
-import { keyOf, say } from '../../components/button'
-import { ask } from '../../components/prompt'
-import { path, place } from '../../lib/router'
-import { keep, kept } from '../../lib/store'
-import { alertName } from '../alert_names'
+import { currentUser, deleteResource, refetch, request } from '../../api/client'
+import { type AlertRow, isIncidentRow, type Silence } from '../../api/types'
+import { getRowKey, showMessage } from '../../components/button'
+import { promptForText } from '../../components/prompt'
+import { buildPath, route } from '../../lib/router'
+import { readStorage, writeStorage } from '../../lib/store'
+import { getAlertName } from '../alert_names'
 
-/* The row of an incident stands for what the list shows in it, no more. */
-export function named(e: AlertRow) {
-  if (!isMany(e)) return { alerts: [{ topic: e.topic, id: e.id }] }
-  const { filter = '', level = '' } = Object.fromEntries(place.value.query)
-  return { incident: keyOf(e), filter, level, state: e.state, 'taken-by': e.by?.name ?? '' }
+/* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
+export function buildAlertSelector(alert: AlertRow) {
+  if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
+  const { filter = '', level = '' } = Object.fromEntries(route.value.query)
+  return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '' }
 }
 
-/* Who is signed in is known; where the server has no users the browser remembers the name. */
-export const ownName = (): string | undefined => (me.value?.['signed-in'] ? me.value.name : kept('name'))
+/* Returns the name of the signed-in user. If the server has no accounts, it returns the name that this browser has stored. */
+export const getUserName = (): string | undefined => (currentUser.value?.['signed-in'] ? currentUser.value.name : readStorage('name'))
 
-export async function myName(): Promise<string | undefined> {
-  const name = ownName() || (await ask('Your name', 'It is shown next to your acknowledgements and changes.'))
-  if (name && !me.value?.['signed-in']) keep('name', name)
+export async function askForUserName(): Promise<string | undefined> {
+  const name = getUserName() || (await promptForText('Your name', 'It is shown next to your acknowledgements and changes.'))
+  if (name && !currentUser.value?.['signed-in']) writeStorage('name', name)
   return name
 }
 
-/* Who, for servers without users. Nothing: the question was cancelled. */
-export async function author(): Promise<{ by?: string } | undefined> {
-  if (me.value?.['signed-in']) return {}
-  const by = await myName()
+/* Returns the author for the body of a request, which only a server without accounts needs. Returns undefined if the user cancels. */
+export async function askForAuthor(): Promise<{ by?: string } | undefined> {
+  if (currentUser.value?.['signed-in']) return {}
+  const by = await askForUserName()
   return by ? { by } : undefined
 }
 
-/* At two members two people can take an alert at the same moment: the later one has it. */
-async function check(made: Silence[], by: string): Promise<void> {
-  const first = made[0]?.alerts?.[0]
+/* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */
+async function warnIfTakenOver(acknowledgements: Silence[], by: string): Promise<void> {
+  const first = acknowledgements[0]?.alerts?.[0]
   if (!first) return
-  const now = await call<AlertRow>('GET', `/alerts/events${path(first.topic, first.event)}`)
-  if (now.by && now.by.name !== by) say(`${now.by.name} acknowledged ${alertName(now)} at the same moment, and is now responsible for it.`)
+  const current = await request<AlertRow>('GET', `/alerts/events${buildPath(first.topic, first.event)}`)
+  if (current.by && current.by.name !== by)
+    showMessage(`${current.by.name} acknowledged ${getAlertName(current)} at the same moment, and is now responsible for it.`)
 }
 
-export async function take(rows: AlertRow[], note?: string): Promise<void> {
-  const by = await myName()
+export async function acknowledge(rows: AlertRow[], note?: string): Promise<void> {
+  const by = await askForUserName()
   if (!by || !rows.length) return
-  const made: Silence[] = []
-  for (const e of rows) {
-    const body = { ...named(e), ...(me.value?.['signed-in'] ? {} : { by }), ...(note ? { note } : {}), 'if-free': !e.by }
+  const acknowledgements: Silence[] = []
+  for (const alert of rows) {
+    const body = {
+      ...buildAlertSelector(alert),
+      ...(currentUser.value?.['signed-in'] ? {} : { by }),
+      ...(note ? { note } : {}),
+      'if-free': !alert.by
+    }
     try {
-      made.push(...(await call<{ silences: Silence[] }>('POST', '/alerts/take', body)).silences)
+      acknowledgements.push(...(await request<{ silences: Silence[] }>('POST', '/alerts/take', body)).silences)
     } catch (error) {
-      refresh() // it shows who was quicker
+      refetch() // The list then shows who has acknowledged it first.
       throw error
     }
   }
-  const name = rows.length > 1 ? 'the marked alerts' : rows[0] && alertName(rows[0])
-  if (note) return say('Your note is saved.')
-  say(`You acknowledged ${name}.`, () => Promise.all(made.map((s) => drop(`/alerts/silences/${s.id}`))))
-  setTimeout(() => check(made, by).catch(() => {}), 1500)
+  const name = rows.length > 1 ? 'the marked alerts' : rows[0] && getAlertName(rows[0])
+  if (note) return showMessage('Your note is saved.')
+  showMessage(`You acknowledged ${name}.`, () =>
+    Promise.all(acknowledgements.map((silence) => deleteResource(`/alerts/silences/${silence.id}`)))
+  )
+  setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
 }
 
-export const release = (e: AlertRow): Promise<unknown> => call('POST', '/alerts/release', named(e))
+export const unacknowledge = (alert: AlertRow): Promise<unknown> => request('POST', '/alerts/release', buildAlertSelector(alert))

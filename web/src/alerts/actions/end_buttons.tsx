@@ -1,36 +1,36 @@
 /* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host. */
 
-import { call, mayChange } from '../../api/client'
-import { type AlertRow, isMany } from '../../api/types'
-import { Button, say, type useAction } from '../../components/button'
-import { confirm } from '../../components/prompt'
-import { alertName } from '../alert_names'
-import { author, named } from './acknowledge'
+import { mayChange, request } from '../../api/client'
+import { type AlertRow, isIncidentRow } from '../../api/types'
+import { Button, showMessage, type useAction } from '../../components/button'
+import { confirmAction } from '../../components/prompt'
+import { getAlertName } from '../alert_names'
+import { askForAuthor, buildAlertSelector } from './acknowledge'
 
-async function endAlerts(e: AlertRow): Promise<void> {
-  const by = await author()
+async function endAlerts(alert: AlertRow): Promise<void> {
+  const by = await askForAuthor()
   const effect =
     'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
-  if (!by || !(await confirm(`End ${alertName(e)}`, effect))) return
-  await call('POST', '/alerts/end', { ...named(e), ...by })
-  say(`You ended ${alertName(e)}.`)
+  if (!by || !(await confirmAction(`End ${getAlertName(alert)}`, effect))) return
+  await request('POST', '/alerts/end', { ...buildAlertSelector(alert), ...by })
+  showMessage(`You ended ${getAlertName(alert)}.`)
 }
 
 async function retireHost(host: string): Promise<void> {
-  const by = await author()
+  const by = await askForAuthor()
   const effect = 'Its alerts end, and no rule reports it as missing. It is watched again if it writes more than 10 minutes from now.'
-  if (!by || !(await confirm(`Retire ${host}`, effect))) return
-  await call('POST', '/alerts/retire', { hosts: [host], ...by })
-  say(`You retired ${host}.`)
+  if (!by || !(await confirmAction(`Retire ${host}`, effect))) return
+  await request('POST', '/alerts/retire', { hosts: [host], ...by })
+  showMessage(`You retired ${host}.`)
 }
 
-export function End({ e, act }: { e: AlertRow; act: ReturnType<typeof useAction>[0] }) {
-  const host = isMany(e) ? undefined : e.tags?.host
+export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
+  const host = isIncidentRow(alert) ? undefined : alert.tags?.host
   if (!mayChange()) return null
   return (
     <>
-      <Button label="End…" act={() => act(() => endAlerts(e))} />
-      {host && <Button label="Retire…" act={() => act(() => retireHost(host))} />}
+      <Button label="End…" onClick={() => runAction(() => endAlerts(alert))} />
+      {host && <Button label="Retire…" onClick={() => runAction(() => retireHost(host))} />}
     </>
   )
 }

@@ -1,31 +1,31 @@
-/* One alert, or many that are one row: what is wrong, and who has acknowledged it. All else is in more_alert.tsx. */
+/* The pane that shows one alert: its state and buttons, followed by the sections with its details. */
 
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { mayRespond, useAnswer } from '../../api/client'
+import { mayRespond, useResponse } from '../../api/client'
 import type { AlertRow } from '../../api/types'
-import { Button, copyLink, Mark, Refusal, State, useAction } from '../../components/button'
-import { clock, number, since, title } from '../../lib/format'
-import { cameFrom, go, path, withQuery } from '../../lib/router'
-import { silenceFrom } from '../../silences/terms'
-import { ownName, release, take } from '../actions/acknowledge'
-import { End } from '../actions/end_buttons'
-import { alertName, summarize } from '../alert_names'
-import { Now, OfAlert, Pointers } from './alert_sections'
-export const Name = ({ text }: { text: string }) => (
+import { Button, copyLink, ErrorBanner, LevelIcon, ResponseStatus, useAction } from '../../components/button'
+import { formatAge, formatLevel, formatNumber, formatTime } from '../../lib/format'
+import { buildPath, getPreviousUrl, navigate, withQuery } from '../../lib/router'
+import { getNewSilenceUrl } from '../../silences/terms'
+import { acknowledge, getUserName, unacknowledge } from '../actions/acknowledge'
+import { EndButtons } from '../actions/end_buttons'
+import { getAlertName, getAlertSummary } from '../alert_names'
+import { AlertSections, CurrentValue, ResponderNotes } from './alert_sections'
+export const AlertTitle = ({ text }: { text: string }) => (
   <h1 class={text.length > 80 ? 'long' : ''}>
     <bdi>{text}</bdi>
   </h1>
 )
 
-/* To the same place in the list, where one came from it. */
-export const Back = () => (
+/* If the user came from the list, the link goes back in the history, which restores the scroll position. */
+export const BackToAlerts = () => (
   <a
     class="back"
     href={withQuery({ fold: '' }, '/')}
-    onClick={(e) => {
-      if (!/^\/(\?(?!.*fold=)|$)/.test(cameFrom() ?? '')) return
-      e.preventDefault()
+    onClick={(event) => {
+      if (!/^\/(\?(?!.*fold=)|$)/.test(getPreviousUrl() ?? '')) return
+      event.preventDefault()
       history.back()
     }}
   >
@@ -33,46 +33,55 @@ export const Back = () => (
   </a>
 )
 
-function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
-  const [act, error] = useAction()
+function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; text: string }) {
+  const [runAction, error] = useAction()
   const [note, setNote] = useState('')
 
-  const open = e.level !== 'OK'
-  const who = e.by ? `acknowledged by ${e.by.name}` : e['silenced-by']?.length ? 'silenced' : 'not acknowledged'
-  const from = open ? e['level-since'] : e.ended
+  const isOpen = alert.level !== 'OK'
+  const status = alert.by ? `acknowledged by ${alert.by.name}` : alert['silenced-by']?.length ? 'silenced' : 'not acknowledged'
+  const from = isOpen ? alert['level-since'] : alert.ended
   return (
-    <div class={`pad head is-${e.level}`}>
+    <div class={`pad head is-${alert.level}`}>
       <p class="state">
-        <Mark level={e.level} size={16} />
+        <LevelIcon level={alert.level} size={16} />
         <span>
-          {title(e.level)} {from && `for ${since(from)}`}
-          {open && `, ${who}`}
+          {formatLevel(alert.level)} {from && `for ${formatAge(from)}`}
+          {isOpen && `, ${status}`}
         </span>
-        <span class="muted">since {clock(from, true)}</span>
+        <span class="muted">since {formatTime(from, true)}</span>
       </p>
-      <Name text={name} />
+      <AlertTitle text={name} />
       <p class="details">
-        {linked(text)} {open && !e.fold && <Now e={e} />}
+        {linkify(text)} {isOpen && !alert.fold && <CurrentValue alert={alert} />}
       </p>
-      <Pointers e={e} />
-      {open && mayRespond() && (
+      <ResponderNotes alert={alert} />
+      {isOpen && mayRespond() && (
         <div class="acts do">
-          {e.by?.name === ownName() ? (
-            <Button main label="Unacknowledge" act={() => act(() => release(e))} />
+          {alert.by?.name === getUserName() ? (
+            <Button primary label="Unacknowledge" onClick={() => runAction(() => unacknowledge(alert))} />
           ) : (
-            <Button main hint="a" label={e.by ? 'Take over' : 'Acknowledge'} act={() => act(() => take([e]))} />
+            <Button
+              primary
+              shortcut="a"
+              label={alert.by ? 'Take over' : 'Acknowledge'}
+              onClick={() => runAction(() => acknowledge([alert]))}
+            />
           )}
-          <Button hint="s" label={e.fold ? `Silence ${number(e.count)}…` : 'Silence…'} act={() => go(silenceFrom([e]))} />
-          <End e={e} act={act} />
-          <Button hint="y" label="Copy link" act={copyLink} />
+          <Button
+            shortcut="s"
+            label={alert.fold ? `Silence ${formatNumber(alert.count)}…` : 'Silence…'}
+            onClick={() => navigate(getNewSilenceUrl([alert]))}
+          />
+          <EndButtons alert={alert} runAction={runAction} />
+          <Button shortcut="y" label="Copy link" onClick={copyLink} />
         </div>
       )}
-      {e.by && e.by.name === ownName() && mayRespond() && (
+      {alert.by && alert.by.name === getUserName() && mayRespond() && (
         <form
           class="note"
-          onSubmit={(ev) => {
-            ev.preventDefault()
-            act(() => take([e], note).then(() => setNote('')))
+          onSubmit={(event) => {
+            event.preventDefault()
+            runAction(() => acknowledge([alert], note).then(() => setNote('')))
           }}
         >
           <input
@@ -81,45 +90,47 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
             placeholder="Add a note for your team"
             maxLength={1000}
             value={note}
-            onInput={(ev) => setNote(ev.currentTarget.value)}
+            onInput={(event) => setNote(event.currentTarget.value)}
           />
           <button class="b" type="submit" disabled={!note.trim()}>
             Save
           </button>
         </form>
       )}
-      <Refusal error={error} what="The action failed." />
+      <ErrorBanner error={error} title="The action failed." />
     </div>
   )
 }
 
-/* Addresses in a text are links. */
-export const linked = (text: string): ComponentChildren =>
-  text.split(/(https?:\/\/[^\s"'<>]+)/).map((part, i) => (i % 2 ? <Away href={part}>{part.replace(/^https?:\/\//, '')}</Away> : part))
+/* Turns the URLs in a text into links. */
+export const linkify = (text: string): ComponentChildren =>
+  text
+    .split(/(https?:\/\/[^\s"'<>]+)/)
+    .map((part, i) => (i % 2 ? <ExternalLink href={part}>{part.replace(/^https?:\/\//, '')}</ExternalLink> : part))
 
-export const Away = ({ href, children }: { href: string; children: ComponentChildren }) => (
+export const ExternalLink = ({ href, children }: { href: string; children: ComponentChildren }) => (
   <a href={href} target="_blank" rel="noreferrer">
     {children}
   </a>
 )
 
-export function Alert({ topic, id, row }: { topic: string; id: string; row: AlertRow | undefined }) {
-  const answer = useAnswer<AlertRow>(`/alerts/events${path(topic, id)}`, 'alerts silences deliveries')
+export function AlertPane({ topic, id, row }: { topic: string; id: string; row: AlertRow | undefined }) {
+  const response = useResponse<AlertRow>(`/alerts/events${buildPath(topic, id)}`, 'alerts silences deliveries')
 
-  const e = answer.value ?? row
-  const unknown = !e && answer.error?.status === 404
+  const alert = response.value ?? row
+  const isUnknown = !alert && response.error?.status === 404
   return (
     <article>
-      <Back />
-      <State of={{ ...answer, value: undefined, error: answer.error?.status === 404 ? undefined : answer.error }} />
-      {unknown && (
+      <BackToAlerts />
+      <ResponseStatus response={{ ...response, value: undefined, error: response.error?.status === 404 ? undefined : response.error }} />
+      {isUnknown && (
         <div class="pad">
-          <Name text={id} />
+          <AlertTitle text={id} />
           <p>It is not open, and nothing more is known of it.</p>
         </div>
       )}
-      {e && <Head e={e} name={alertName(e)} text={summarize(e)} />}
-      {(e || unknown) && <OfAlert topic={topic} id={id} e={e} />}
+      {alert && <AlertHeader alert={alert} name={getAlertName(alert)} text={getAlertSummary(alert)} />}
+      {(alert || isUnknown) && <AlertSections topic={topic} id={id} alert={alert} />}
     </article>
   )
 }

@@ -1,26 +1,26 @@
-/* Who is notified next of an alert, and when; and the two ways to pass it on. */
+/* The section "Who is next?": the coming steps of an alert's escalation, with buttons to escalate it now or hand it over. */
 import { useState } from 'preact/hooks'
-import { call, mayRespond, useAnswer } from '../../api/client'
-import type { AlertRow, Escalation as Of, OnCallAnswer } from '../../api/types'
-import { list } from '../../cluster/member_names'
-import { Button, Refusal, say, useAction } from '../../components/button'
-import { clock, now, span } from '../../lib/format'
-import { author, named } from '../actions/acknowledge'
-import { alertName } from '../alert_names'
+import { mayRespond, request, useResponse } from '../../api/client'
+import type { AlertRow, Escalation, OnCallOverview } from '../../api/types'
+import { formatList } from '../../cluster/member_names'
+import { Button, ErrorBanner, showMessage, useAction } from '../../components/button'
+import { formatDuration, formatTime, now } from '../../lib/format'
+import { askForAuthor, buildAlertSelector } from '../actions/acknowledge'
+import { getAlertName } from '../alert_names'
 
-const names = (people: string[]): string => list(people) || 'nobody'
+const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
 
-function Steps({ of }: { of: Of }) {
-  if (of.paused) return <p>The escalation of {of.schedule} is paused.</p>
-  if (!of.next.length) return <p>{`The escalation of ${of.schedule} has no further steps.`}</p>
+function NextSteps({ escalation }: { escalation: Escalation }) {
+  if (escalation.paused) return <p>The escalation of {escalation.schedule} is paused.</p>
+  if (!escalation.next.length) return <p>{`The escalation of ${escalation.schedule} has no further steps.`}</p>
   return (
     <div class="log two">
-      {of.next.map(({ step, people, time }) => (
+      {escalation.next.map(({ step, people, time }) => (
         <div key={`${step} ${time}`}>
-          <time dateTime={time}>{clock(time)}</time>
+          <time dateTime={time}>{formatTime(time)}</time>
           <span>
-            <b>{names(people)}</b> {Date.parse(time) > now() ? `in ${span(Date.parse(time) - now())}` : 'now'}{' '}
-            <span class="muted">{`step ${step} of ${of.schedule}`}</span>
+            <b>{formatPeople(people)}</b> {Date.parse(time) > now() ? `in ${formatDuration(Date.parse(time) - now())}` : 'now'}{' '}
+            <span class="muted">{`step ${step} of ${escalation.schedule}`}</span>
           </span>
         </div>
       ))}
@@ -28,47 +28,48 @@ function Steps({ of }: { of: Of }) {
   )
 }
 
-export function Escalation({ e }: { e: AlertRow }) {
-  const all = e.escalation ?? []
-  const people = useAnswer<OnCallAnswer>(all.length ? '/oncall' : '').value?.people.filter((p) => p.id !== e.by?.name) ?? []
-  const [picked, pick] = useState<string>()
-  const [act, error] = useAction()
-  if (!all.length) return null
-  const next = all.flatMap((of) => of.next[0]?.people ?? [])
-  const to = [picked, ...next].find((name) => people.some((p) => p.id === name)) ?? people[0]?.id
-  const send = (where: string, more: object, done: string) =>
-    act(async () => {
-      const by = await author()
+export function EscalationSection({ alert }: { alert: AlertRow }) {
+  const escalations = alert.escalation ?? []
+  const people =
+    useResponse<OnCallOverview>(escalations.length ? '/oncall' : '').value?.people.filter((person) => person.id !== alert.by?.name) ?? []
+  const [picked, setPicked] = useState<string>()
+  const [runAction, error] = useAction()
+  if (!escalations.length) return null
+  const next = escalations.flatMap((escalation) => escalation.next[0]?.people ?? [])
+  const recipient = [picked, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
+  const send = (path: string, body: object, outcome: string) =>
+    runAction(async () => {
+      const by = await askForAuthor()
       if (!by) return
-      await call('POST', where, { ...named(e), ...by, ...more })
-      say(`${alertName(e)} is ${done}.`)
+      await request('POST', path, { ...buildAlertSelector(alert), ...by, ...body })
+      showMessage(`${getAlertName(alert)} is ${outcome}.`)
     })
   return (
     <div class="part escalation">
       <h2>Who is next?</h2>
-      {all.map((of) => (
-        <Steps key={of.schedule} of={of} />
+      {escalations.map((escalation) => (
+        <NextSteps key={escalation.schedule} escalation={escalation} />
       ))}
-      <Refusal error={error} what="The action failed." />
+      <ErrorBanner error={error} title="The action failed." />
       {mayRespond() && (
         <div class="acts">
           <Button
             label="Escalate now"
-            disabled={!all.some((of) => !of.paused && of.next.length)}
-            act={() => send('/alerts/escalate', {}, 'escalated')}
+            disabled={!escalations.some((escalation) => !escalation.paused && escalation.next.length)}
+            onClick={() => send('/alerts/escalate', {}, 'escalated')}
           />
-          {to && (
+          {recipient && (
             <span class="g">
-              <Button label="Hand over to" act={() => send('/alerts/take', { to }, `handed over to ${to}`)} />
+              <Button label="Hand over to" onClick={() => send('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
               <select
                 name="to"
                 class="field"
                 aria-label="Person to hand over to"
-                value={to}
-                onChange={(ev) => pick(ev.currentTarget.value)}
+                value={recipient}
+                onChange={(event) => setPicked(event.currentTarget.value)}
               >
-                {people.map((p) => (
-                  <option key={p.id}>{p.id}</option>
+                {people.map((person) => (
+                  <option key={person.id}>{person.id}</option>
                 ))}
               </select>
             </span>

@@ -1,60 +1,61 @@
-/* One incident: why its alerts belong together, what happened, who was notified. */
+/* The pane that shows one incident: why its alerts belong together, what has happened, and who was notified. */
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { mayRespond, useAnswer } from '../../api/client'
-import type { AlertList, AlertRow, Moment, OneIncident } from '../../api/types'
+import { mayRespond, useResponse } from '../../api/client'
+import type { AlertList, AlertRow, IncidentDetails, IncidentEvent } from '../../api/types'
 import { Plot } from '../../charts/plot'
-import { list, nameMembers } from '../../cluster/member_names'
+import { formatList, replaceMemberAddresses } from '../../cluster/member_names'
 import { Avatar } from '../../components/avatar'
-import { Button, copyLink, Mark, Refusal, Section, State, useAction } from '../../components/button'
-import { clock, count, since, title } from '../../lib/format'
-import { go, place } from '../../lib/router'
-import { silenceFrom } from '../../silences/terms'
-import { ownName, release, take } from '../actions/acknowledge'
-import { End } from '../actions/end_buttons'
-import { nameId, quoteNote } from '../history_texts'
-import { Rows } from '../list/alert_rows'
-import { describeShare } from '../list/headline'
-import { Back, Name } from './alert_pane'
-import { Runbook } from './alert_sections'
-import { Escalation } from './escalation_section'
+import { Button, copyLink, ErrorBanner, LevelIcon, ResponseStatus, Section, useAction } from '../../components/button'
+import { formatAge, formatLevel, formatTime, pluralize } from '../../lib/format'
+import { navigate, route } from '../../lib/router'
+import { getNewSilenceUrl } from '../../silences/terms'
+import { acknowledge, getUserName, unacknowledge } from '../actions/acknowledge'
+import { EndButtons } from '../actions/end_buttons'
+import { formatAlertId, quoteNote } from '../history_texts'
+import { AlertRows } from '../list/alert_rows'
+import { describeAcknowledgedShare } from '../list/headline'
+import { AlertTitle, BackToAlerts } from './alert_pane'
+import { RunbookLink } from './alert_sections'
+import { EscalationSection } from './escalation_section'
 
-const FEW = 20 // alerts that are shown at first
-const SHOWN = 200 // all that the page has
-const REGEX = 100 // alerts that a silence can name
+const INITIAL_ALERTS = 20
+const MAX_ALERTS = 200
+const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags.
 
-const names = (m: Moment): string => {
-  const [all, shown] = [m.count ?? 0, m.alerts ?? []]
-  return shown.map(nameId).join(', ') + (all > shown.length ? ` and ${count(all - shown.length, 'other')}` : '')
+const listAlertNames = (event: IncidentEvent): string => {
+  const [all, shown] = [event.count ?? 0, event.alerts ?? []]
+  return shown.map(formatAlertId).join(', ') + (all > shown.length ? ` and ${pluralize(all - shown.length, 'other')}` : '')
 }
 
-const what = (m: Moment): string =>
-  m.what === 'taken'
-    ? `${m.by} acknowledged${m.note ? `: ${quoteNote(m.note)}` : '.'}`
-    : m.what === 'ended'
-      ? `${count(m.count ?? 0, 'alert')} ended: ${names(m)}.`
-      : `${title(m.level ?? 'OK')}: ${names(m)}.`
+const describeEvent = (event: IncidentEvent): string =>
+  event.what === 'taken'
+    ? `${event.by} acknowledged${event.note ? `: ${quoteNote(event.note)}` : '.'}`
+    : event.what === 'ended'
+      ? `${pluralize(event.count ?? 0, 'alert')} ended: ${listAlertNames(event)}.`
+      : `${formatLevel(event.level ?? 'OK')}: ${listAlertNames(event)}.`
 
-/* "2 messages about 22 alerts" */
-const told = (s: OneIncident['sent'][number]): string =>
+/* Returns what a handler has sent, as in "chat: 2 messages about 22 alerts". */
+const describeSent = (sent: IncidentDetails['sent'][number]): string =>
   [
-    s.messages && `${s.handler}: ${count(s.messages, 'message')}${s.alerts > s.messages ? ` about ${count(s.alerts, 'alert')}` : ''}`,
-    s.failed && `${s.messages ? '' : `${s.handler}: `}${count(s.failed, 'notification')} failed`
+    sent.messages &&
+      `${sent.handler}: ${pluralize(sent.messages, 'message')}${sent.alerts > sent.messages ? ` about ${pluralize(sent.alerts, 'alert')}` : ''}`,
+    sent.failed && `${sent.messages ? '' : `${sent.handler}: `}${pluralize(sent.failed, 'notification')} failed`
   ]
     .filter(Boolean)
     .join(', ')
 
-function Happened({ of }: { of: OneIncident }) {
+function IncidentHistory({ incident }: { incident: IncidentDetails }) {
   const lines: [string, ComponentChildren, string][] = [
-    ...of.timeline.map((m): [string, ComponentChildren, string] => [
-      m.time,
-      m.level ? <Mark level={m.level} size={13} /> : <Avatar name={m.by ?? ''} />,
-      what(m)
+    ...incident.timeline.map((event): [string, ComponentChildren, string] => [
+      event.time,
+      event.level ? <LevelIcon level={event.level} size={13} /> : <Avatar name={event.by ?? ''} />,
+      describeEvent(event)
     ]),
-    ...of.sent.map((s): [string, ComponentChildren, string] => [
-      s.first,
-      s.failed ? <Mark level="WARNING" size={13} plain /> : null,
-      told(s)
+    ...incident.sent.map((sent): [string, ComponentChildren, string] => [
+      sent.first,
+      sent.failed ? <LevelIcon level="WARNING" size={13} decorative /> : null,
+      describeSent(sent)
     ])
   ]
   return (
@@ -65,10 +66,10 @@ function Happened({ of }: { of: OneIncident }) {
       <div class="log events">
         {lines
           .sort((a, b) => Date.parse(b[0]) - Date.parse(a[0]))
-          .map(([time, mark, text]) => (
+          .map(([time, icon, text]) => (
             <div key={time + text}>
-              <time dateTime={time}>{clock(time, true)}</time>
-              <span>{mark}</span>
+              <time dateTime={time}>{formatTime(time, true)}</time>
+              <span>{icon}</span>
               <span>{text}</span>
             </div>
           ))}
@@ -77,41 +78,50 @@ function Happened({ of }: { of: OneIncident }) {
   )
 }
 
-/* Whether it gets worse. */
-function Opened({ of: { from, to, counts } }: { of: OneIncident['curve'] }) {
+/* Plots the number of open alerts over time, which shows whether the incident is growing. */
+function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetails['curve'] }) {
   const start = Date.parse(from)
   const step = (Date.parse(to) - start) / (counts.length - 1)
   const times = counts.map((_, i) => start + i * step)
   return (
     <div class="part">
       <h2>Open alerts</h2>
-      <Plot why={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={130} />
+      <Plot evaluation={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={130} />
     </div>
   )
 }
 
-function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
-  const [act, error] = useAction()
+function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
+  const [runAction, error] = useAction()
   const [note, setNote] = useState('')
-  const mine = !!e.by && e.by.name === ownName()
+  const isMine = !!alert.by && alert.by.name === getUserName()
   return (
     <>
       <div class="acts do">
-        {mine ? (
-          <Button main label="Unacknowledge" act={() => act(() => release(e))} />
+        {isMine ? (
+          <Button primary label="Unacknowledge" onClick={() => runAction(() => unacknowledge(alert))} />
         ) : (
-          <Button main hint="a" label={e.by ? 'Take over' : 'Acknowledge'} act={() => act(() => take([e]))} />
+          <Button
+            primary
+            shortcut="a"
+            label={alert.by ? 'Take over' : 'Acknowledge'}
+            onClick={() => runAction(() => acknowledge([alert]))}
+          />
         )}
-        <Button hint="s" label="Silence…" act={() => go(silenceFrom(alerts.length > 1 && alerts.length <= REGEX ? alerts : [e]))} />
-        <End e={e} act={act} />
-        <Button hint="y" label="Copy link" act={copyLink} />
+        <Button
+          shortcut="s"
+          label="Silence…"
+          onClick={() => navigate(getNewSilenceUrl(alerts.length > 1 && alerts.length <= MAX_SILENCED_BY_ID ? alerts : [alert]))}
+        />
+        <EndButtons alert={alert} runAction={runAction} />
+        <Button shortcut="y" label="Copy link" onClick={copyLink} />
       </div>
-      {mine && (
+      {isMine && (
         <form
           class="note"
-          onSubmit={(ev) => {
-            ev.preventDefault()
-            act(() => take([e], note).then(() => setNote('')))
+          onSubmit={(event) => {
+            event.preventDefault()
+            runAction(() => acknowledge([alert], note).then(() => setNote('')))
           }}
         >
           <input
@@ -120,65 +130,69 @@ function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
             placeholder="Add a note for your team"
             maxLength={1000}
             value={note}
-            onInput={(ev) => setNote(ev.currentTarget.value)}
+            onInput={(event) => setNote(event.currentTarget.value)}
           />
           <button class="b" type="submit" disabled={!note.trim()}>
             Save
           </button>
         </form>
       )}
-      <Refusal error={error} what="The action failed." />
+      <ErrorBanner error={error} title="The action failed." />
     </>
   )
 }
 
-export function Incident({ id, row }: { id: string; row: AlertRow | undefined }) {
-  const answer = useAnswer<OneIncident>(`/alerts/incidents/${id}`, 'alerts silences deliveries')
-  const { filter = '', level = '' } = Object.fromEntries(place.use().query)
-  const part = { fold: id, filter, level, state: 'free,taken,ended,silenced', limit: `${SHOWN}` }
-  const rows = useAnswer<AlertList>(`/alerts/events?${new URLSearchParams(part)}`, 'alerts silences deliveries')
-  const [all, setAll] = useState(false)
-  const it = answer.value
+export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefined }) {
+  const response = useResponse<IncidentDetails>(`/alerts/incidents/${id}`, 'alerts silences deliveries')
+  const { filter = '', level = '' } = Object.fromEntries(route.use().query)
+  const query = { fold: id, filter, level, state: 'free,taken,ended,silenced', limit: `${MAX_ALERTS}` }
+  const rows = useResponse<AlertList>(`/alerts/events?${new URLSearchParams(query)}`, 'alerts silences deliveries')
+  const [showsAll, setShowsAll] = useState(false)
+  const incident = response.value
   const alerts = rows.value?.events ?? []
-  const open = alerts.filter((o) => o.state !== 'ended')
+  const open = alerts.filter((other) => other.state !== 'ended')
   // The row has the alerts that pass the filter, which are those that the buttons act on.
-  const tally = row?.incident ?? it
-  const state = row?.state ?? it?.state
-  const worst = tally?.['open-level'] ?? it?.level ?? 'OK'
-  const people = list(it?.by.filter((b) => b.count).map((b) => b.name) ?? [])
-  const share = (tally && describeShare(tally)) || (state === 'taken' && 'acknowledged')
-  const who = state === 'silenced' ? state : share ? `${share}${people && ` by ${people}`}` : 'not acknowledged'
+  const counts = row?.incident ?? incident
+  const state = row?.state ?? incident?.state
+  const worst = counts?.['open-level'] ?? incident?.level ?? 'OK'
+  const people = formatList(incident?.by.filter((responder) => responder.count).map((responder) => responder.name) ?? [])
+  const share = (counts && describeAcknowledgedShare(counts)) || (state === 'taken' && 'acknowledged')
+  const status = state === 'silenced' ? state : share ? `${share}${people && ` by ${people}`}` : 'not acknowledged'
   return (
     <article>
-      <Back />
-      <State of={{ ...answer, value: it }} />
-      {it && (
+      <BackToAlerts />
+      <ResponseStatus response={{ ...response, value: incident }} />
+      {incident && (
         <>
           <div class={`pad head is-${worst}`}>
             <p class="state">
-              <Mark level={worst} size={16} />
-              <span>{it.ended ? `Resolved ${since(it.ended)} ago` : `${title(worst)} incident for ${since(it.begun)}, ${who}`}</span>
+              <LevelIcon level={worst} size={16} />
+              <span>
+                {incident.ended
+                  ? `Resolved ${formatAge(incident.ended)} ago`
+                  : `${formatLevel(worst)} incident for ${formatAge(incident.begun)}, ${status}`}
+              </span>
             </p>
-            <Name text={nameMembers(it.title) || it.name} />
+            <AlertTitle text={replaceMemberAddresses(incident.title) || incident.name} />
             <p>
-              {!it.ended && `${it.open} of ${count(it.alerts, 'alert')} ${it.open === 1 ? 'is' : 'are'} open. `}
-              {it.silenced > 0 && `${it.silenced} of them ${it.silenced === 1 ? 'is' : 'are'} silenced. `}
-              {it.reason}
+              {!incident.ended && `${incident.open} of ${pluralize(incident.alerts, 'alert')} ${incident.open === 1 ? 'is' : 'are'} open. `}
+              {incident.silenced > 0 && `${incident.silenced} of them ${incident.silenced === 1 ? 'is' : 'are'} silenced. `}
+              {incident.reason}
             </p>
-            {open[0] && <Runbook e={open[0]} />}
-            {row && open.length > 0 && mayRespond() && <Actions e={row} alerts={open} />}
+            {open[0] && <RunbookLink alert={open[0]} />}
+            {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}
           </div>
-          {row && <Escalation e={row} />}
-          {it.alerts > 1 && <Opened of={it.curve} />}
-          <Happened of={it} />
+          {row && <EscalationSection alert={row} />}
+          {incident.alerts > 1 && <OpenAlertsPlot curve={incident.curve} />}
+          <IncidentHistory incident={incident} />
         </>
       )}
       {alerts.length > 0 && (
-        <Section name="Alerts" n={rows.value?.total} cols={['Open for', 'Status']}>
-          <Rows rows={alerts.slice(0, all ? SHOWN : FEW)} neighbours={alerts} />
-          {!all && alerts.length > FEW && (
+        <Section title="Alerts" count={rows.value?.total} columns={['Open for', 'Status']}>
+          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} neighbours={alerts} />
+          {!showsAll && alerts.length > INITIAL_ALERTS && (
             <p class="pad">
-              <Button label={`Show ${count(alerts.length, 'alert')}`} act={() => setAll(true)} />
+              <Button label={`Show ${pluralize(alerts.length, 'alert')}`} onClick={() => setShowsAll(true)} />
             </p>
           )}
         </Section>

@@ -2,98 +2,99 @@
 
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import { type AlertRow, isMany } from '../../api/types'
+import { type AlertRow, isIncidentRow } from '../../api/types'
 import { Avatar } from '../../components/avatar'
-import { addressOf, bringIntoView, keyOf, Mark, moveFocus } from '../../components/button'
-import { clock, count, since, span, word } from '../../lib/format'
-import { listDistinctions, nameRow, summarize, taskOf } from '../alert_names'
-import { describeShare } from './headline'
-import { Spark } from './sparkline'
+import { focusElement, getAlertUrl, getRowKey, LevelIcon, scrollIntoView } from '../../components/button'
+import { formatAge, formatDuration, formatLevelLowercase, formatTime, pluralize } from '../../lib/format'
+import { getAlertSummary, getRowTitle, getTaskId, listDistinguishingValues } from '../alert_names'
+import { describeAcknowledgedShare } from './headline'
+import { Sparkline } from './sparkline'
 
-function describeNotification(e: AlertRow): ComponentChildren {
-  if (!e.told?.length) return e.level === 'CRITICAL' && e.state === 'free' ? <b class="bad">not notified</b> : 'not notified'
-  const last = e.told.findLast((t) => t.result === 'sent')
+function describeNotification(alert: AlertRow): ComponentChildren {
+  if (!alert.told?.length) return alert.level === 'CRITICAL' && alert.state === 'free' ? <b class="bad">not notified</b> : 'not notified'
+  const last = alert.told.findLast((notification) => notification.result === 'sent')
   if (last)
     return (
       <span class="told">
-        {last.handler} <time class="line">{clock(last.time)}</time>
+        {last.handler} <time class="line">{formatTime(last.time)}</time>
       </span>
     )
-  return e.told.some((t) => t.result === 'given-up') ? <b class="bad">not delivered</b> : 'sending'
+  return alert.told.some((notification) => notification.result === 'given-up') ? <b class="bad">not delivered</b> : 'sending'
 }
 
-function describeStatus(e: AlertRow): ComponentChildren {
-  if (e.state === 'ended') return `${word(e.was ?? 'OK')} for ${span(Date.parse(e.ended ?? '') - Date.parse(e['open-since'] ?? ''))}`
-  if (e.by)
+function describeStatus(alert: AlertRow): ComponentChildren {
+  if (alert.state === 'ended')
+    return `${formatLevelLowercase(alert.was ?? 'OK')} for ${formatDuration(Date.parse(alert.ended ?? '') - Date.parse(alert['open-since'] ?? ''))}`
+  if (alert.by)
     return (
       <>
-        <Avatar name={e.by.name} />
-        {e.by.name} <time class="line told">{since(e.by.since)} ago</time>
+        <Avatar name={alert.by.name} />
+        {alert.by.name} <time class="line told">{formatAge(alert.by.since)} ago</time>
       </>
     )
-  return e.state === 'silenced' ? (e.inhibited ? 'inhibited' : 'silenced') : describeNotification(e)
+  return alert.state === 'silenced' ? (alert.inhibited ? 'inhibited' : 'silenced') : describeNotification(alert)
 }
 
 interface ListOptions {
   search?: string
   selected?: AlertRow | undefined
   marked?: ReadonlySet<string>
-  plot?: boolean
+  withSparkline?: boolean
 }
 
-function Row({ e, values, search, selected, marked, plot }: ListOptions & { e: AlertRow; values: string[] }) {
+function AlertListItem({ alert, values, search, selected, marked, withSparkline }: ListOptions & { alert: AlertRow; values: string[] }) {
   const ref = useRef<HTMLLIElement>(null)
-  const { begun = e['open-since'], times = 1, 'open-level': level = e.level } = e.incident ?? {}
-  const [isSelected, isMarked] = [e === selected, marked?.has(keyOf(e))]
-  const incident = isMany(e) && e.incident
-  const hasSpark = plot && !incident && !!taskOf(e)
+  const { begun = alert['open-since'], times = 1, 'open-level': level = alert.level } = alert.incident ?? {}
+  const [isSelected, isMarked] = [alert === selected, marked?.has(getRowKey(alert))]
+  const incident = isIncidentRow(alert) && alert.incident
+  const hasSparkline = withSparkline && !incident && !!getTaskId(alert)
   useEffect(() => {
     if (!isSelected) return
-    bringIntoView(ref.current)
-    if (document.activeElement?.matches('body, main')) moveFocus(ref.current?.querySelector('a'))
+    scrollIntoView(ref.current)
+    if (document.activeElement?.matches('body, main')) focusElement(ref.current?.querySelector('a'))
   }, [isSelected])
   return (
     <li ref={ref} class={`row is-${level}${isSelected ? ' sel' : ''}${isMarked ? ' marked' : ''}`}>
-      <Mark level={level} size={16} plain />
-      <a class={incident ? 'id both' : 'id'} href={addressOf(e, search)} aria-current={isSelected}>
-        <bdi>{nameRow(e)}</bdi>
+      <LevelIcon level={level} size={16} decorative />
+      <a class={incident ? 'id both' : 'id'} href={getAlertUrl(alert, search)} aria-current={isSelected}>
+        <bdi>{getRowTitle(alert)}</bdi>
         {values.map((value, i) => [
           ' ',
           <bdi key={i} class="pill">
             {value}
           </bdi>
         ])}
-        {times > 1 && <span class="n"> {count(times, 'time')}</span>}
+        {times > 1 && <span class="n"> {pluralize(times, 'time')}</span>}
         <span class="sr">
           {' '}
-          {word(level)}
+          {formatLevelLowercase(level)}
           {isMarked && ', marked'}
         </span>
       </a>
       <span class="msg">
         {incident ? (
           <>
-            <span class="badge">Incident</span> {describeShare(incident) || count(incident.open || e.count, 'alert')}
+            <span class="badge">Incident</span> {describeAcknowledgedShare(incident) || pluralize(incident.open || alert.count, 'alert')}
             {incident.open > 0 && incident.open < incident.alerts && `, ${incident.alerts - incident.open} ended`}
           </>
         ) : (
-          summarize(e)
+          getAlertSummary(alert)
         )}
       </span>
-      <span class="spark">{hasSpark && <Spark e={e} />}</span>
-      <span class="num">{e.state === 'ended' ? clock(e.ended) : since(begun)}</span>
-      <span class="who">{describeStatus(e)}</span>
+      <span class="spark">{hasSparkline && <Sparkline alert={alert} />}</span>
+      <span class="num">{alert.state === 'ended' ? formatTime(alert.ended) : formatAge(begun)}</span>
+      <span class="who">{describeStatus(alert)}</span>
     </li>
   )
 }
 
 /* `neighbours` has all rows of the screen, if `rows` is only a section of them. */
-export function Rows({ rows, neighbours = [], ...options }: ListOptions & { rows: AlertRow[]; neighbours?: AlertRow[] }) {
-  const values = listDistinctions([...rows, ...neighbours])
+export function AlertRows({ rows, neighbours = [], ...options }: ListOptions & { rows: AlertRow[]; neighbours?: AlertRow[] }) {
+  const values = listDistinguishingValues([...rows, ...neighbours])
   return (
     <ul class="rows">
-      {rows.map((e, i) => (
-        <Row key={keyOf(e)} e={e} values={values[i] ?? []} {...options} />
+      {rows.map((alert, i) => (
+        <AlertListItem key={getRowKey(alert)} alert={alert} values={values[i] ?? []} {...options} />
       ))}
     </ul>
   )

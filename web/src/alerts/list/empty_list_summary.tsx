@@ -1,90 +1,96 @@
-/* The notes around the list of alerts, which the first view does not wait for. */
+/* Replaces an empty list of alerts. It shows whether data arrive and handlers work, so that the user can judge whether all is well. */
 
-import { useAnswer, useMembers } from '../../api/client'
-import { type Handler, SILENCES, type SilenceList } from '../../api/types'
-import { Mark } from '../../components/button'
-import { clock, count, now, number, since, span } from '../../lib/format'
+import { useMembers, useResponse } from '../../api/client'
+import { type Handler, SILENCES_PATH, type SilenceList } from '../../api/types'
+import { LevelIcon } from '../../components/button'
+import { formatAge, formatDuration, formatNumber, formatTime, now, pluralize } from '../../lib/format'
 
-/* On the phone the other screens are out of sight. */
-export function Failing() {
-  const bad = useAnswer<{ handlers: Handler[] }>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
-    (h) => h.state === 'failing'
+export function FailingHandlersBanner() {
+  const failing = useResponse<{ handlers: Handler[] }>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
+    (handler) => handler.state === 'failing'
   )
-  return bad?.length ? (
+  return failing?.length ? (
     <a class="say bad-w" href="/deliveries">
-      <Mark level="CRITICAL" plain />
-      <b>Failing handlers: {bad.map((h) => h.handler).join(', ')}</b>
+      <LevelIcon level="CRITICAL" decorative />
+      <b>Failing handlers: {failing.map((handler) => handler.handler).join(', ')}</b>
     </a>
   ) : null
 }
 
-/* "by 4 silences, the next ends at 04:00" */
-export function SilencedBy() {
-  const here = useAnswer<SilenceList>(SILENCES, 'silences').value?.silences.filter((s) => s.state === 'holds' && s.hits) ?? []
-  const next = here
-    .map((s) => s.expires ?? '')
+export function SilencesSummary() {
+  const active =
+    useResponse<SilenceList>(SILENCES_PATH, 'silences').value?.silences.filter((silence) => silence.state === 'holds' && silence.hits) ?? []
+  const nextExpiry = active
+    .map((silence) => silence.expires ?? '')
     .filter(Boolean)
     .sort()[0]
-  const soon = Date.parse(next ?? '') - now()
-  return here.length ? (
+  const remainingMs = Date.parse(nextExpiry ?? '') - now()
+  return active.length ? (
     <>
-      by {count(here.length, 'silence')}
-      {next &&
-        (soon < 900_000 ? (
+      by {pluralize(active.length, 'silence')}
+      {nextExpiry &&
+        (remainingMs < 900_000 ? (
           <b>
-            , {here.length > 1 ? 'one' : 'it'} ends in {span(soon)}
+            , {active.length > 1 ? 'one' : 'it'} ends in {formatDuration(remainingMs)}
           </b>
         ) : (
-          `, the next ends at ${clock(next)}`
+          `, the next ends at ${formatTime(nextExpiry)}`
         ))}
     </>
   ) : null
 }
 
-/* What an empty list is based on: members, handlers and silences. */
-export function Proof({ filter }: { filter: string }) {
+export function EmptyListSummary({ filter }: { filter: string }) {
   const members = useMembers(filter ? 0 : 10_000)
-  const handlers = useAnswer<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers
-  const silences = useAnswer<SilenceList>(filter ? '' : SILENCES, 'silences').value?.total
+  const handlers = useResponse<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers
+  const silences = useResponse<SilenceList>(filter ? '' : SILENCES_PATH, 'silences').value?.total
   if (filter)
     return (
       <p class="pad">
         <a href="/">Show all alerts</a>
       </p>
     )
-  const f = members?.find((m) => m.asked)?.figures
-  if (!f) return null
-  const bad = handlers?.filter((h) => h.state === 'failing') ?? []
-  const last = handlers
-    ?.map((h) => h.last?.time ?? '')
+  const stats = members?.find((member) => member.asked)?.figures
+  if (!stats) return null
+  const failing = handlers?.filter((handler) => handler.state === 'failing') ?? []
+  const lastSent = handlers
+    ?.map((handler) => handler.last?.time ?? '')
     .sort()
     .pop()
   return (
     <dl class="stats">
       <div>
         <dt>Last data</dt>
-        <dd>{f['last-point'] ? `${since(f['last-point'])} ago, ${number(Math.round(f['points-per-second'] ?? 0))} points/s` : 'none'}</dd>
+        <dd>
+          {stats['last-point']
+            ? `${formatAge(stats['last-point'])} ago, ${formatNumber(Math.round(stats['points-per-second'] ?? 0))} points/s`
+            : 'none'}
+        </dd>
       </div>
       <div>
         <dt>Watched</dt>
-        <dd>{f['tasks-executing'] ? `${number(f.series ?? 0)} series by ${count(f['tasks-executing'], 'task')}` : 'nothing'}</dd>
+        <dd>
+          {stats['tasks-executing']
+            ? `${formatNumber(stats.series ?? 0)} series by ${pluralize(stats['tasks-executing'], 'task')}`
+            : 'nothing'}
+        </dd>
       </div>
       <div>
         <dt>Notifications</dt>
         <dd>
           {!handlers?.length ? (
             'no handlers'
-          ) : bad.length ? (
-            <b class="bad">{bad.map((h) => h.handler).join(', ')} fails</b>
+          ) : failing.length ? (
+            <b class="bad">{failing.map((handler) => handler.handler).join(', ')} fails</b>
           ) : (
             'all handlers work'
           )}
-          {last && `; last sent at ${clock(last)}`}
+          {lastSent && `; last sent at ${formatTime(lastSent)}`}
         </dd>
       </div>
       <div>
         <dt>Silenced</dt>
-        <dd>{silences ? count(silences, 'silence') : 'nothing'}</dd>
+        <dd>{silences ? pluralize(silences, 'silence') : 'nothing'}</dd>
       </div>
     </dl>
   )

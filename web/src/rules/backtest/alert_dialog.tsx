@@ -1,59 +1,64 @@
-/* One alert of a backtest, with the values of its series around it. */
+/* The dialog that shows one alert of a backtest, with the values of its series before and after it. */
 
-import { Button, Mark, Refusal } from '../../components/button'
+import { Button, ErrorBanner, LevelIcon } from '../../components/button'
 import { Dialog } from '../../components/prompt'
-import { clock, count, duration, now, span, title } from '../../lib/format'
-import { Curve, type Limits } from './backtest_chart'
-import type { Range } from './range_picker'
-import { type Question, type TriedAlert, useBacktest } from './use_backtest'
+import { formatDuration, formatLevel, formatTime, now, parseDuration, pluralize } from '../../lib/format'
+import { BacktestChart, type LimitControls } from './backtest_chart'
+import type { TimeRange } from './range_picker'
+import { type BacktestAlert, type BacktestRequest, useBacktest } from './use_backtest'
 
-const AROUND = 30 * 60_000
+const MIN_MARGIN_MS = 30 * 60_000
 
-export function OneAlert({
-  a,
-  all,
-  question: { compare: _, ...question },
+export function BacktestAlertDialog({
+  alert,
+  allAlerts,
+  parameters: { compare: _, ...parameters },
   limits,
-  open,
+  onOpenAlert,
   setRange
 }: {
-  a: TriedAlert
-  all: TriedAlert[]
-  question: Question
-  limits: Limits | undefined
-  open: (a?: TriedAlert) => void
-  setRange: (range: Range) => void
+  alert: BacktestAlert
+  allAlerts: BacktestAlert[]
+  parameters: BacktestRequest
+  limits: LimitControls | undefined
+  onOpenAlert: (alert?: BacktestAlert) => void
+  setRange: (range: TimeRange) => void
 }) {
-  const [begin, lasts] = [Date.parse(a.begin), duration(a.duration)]
-  const around = Math.max(AROUND, lasts / 2)
-  const range: Range = [begin - around, begin + lasts + around]
-  const { result, error, busy } = useBacktest({ ...question, values: 'none', curve: a.group }, range)
-  const same = all.filter((o) => o.id === a.id).sort((x, y) => Date.parse(x.begin) - Date.parse(y.begin))
-  const [before, after] = [same.findLast((o) => Date.parse(o.begin) < begin), same.find((o) => Date.parse(o.begin) > begin)]
-  const narrow = (to: Range) => {
+  const [begin, durationMs] = [Date.parse(alert.begin), parseDuration(alert.duration)]
+  const margin = Math.max(MIN_MARGIN_MS, durationMs / 2)
+  const range: TimeRange = [begin - margin, begin + durationMs + margin]
+  const { result, error, isRunning } = useBacktest({ ...parameters, values: 'none', curve: alert.group }, range)
+  const withSameId = allAlerts.filter((other) => other.id === alert.id).sort((x, y) => Date.parse(x.begin) - Date.parse(y.begin))
+  const [before, after] = [
+    withSameId.findLast((other) => Date.parse(other.begin) < begin),
+    withSameId.find((other) => Date.parse(other.begin) > begin)
+  ]
+  const zoomTo = (to: TimeRange) => {
     setRange(to)
-    open()
+    onOpenAlert()
   }
   return (
-    <Dialog label={a.id} close={() => open()} wide>
-      <div class="pad tried" aria-busy={busy}>
+    <Dialog label={alert.id} onClose={() => onOpenAlert()} wide>
+      <div class="pad tried" aria-busy={isRunning}>
         <p class="state">
-          <Mark level={a.level} size={16} />
-          <span>{`${title(a.level)} at ${clock(begin, true)}, ${a.open ? 'still open after' : 'for'} ${span(lasts)}`}</span>
+          <LevelIcon level={alert.level} size={16} />
+          <span>{`${formatLevel(alert.level)} at ${formatTime(begin, true)}, ${alert.open ? 'still open after' : 'for'} ${formatDuration(durationMs)}`}</span>
         </p>
         <h2 class="big">
-          <bdi>{a.id}</bdi>
+          <bdi>{alert.id}</bdi>
         </h2>
-        <p>{a.message}</p>
-        <p class="muted">{a.change === 'lost' ? 'The changed rule loses it.' : count(a.notifications, 'notification')}</p>
-        <Refusal error={error} />
-        {result?.curve && <Curve of={result.curve} limits={limits} alerts={[a]} open={open} setRange={narrow} />}
-        {busy && <progress aria-label="Progress" />}
+        <p>{alert.message}</p>
+        <p class="muted">{alert.change === 'lost' ? 'The changed rule loses it.' : pluralize(alert.notifications, 'notification')}</p>
+        <ErrorBanner error={error} />
+        {result?.curve && (
+          <BacktestChart curve={result.curve} limits={limits} alerts={[alert]} onOpenAlert={onOpenAlert} setRange={zoomTo} />
+        )}
+        {isRunning && <progress aria-label="Progress" />}
         <div class="acts">
-          <Button main label="Close" act={() => open()} />
-          <Button label="Earlier alert" disabled={!before} act={() => open(before)} />
-          <Button label="Later alert" disabled={!after} act={() => open(after)} />
-          <Button label="Backtest only this time" act={() => narrow([range[0], Math.min(now(), range[1])])} />
+          <Button primary label="Close" onClick={() => onOpenAlert()} />
+          <Button label="Earlier alert" disabled={!before} onClick={() => onOpenAlert(before)} />
+          <Button label="Later alert" disabled={!after} onClick={() => onOpenAlert(after)} />
+          <Button label="Backtest only this time" onClick={() => zoomTo([range[0], Math.min(now(), range[1])])} />
         </div>
       </div>
     </Dialog>

@@ -1,66 +1,76 @@
-/* The values that a rule judges, with its limits as lines to drag and its alerts as marks. */
+/* The chart of a backtest: the values that the rule evaluates, its limits as lines that can be dragged, and its alerts as marks. */
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Level } from '../../api/types'
-import { clock, duration, number, span } from '../../lib/format'
-import { cell } from '../../lib/store'
-import { plain, readValue, stepped, type Value } from '../values/rule_values'
-import type { Frame } from './draw_chart'
-import type { Range } from './range_picker'
-import type { Result, TriedAlert } from './use_backtest'
+import { formatDuration, formatNumber, formatTime, parseDuration } from '../../lib/format'
+import { createStore } from '../../lib/store'
+import { normalizeValue, type RuleValue, stepValue, trimFloat } from '../values/rule_values'
+import type { ChartFrame } from './draw_chart'
+import type { TimeRange } from './range_picker'
+import type { BacktestAlert, BacktestResult } from './use_backtest'
 
-type Values = NonNullable<Result['curve']>
+type CurveData = NonNullable<BacktestResult['curve']>
 
 export interface Limit {
   key: string
   label: string
   level: Level
   value: number
-  of?: Value // it can be changed
+  source?: RuleValue // This is the value in the script that dragging changes. Without it, the line is fixed.
 }
 
-export interface Limits {
-  find: (found: Values['limits']) => Limit[]
-  set: (v: Value, text: string) => void
+export interface LimitControls {
+  find: (found: CurveData['limits']) => Limit[]
+  onChange: (source: RuleValue, text: string) => void
 }
 
-const MARKS = 500
+const MAX_MARKS = 500
 const MARGINS = { left: 52, right: 12, top: 14, bottom: 38 }
 const HEIGHT = 240
 
-const library = cell<typeof import('./draw_chart') | undefined>(undefined)
-const dark = matchMedia('(prefers-color-scheme: dark)')
-const isDark = cell(dark.matches)
-/* Loaded while the first backtest runs. */
+const library = createStore<typeof import('./draw_chart') | undefined>(undefined)
+const darkModeQuery = matchMedia('(prefers-color-scheme: dark)')
+const isDark = createStore(darkModeQuery.matches)
+/* The chart library loads while the first backtest runs. */
 const loading = import('./draw_chart').then(library.set)
-loading.catch(() => {}) // a curve says so
-dark.addEventListener('change', () => isDark.set(dark.matches))
+loading.catch(() => {}) // BacktestChart reports the failure.
+darkModeQuery.addEventListener('change', () => isDark.set(darkModeQuery.matches))
 
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 4 })
 
-/* With as many digits as a pixel stands for. */
-function rounded(v: Value, value: number, perPixel: number): string | undefined {
-  const digits = v.type === 'int' ? 0 : Math.min(20, Math.max(0, -Math.ceil(Math.log10(perPixel))))
+/* Rounds a dragged value to the precision of one pixel. */
+function roundToPixel(source: RuleValue, value: number, perPixel: number): string | undefined {
+  const digits = source.type === 'int' ? 0 : Math.min(20, Math.max(0, -Math.ceil(Math.log10(perPixel))))
   const unit = 10 ** Math.max(0, Math.floor(Math.log10(perPixel)))
-  return readValue(v.type, (Math.round(value / unit / 10 ** -digits) * unit * 10 ** -digits).toFixed(digits))
+  return normalizeValue(source.type, (Math.round(value / unit / 10 ** -digits) * unit * 10 ** -digits).toFixed(digits))
 }
 
-function Line({ limit, y: [low, high], shift, set }: { limit: Limit; y: [number, number]; shift: number; set: Limits['set'] | undefined }) {
+function LimitLine({
+  limit,
+  y: [low, high],
+  shift,
+  onChange
+}: {
+  limit: Limit
+  y: [number, number]
+  shift: number
+  onChange: LimitControls['onChange'] | undefined
+}) {
   const [dragged, setDragged] = useState<string>()
-  const start = useRef<number | undefined>(undefined)
-  const { of: v, label, level } = limit
+  const dragStartY = useRef<number | undefined>(undefined)
+  const { source, label, level } = limit
   const value = dragged === undefined ? limit.value : Number(dragged)
   const perPixel = (high - low) / (HEIGHT - MARGINS.top - MARGINS.bottom)
   const style = { top: `${Math.min(100, Math.max(0, (100 * (high - value)) / (high - low)))}%` }
-  const text = <b style={{ right: `${shift * 4}rem` }}>{dragged === undefined ? number(value) : plain(dragged)}</b>
-  if (!v || !set)
+  const text = <b style={{ right: `${shift * 4}rem` }}>{dragged === undefined ? formatNumber(value) : trimFloat(dragged)}</b>
+  if (!source || !onChange)
     return (
       <div class={`level l-${level}`} style={style}>
         {text}
       </div>
     )
-  const end = (keeps: boolean) => {
-    if (keeps && dragged !== undefined) set(v, dragged)
-    start.current = undefined
+  const endDrag = (shouldApply: boolean) => {
+    if (shouldApply && dragged !== undefined) onChange(source, dragged)
+    dragStartY.current = undefined
     setDragged(undefined)
   }
   return (
@@ -74,20 +84,21 @@ function Line({ limit, y: [low, high], shift, set }: { limit: Limit; y: [number,
       aria-valuenow={value}
       aria-valuemin={Math.min(low, value)}
       aria-valuemax={Math.max(high, value)}
-      onPointerDown={(e) => {
-        start.current = e.clientY
-        e.currentTarget.setPointerCapture(e.pointerId)
+      onPointerDown={(event) => {
+        dragStartY.current = event.clientY
+        event.currentTarget.setPointerCapture(event.pointerId)
       }}
-      onPointerMove={(e) =>
-        start.current !== undefined && setDragged(rounded(v, limit.value + (start.current - e.clientY) * perPixel, perPixel))
+      onPointerMove={(event) =>
+        dragStartY.current !== undefined &&
+        setDragged(roundToPixel(source, limit.value + (dragStartY.current - event.clientY) * perPixel, perPixel))
       }
-      onPointerUp={() => end(true)}
-      onPointerCancel={() => end(false)}
-      onKeyDown={(e) => {
-        const by = { ArrowUp: 1, ArrowRight: 1, ArrowDown: -1, ArrowLeft: -1 }[e.key]
-        if (!by) return
-        e.preventDefault()
-        set(v, stepped(v, by))
+      onPointerUp={() => endDrag(true)}
+      onPointerCancel={() => endDrag(false)}
+      onKeyDown={(event) => {
+        const steps = { ArrowUp: 1, ArrowRight: 1, ArrowDown: -1, ArrowLeft: -1 }[event.key]
+        if (!steps) return
+        event.preventDefault()
+        onChange(source, stepValue(source, steps))
       }}
     >
       {text}
@@ -95,89 +106,117 @@ function Line({ limit, y: [low, high], shift, set }: { limit: Limit; y: [number,
   )
 }
 
-function Marks({ alerts, x: [from, to], open }: { alerts: TriedAlert[]; x: [number, number]; open: (a: TriedAlert) => void }) {
-  const share = (seconds: number) => (100 * seconds) / (to - from)
-  const longest = alerts.toSorted((a, b) => duration(b.duration) - duration(a.duration)).slice(0, MARKS)
+function AlertMarks({
+  alerts,
+  x: [from, to],
+  onOpenAlert
+}: {
+  alerts: BacktestAlert[]
+  x: [number, number]
+  onOpenAlert: (alert: BacktestAlert) => void
+}) {
+  const toPercent = (seconds: number) => (100 * seconds) / (to - from)
+  const longest = alerts.toSorted((a, b) => parseDuration(b.duration) - parseDuration(a.duration)).slice(0, MAX_MARKS)
   // The table below has the same alerts for keyboards and screen readers.
   return (
     <div class="marks" aria-hidden="true">
-      {longest.map((a, i) => (
+      {longest.map((alert, i) => (
         <button
           key={i}
           type="button"
           tabIndex={-1}
-          class={`l-${a.level}`}
-          title={`${a.id}, ${clock(a.begin)}`}
-          style={{ left: `${Math.max(0, share(Date.parse(a.begin) / 1000 - from))}%`, width: `${share(duration(a.duration) / 1000)}%` }}
-          onClick={() => open(a)}
+          class={`l-${alert.level}`}
+          title={`${alert.id}, ${formatTime(alert.begin)}`}
+          style={{
+            left: `${Math.max(0, toPercent(Date.parse(alert.begin) / 1000 - from))}%`,
+            width: `${toPercent(parseDuration(alert.duration) / 1000)}%`
+          }}
+          onClick={() => onOpenAlert(alert)}
         />
       ))}
     </div>
   )
 }
 
-function scalesOf({ values, step }: Values, limits: Limit[]) {
-  const all = [...values.flatMap(([, low, , high]) => [low, high]), ...limits.map((l) => l.value)]
+function computeScales({ values, step }: CurveData, limits: Limit[]) {
+  const all = [...values.flatMap(([, low, , high]) => [low, high]), ...limits.map((limit) => limit.value)]
   const [low, high] = [Math.min(...all), Math.max(...all)]
-  const room = 0.08 * (high - low) || 1
+  const padding = 0.08 * (high - low) || 1
   const [first = 0, last = 0] = [values[0]?.[0], values.at(-1)?.[0]]
   const x: [number, number] = [Math.min(first, last - 60), last + step]
-  const y: [number, number] = [low >= 0 ? Math.max(0, low - room) : low - room, high + room]
+  const y: [number, number] = [low >= 0 ? Math.max(0, low - padding) : low - padding, high + padding]
   return { x, y }
 }
 
-export function Curve({
-  of,
+export function BacktestChart({
+  curve,
   limits,
   alerts,
-  open,
+  onOpenAlert,
   setRange
 }: {
-  of: Values
-  limits: Limits | undefined
-  alerts: TriedAlert[]
-  open: (a: TriedAlert) => void
-  setRange: (range: Range) => void
+  curve: CurveData
+  limits: LimitControls | undefined
+  alerts: BacktestAlert[]
+  onOpenAlert: (alert: BacktestAlert) => void
+  setRange: (range: TimeRange) => void
 }) {
-  const box = useRef<HTMLDivElement>(null)
+  const container = useRef<HTMLDivElement>(null)
   const [width, setWidth] = useState(0)
-  const [row, point] = useState<number>()
+  const [hoveredRow, setHoveredRow] = useState<number>()
   const [failed, setFailed] = useState(false)
-  const { draw } = library.use() ?? {}
-  const lines = limits?.find(of.limits) ?? of.limits.map((l, i): Limit => ({ key: `${i}`, label: '', level: 'CRITICAL', value: l.value }))
-  const { x, y } = scalesOf(of, lines)
+  const { drawChart } = library.use() ?? {}
+  const lines =
+    limits?.find(curve.limits) ?? curve.limits.map((l, i): Limit => ({ key: `${i}`, label: '', level: 'CRITICAL', value: l.value }))
+  const { x, y } = computeScales(curve, lines)
   useEffect(() => {
     loading.catch(() => setFailed(true))
-    const watcher = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
-    if (box.current) watcher.observe(box.current)
-    return () => watcher.disconnect()
+    const observer = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
+    if (container.current) observer.observe(container.current)
+    return () => observer.disconnect()
   }, [])
   useEffect(() => {
-    if (!draw || !width || !box.current) return undefined
-    const frame: Frame = { ...MARGINS, width, height: HEIGHT }
-    const timeText = (ms: number) => clock(ms, x[1] - x[0] < 600).replace(' 00:00', '')
+    if (!drawChart || !width || !container.current) return undefined
+    const frame: ChartFrame = { ...MARGINS, width, height: HEIGHT }
+    const timeText = (ms: number) => formatTime(ms, x[1] - x[0] < 600).replace(' 00:00', '')
     const select = (from: number, to: number) => setRange([Math.floor(from), Math.ceil(to)])
-    return draw(box.current, frame, { rows: of.values, x, y, timeText, numberText: compact.format, point, select })
-  }, [draw, width, of, ...y, isDark.use()])
+    return drawChart(container.current, frame, {
+      rows: curve.values,
+      x,
+      y,
+      formatTime: timeText,
+      formatValue: compact.format,
+      onHover: setHoveredRow,
+      onSelectRange: select
+    })
+  }, [drawChart, width, curve, ...y, isDark.use()])
 
-  const [lowest, highest] = [Math.min(...of.values.map((v) => v[1])), Math.max(...of.values.map((v) => v[3]))]
-  const [time, low = lowest, mean, high = highest] = of.values[row ?? -1] ?? []
-  const when = time === undefined ? `in ${span(1000 * (x[1] - x[0]))}` : `at ${clock(1000 * time, true)}`
-  const extent = low === high ? number(low) : `${number(low)} to ${number(high)}${mean === undefined ? '' : `, mean ${number(mean)},`}`
+  const [lowest, highest] = [Math.min(...curve.values.map((v) => v[1])), Math.max(...curve.values.map((v) => v[3]))]
+  const [time, low = lowest, mean, high = highest] = curve.values[hoveredRow ?? -1] ?? []
+  const when = time === undefined ? `in ${formatDuration(1000 * (x[1] - x[0]))}` : `at ${formatTime(1000 * time, true)}`
+  const extent =
+    low === high
+      ? formatNumber(low)
+      : `${formatNumber(low)} to ${formatNumber(high)}${mean === undefined ? '' : `, mean ${formatNumber(mean)},`}`
   const { top, right, bottom, left } = MARGINS
   return (
     <figure class="chart">
       <figcaption>
-        <b>{of.field}</b> <span class="muted">{`${extent} ${when}`}</span>
+        <b>{curve.field}</b> <span class="muted">{`${extent} ${when}`}</span>
       </figcaption>
       {failed && <p class="muted">The plot could not be loaded. Reload the page when the server answers.</p>}
       <div class="area">
-        <div ref={box} style={{ height: `${HEIGHT}px` }} role="img" aria-label={`The highest, mean and lowest value of ${of.field}`} />
+        <div
+          ref={container}
+          style={{ height: `${HEIGHT}px` }}
+          role="img"
+          aria-label={`The highest, mean and lowest value of ${curve.field}`}
+        />
         <div class="over" style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}>
           {lines.map((limit, i) => (
-            <Line key={limit.key} limit={limit} y={y} shift={i} set={limits?.set} />
+            <LimitLine key={limit.key} limit={limit} y={y} shift={i} onChange={limits?.onChange} />
           ))}
-          <Marks alerts={alerts} x={x} open={open} />
+          <AlertMarks alerts={alerts} x={x} onOpenAlert={onOpenAlert} />
         </div>
       </div>
     </figure>

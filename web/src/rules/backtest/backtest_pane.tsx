@@ -1,76 +1,80 @@
-/* What a rule would have sent, beside the saved one. */
+/* The pane with the result of a backtest: what the edited rule would have sent, compared with the saved rule. An alert is "lost" if the
+ * saved rule raises it, and the edited one does not, or at a lower level. */
 import { timeTicks } from 'd3-time'
 import { useState } from 'preact/hooks'
-import { Button, Mark, Refusal } from '../../components/button'
-import { clock, count, duration, number, span } from '../../lib/format'
-import { plain } from '../values/rule_values'
-import { OneAlert } from './alert_dialog'
-import { Curve, type Limits } from './backtest_chart'
-import { nameOf, type Range, RangeButtons } from './range_picker'
-import type { Result, Running, TriedAlert } from './use_backtest'
+import { Button, ErrorBanner, LevelIcon } from '../../components/button'
+import { formatDuration, formatNumber, formatTime, parseDuration, pluralize } from '../../lib/format'
+import { trimFloat } from '../values/rule_values'
+import { BacktestAlertDialog } from './alert_dialog'
+import { BacktestChart, type LimitControls } from './backtest_chart'
+import { formatRange, RangePicker, type TimeRange } from './range_picker'
+import type { Backtest, BacktestAlert, BacktestResult } from './use_backtest'
 
-/* Where no handler is notified, alerts are counted. */
-const counted = ({ rules }: Result): 'notifications' | 'alerts' => (rules.some((r) => r?.notifications) ? 'notifications' : 'alerts')
+/* Results are compared by their notifications, or by their alerts if no handler is notified. */
+const chooseMetric = ({ rules }: BacktestResult): 'notifications' | 'alerts' =>
+  rules.some((r) => r?.notifications) ? 'notifications' : 'alerts'
 
-/* "66 fewer notifications in 7 days" */
-export function heading(r: Result, asked: Range): string {
-  const [rule, other] = r.rules
-  const what = counted(r)
-  const fewer = other ? other[what] - rule[what] : 0
-  const from = r['data-from'] ?? (r['shortened-from'] && r.from)
-  const range = `in ${from ? span(Date.parse(r.to) - Date.parse(from)) : nameOf(asked)}`
-  if (!fewer) return `${count(rule[what], what.slice(0, -1))} ${range}${other ? ', as before' : ''}`
-  return `${count(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${what.slice(0, -1)}`)} ${range}`
+/* Returns a headline such as "66 fewer notifications in 7 days". */
+export function formatBacktestHeadline(result: BacktestResult, requestedRange: TimeRange): string {
+  const [rule, savedRule] = result.rules
+  const metric = chooseMetric(result)
+  const fewer = savedRule ? savedRule[metric] - rule[metric] : 0
+  const from = result['data-from'] ?? (result['shortened-from'] && result.from)
+  const range = `in ${from ? formatDuration(Date.parse(result.to) - Date.parse(from)) : formatRange(requestedRange)}`
+  if (!fewer) return `${pluralize(rule[metric], metric.slice(0, -1))} ${range}${savedRule ? ', as before' : ''}`
+  return `${pluralize(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${metric.slice(0, -1)}`)} ${range}`
 }
 
-export function below(r: Result): string {
-  const [rule, other] = r.rules
-  if (!other) return `${count(rule.alerts, 'alert')}, ${number(rule.long)} of 5 min or longer.`
-  const lost = r['long-lost'] ?? 0
+export function formatBacktestSummary(result: BacktestResult): string {
+  const [rule, savedRule] = result.rules
+  if (!savedRule) return `${pluralize(rule.alerts, 'alert')}, ${formatNumber(rule.long)} of 5 min or longer.`
+  const lost = result['long-lost'] ?? 0
   const long = lost
-    ? ` ${count(lost, 'alert')} of 5 min or longer would not be raised, or at a lower level.`
-    : other.long
+    ? ` ${pluralize(lost, 'alert')} of 5 min or longer would not be raised, or at a lower level.`
+    : savedRule.long
       ? ' Every alert of 5 min or longer is still raised, at its level.'
       : ''
-  const what = counted(r)
-  return `${rule[what] === other[what] ? '' : `${number(rule[what])} instead of ${number(other[what])}.`}${long}`.trim()
+  const metric = chooseMetric(result)
+  return `${rule[metric] === savedRule[metric] ? '' : `${formatNumber(rule[metric])} instead of ${formatNumber(savedRule[metric])}.`}${long}`.trim()
 }
 
-/* The value whose neighbours are tried. */
-export interface Choice {
-  name: string // of the var in the question
+/* The value of the rule for which the backtest also tries higher and lower alternatives. */
+export interface VariedValue {
+  name: string // This is the name of its var in the request.
   label: string
   saved: string
-  take: (text: string) => void
+  onSelect: (text: string) => void
 }
 
-/* Other values, as bars that can be pressed. */
-function Values({ of, texts, saved, label, take }: Choice & { of: Result; texts: string[] }) {
-  const values = of.values ?? []
-  const what = counted(of)
-  const most = Math.max(1, ...values.map((v) => v[what]))
+/* Shows a bar for each alternative. Clicking a bar puts its value into the rule. */
+function AlternativeValues({ result, texts, saved, label, onSelect }: VariedValue & { result: BacktestResult; texts: string[] }) {
+  const values = result.values ?? []
+  const metric = chooseMetric(result)
+  const max = Math.max(1, ...values.map((alternative) => alternative[metric]))
   if (values.length < 2) return null
   return (
     <section class="part">
       <h2>
         <span>
-          {label} <span class="muted">{what} at other values. “Lost” counts missed alerts of 5 min or longer.</span>
+          {label} <span class="muted">{metric} at other values. “Lost” counts missed alerts of 5 min or longer.</span>
         </span>
       </h2>
       <ul class="tries scroll">
-        {values.map((v, i) => {
+        {values.map((alternative, i) => {
           const text = texts[i] ?? ''
           return (
             <li key={text}>
-              <button type="button" aria-pressed={!!v.present} onClick={() => take(text)}>
-                <span class="sr">{plain(text)}: </span>
+              <button type="button" aria-pressed={!!alternative.present} onClick={() => onSelect(text)}>
+                <span class="sr">{trimFloat(text)}: </span>
                 <span>
-                  {number(v[what])}
-                  <span class="sr"> {what}</span>
+                  {formatNumber(alternative[metric])}
+                  <span class="sr"> {metric}</span>
                 </span>
-                <i class={text === saved ? 'saved' : ''} style={{ height: `${Math.max(1, (v[what] / most) * 96)}px` }} />
-                <b aria-hidden="true">{plain(text)}</b>
-                <small>{v['long-lost'] ? <b>{number(v['long-lost'])} lost</b> : text === saved ? 'saved' : ''}</small>
+                <i class={text === saved ? 'saved' : ''} style={{ height: `${Math.max(1, (alternative[metric] / max) * 96)}px` }} />
+                <b aria-hidden="true">{trimFloat(text)}</b>
+                <small>
+                  {alternative['long-lost'] ? <b>{formatNumber(alternative['long-lost'])} lost</b> : text === saved ? 'saved' : ''}
+                </small>
               </button>
             </li>
           )
@@ -80,91 +84,96 @@ function Values({ of, texts, saved, label, take }: Choice & { of: Result; texts:
   )
 }
 
-const WIDE = 1000
-const ROWS = 6
-const TICKS = 3 // at most
+const STRIP_WIDTH = 1000
+const INITIAL_ROWS = 6
+const MAX_TICKS = 3
 
-interface Row {
+interface StripRow {
   id: string
-  lost: TriedAlert[]
-  rest: TriedAlert[]
+  lost: BacktestAlert[]
+  raised: BacktestAlert[]
 }
 
-const longestOf = (alerts: TriedAlert[]): TriedAlert | undefined =>
-  alerts.toSorted((a, b) => duration(b.duration) - duration(a.duration))[0]
-const longest = (alerts: TriedAlert[]): string => span(duration(longestOf(alerts)?.duration))
+const findLongest = (alerts: BacktestAlert[]): BacktestAlert | undefined =>
+  alerts.toSorted((a, b) => parseDuration(b.duration) - parseDuration(a.duration))[0]
+const formatLongest = (alerts: BacktestAlert[]): string => formatDuration(parseDuration(findLongest(alerts)?.duration))
 
-/* A line for each alert ID: above it what is still raised, below it what is not. */
-function Alerts({ of, open }: { of: Result; open: (a?: TriedAlert) => void }) {
-  const [shown, setShown] = useState(ROWS)
-  const rows = new Map<string, Row>()
-  for (const a of of.alerts) {
-    const row = rows.get(a.id) ?? { id: a.id, lost: [], rest: [] }
-    rows.set(a.id, row)
-    row[a.change === 'lost' ? 'lost' : 'rest'].push(a)
+/* Draws a time line for each alert ID. The alerts that the edited rule raises are above it, and those that it loses are below. */
+function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; onOpenAlert: (alert?: BacktestAlert) => void }) {
+  const [shown, setShown] = useState(INITIAL_ROWS)
+  const rows = new Map<string, StripRow>()
+  for (const alert of result.alerts) {
+    const row = rows.get(alert.id) ?? { id: alert.id, lost: [], raised: [] }
+    rows.set(alert.id, row)
+    row[alert.change === 'lost' ? 'lost' : 'raised'].push(alert)
   }
-  const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.rest.length - a.rest.length)
-  const from = Math.max(Date.parse(of.from), Math.min(Date.parse(of['data-from'] ?? of.from), ...of.alerts.map((a) => Date.parse(a.begin))))
-  const to = Date.parse(of.to)
-  const x = (time: number) => ((time - from) / (to - from)) * WIDE
-  const marks = (alerts: TriedAlert[], y: number, lost: boolean) =>
-    alerts.map((a, i) => (
+  const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.raised.length - a.raised.length)
+  const from = Math.max(
+    Date.parse(result.from),
+    Math.min(Date.parse(result['data-from'] ?? result.from), ...result.alerts.map((alert) => Date.parse(alert.begin)))
+  )
+  const to = Date.parse(result.to)
+  const x = (time: number) => ((time - from) / (to - from)) * STRIP_WIDTH
+  const renderMarks = (alerts: BacktestAlert[], y: number, lost: boolean) =>
+    alerts.map((alert, i) => (
       <rect
         key={i}
-        class={lost ? 'lost' : `f-${a.level}`}
-        x={x(Date.parse(a.begin))}
-        width={Math.max(3, x(from + duration(a.duration)))}
+        class={lost ? 'lost' : `f-${alert.level}`}
+        x={x(Date.parse(alert.begin))}
+        width={Math.max(3, x(from + parseDuration(alert.duration)))}
         y={y}
         height="8"
       />
     ))
-  const inside = timeTicks(new Date(from), new Date(to), TICKS).filter((t) => x(+t) > 0.1 * WIDE && x(+t) < 0.9 * WIDE)
-  const ticks = inside.filter((_, i) => i % Math.ceil(inside.length / TICKS) === 0)
-  const lost = of.lost ?? 0
+  const inside = timeTicks(new Date(from), new Date(to), MAX_TICKS).filter(
+    (tick) => x(+tick) > 0.1 * STRIP_WIDTH && x(+tick) < 0.9 * STRIP_WIDTH
+  )
+  const ticks = inside.filter((_, i) => i % Math.ceil(inside.length / MAX_TICKS) === 0)
+  const lost = result.lost ?? 0
   if (!all.length) return null
   return (
     <section class="part">
       <h2>
         <span>
-          {lost ? `${count(lost, 'alert')} would not be raised, or at a lower level` : count(of.rules[0].alerts, 'alert')}{' '}
+          {lost ? `${pluralize(lost, 'alert')} would not be raised, or at a lower level` : pluralize(result.rules[0].alerts, 'alert')}{' '}
           <span class="muted">
             {lost
-              ? `below the lines; none is longer than ${span(duration(of['longest-lost']))}`
-              : of.new
-                ? `${number(of.new)} of them new`
+              ? `below the lines; none is longer than ${formatDuration(parseDuration(result['longest-lost']))}`
+              : result.new
+                ? `${formatNumber(result.new)} of them new`
                 : ''}
           </span>
         </span>
       </h2>
       <table class="strips">
         <tbody>
-          {all.slice(0, shown).map((r) => (
-            <tr key={r.id}>
+          {all.slice(0, shown).map((row) => (
+            <tr key={row.id}>
               <th scope="row">
-                <button type="button" class="text" onClick={() => open(longestOf(r.lost.length ? r.lost : r.rest))}>
-                  {r.id}
+                <button type="button" class="text" onClick={() => onOpenAlert(findLongest(row.lost.length ? row.lost : row.raised))}>
+                  {row.id}
                 </button>
               </th>
               <td aria-hidden="true">
-                <svg viewBox={`0 0 ${WIDE} 20`} height="20" preserveAspectRatio="none">
-                  <line class="grid" x2={WIDE} y1="10" y2="10" />
-                  {marks(r.rest, 1, false)}
-                  {marks(r.lost, 11, true)}
+                <svg viewBox={`0 0 ${STRIP_WIDTH} 20`} height="20" preserveAspectRatio="none">
+                  <line class="grid" x2={STRIP_WIDTH} y1="10" y2="10" />
+                  {renderMarks(row.raised, 1, false)}
+                  {renderMarks(row.lost, 11, true)}
                 </svg>
               </td>
               <td class="r">
-                {r.lost.length
-                  ? `${number(r.lost.length)} lost, ${longest(r.lost)} at most`
-                  : `${count(r.rest.length, 'alert')}, ${longest(r.rest)} at most`}
+                {row.lost.length
+                  ? `${formatNumber(row.lost.length)} lost, ${formatLongest(row.lost)} at most`
+                  : `${pluralize(row.raised.length, 'alert')}, ${formatLongest(row.raised)} at most`}
               </td>
             </tr>
           ))}
           <tr>
             <td />
             <td class="times">
-              {ticks.map((t) => (
-                <time key={+t} style={{ left: `${x(+t) / (WIDE / 100)}%` }}>
-                  {clock(+t).replace(' 00:00', '')}
+              {ticks.map((tick) => (
+                <time key={+tick} style={{ left: `${x(+tick) / (STRIP_WIDTH / 100)}%` }}>
+                  {formatTime(+tick).replace(' 00:00', '')}
                 </time>
               ))}
             </td>
@@ -172,14 +181,14 @@ function Alerts({ of, open }: { of: Result; open: (a?: TriedAlert) => void }) {
           </tr>
         </tbody>
       </table>
-      {all.length > shown && <Button label={`Show more of the ${number(all.length)} IDs`} act={() => setShown(shown * 5)} />}
+      {all.length > shown && <Button label={`Show more of the ${formatNumber(all.length)} IDs`} onClick={() => setShown(shown * 5)} />}
     </section>
   )
 }
 
-function Handlers({ of }: { of: Result }) {
-  const [rule, other] = of.rules
-  const names = [...new Set([...Object.keys(other?.handlers ?? {}), ...Object.keys(rule.handlers)])]
+function NotifiedHandlers({ result }: { result: BacktestResult }) {
+  const [rule, savedRule] = result.rules
+  const names = [...new Set([...Object.keys(savedRule?.handlers ?? {}), ...Object.keys(rule.handlers)])]
   return (
     <section class="part">
       <h2>Who is notified</h2>
@@ -189,8 +198,8 @@ function Handlers({ of }: { of: Result }) {
             <div key={name}>
               <dt>{name}</dt>
               <dd>
-                {other && `${number(other.handlers[name] ?? 0)} → `}
-                {number(rule.handlers[name] ?? 0)}
+                {savedRule && `${formatNumber(savedRule.handlers[name] ?? 0)} → `}
+                {formatNumber(rule.handlers[name] ?? 0)}
               </dd>
             </div>
           ))}
@@ -202,108 +211,121 @@ function Handlers({ of }: { of: Result }) {
   )
 }
 
-function Remarks({ of, refresh }: { of: Result; refresh: () => void }) {
-  const [found = 0, all = 0] = of['found-again'] ?? []
-  const failed = of.rules[0]
+function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: () => void }) {
+  const [found = 0, all = 0] = result['found-again'] ?? []
+  const failed = result.rules[0]
   return (
     <section class="part">
       <h2>How exact is this?</h2>
       {all > 0 && (
         <p>
-          {found < 0.95 * all && <Mark level="WARNING" plain />} The backtest finds {number(found)} of the {count(all, 'alert')} that the
-          server raised.
+          {found < 0.95 * all && <LevelIcon level="WARNING" decorative />} The backtest finds {formatNumber(found)} of the{' '}
+          {pluralize(all, 'alert')} that the server raised.
         </p>
       )}
       <p class="muted">
-        {count(of.points, 'point')} from {of.source}. Nothing is sent or written.
+        {pluralize(result.points, 'point')} from {result.source}. Nothing is sent or written.
       </p>
       {failed.errors > 0 && (
         <p class="bad">
-          {count(failed.errors, 'error')}, the first one: {failed.error}
+          {pluralize(failed.errors, 'error')}, the first one: {failed.error}
         </p>
       )}
-      {of['left-out'].map((l) => (
-        <p key={`${l.line} ${l.why}`}>
-          {l.line > 0 && `Line ${l.line}, `}
-          <b>{l.node}</b>: {l.why}.
+      {result['left-out'].map((omission) => (
+        <p key={`${omission.line} ${omission.why}`}>
+          {omission.line > 0 && `Line ${omission.line}, `}
+          <b>{omission.node}</b>: {omission.why}.
         </p>
       ))}
-      <Button label="Read the data again" act={refresh} />
+      <Button label="Read the data again" onClick={refresh} />
     </section>
   )
 }
 
-export function Effect({
-  of,
+export function BacktestPane({
+  backtest,
   range,
   setRange,
-  stale,
+  staleReason,
   lacksVars,
   hasLimit,
-  value,
+  variedValue,
   limits
 }: {
-  of: Running
-  range: Range
-  setRange: (range: Range) => void
-  stale?: string | undefined // why the result is not that of the present script
+  backtest: Backtest
+  range: TimeRange
+  setRange: (range: TimeRange) => void
+  staleReason?: string | undefined // This says why the result does not belong to the current script.
   lacksVars?: boolean
-  hasLimit?: boolean // its result has a curve, unless no value reaches the alert
-  value?: Choice | undefined
-  limits?: Limits
+  hasLimit?: boolean // If so, the result has a curve unless no value reaches the alert node.
+  variedValue?: VariedValue | undefined
+  limits?: LimitControls
 }) {
-  const [opened, open] = useState<TriedAlert>()
-  const fails = of.error?.message.includes('fails for each point')
-  const isEmpty = of.error?.message.includes('no points')
-  const r = fails || isEmpty ? undefined : of.result // an earlier result would hide it
+  const [openedAlert, setOpenedAlert] = useState<BacktestAlert>()
+  const fails = backtest.error?.message.includes('fails for each point')
+  const isEmpty = backtest.error?.message.includes('no points')
+  const result = fails || isEmpty ? undefined : backtest.result // An earlier result would hide these errors.
   const withoutResult = fails
     ? 'The rule fails for each point'
     : isEmpty
       ? 'No data in this range'
-      : of.error
+      : backtest.error
         ? 'The backtest failed'
-        : stale
+        : staleReason
           ? 'No backtest yet'
           : 'Backtesting…'
-  const [name, texts = ''] = of.question?.values.split('=') ?? []
+  const [name, texts = ''] = backtest.parameters?.values.split('=') ?? []
   return (
-    <section class="pane effect" aria-label="Backtest" aria-busy={of.busy}>
-      {stale && r && (
+    <section class="pane effect" aria-label="Backtest" aria-busy={backtest.isRunning}>
+      {staleReason && result && (
         <p class="say">
-          From {span(Date.now() - of.at)} ago, before {stale}
+          From {formatDuration(Date.now() - backtest.receivedAt)} ago, before {staleReason}
         </p>
       )}
       <div class="pad">
         <div role="status">
-          <h2 class="big">{r ? heading(r, of.range) : withoutResult}</h2>
+          <h2 class="big">{result ? formatBacktestHeadline(result, backtest.range) : withoutResult}</h2>
         </div>
-        {r ? (
+        {result ? (
           <p class="muted">
-            {below(r)} {r['data-from'] && `There are values only since ${clock(r['data-from'])}.`}
+            {formatBacktestSummary(result)} {result['data-from'] && `There are values only since ${formatTime(result['data-from'])}.`}
           </p>
         ) : (
-          stale && <p class="muted">It waits for {lacksVars ? 'the missing values' : `the correction of ${stale}`}.</p>
+          staleReason && <p class="muted">It waits for {lacksVars ? 'the missing values' : `the correction of ${staleReason}`}.</p>
         )}
-        {r && hasLimit && !r.curve && <p>No value reached the alert in this range, so the limit is not tested.</p>}
-        <RangeButtons range={range} set={setRange} />
-        {of.busy && <progress aria-label="Progress" {...(of.done ? { value: of.done } : {})} />}
+        {result && hasLimit && !result.curve && <p>No value reached the alert in this range, so the limit is not tested.</p>}
+        <RangePicker range={range} onChange={setRange} />
+        {backtest.isRunning && <progress aria-label="Progress" {...(backtest.progress ? { value: backtest.progress } : {})} />}
       </div>
-      {!isEmpty && <Refusal error={of.error} />}
-      {of.error && !fails && <p class="pad muted">The rule can be saved without a backtest.</p>}
-      {r && (
+      {!isEmpty && <ErrorBanner error={backtest.error} />}
+      {backtest.error && !fails && <p class="pad muted">The rule can be saved without a backtest.</p>}
+      {result && (
         <>
-          {r.curve && (
+          {result.curve && (
             <section class="part">
-              <Curve of={r.curve} limits={limits} alerts={r.alerts.filter((a) => a.change !== 'lost')} open={open} setRange={setRange} />
+              <BacktestChart
+                curve={result.curve}
+                limits={limits}
+                alerts={result.alerts.filter((alert) => alert.change !== 'lost')}
+                onOpenAlert={setOpenedAlert}
+                setRange={setRange}
+              />
             </section>
           )}
-          {opened && of.question && (
-            <OneAlert a={opened} all={r.alerts} question={of.question} limits={limits} open={open} setRange={setRange} />
+          {openedAlert && backtest.parameters && (
+            <BacktestAlertDialog
+              alert={openedAlert}
+              allAlerts={result.alerts}
+              parameters={backtest.parameters}
+              limits={limits}
+              onOpenAlert={setOpenedAlert}
+              setRange={setRange}
+            />
           )}
-          {value && value.name === name && <Values of={r} texts={texts.split(',')} {...value} />}
-          <Alerts of={r} open={open} />
-          <Handlers of={r} />
-          <Remarks of={r} refresh={of.refresh} />
+          {variedValue && variedValue.name === name && <AlternativeValues result={result} texts={texts.split(',')} {...variedValue} />}
+          <AlertStrips result={result} onOpenAlert={setOpenedAlert} />
+          <NotifiedHandlers result={result} />
+          <AccuracyNotes result={result} refresh={backtest.refresh} />
         </>
       )}
     </section>

@@ -1,10 +1,10 @@
-/* The time that a backtest covers. */
+/* The buttons and fields that choose the time range of a backtest. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Button } from '../../components/button'
-import { clock, now, span } from '../../lib/format'
+import { formatDuration, formatTime, now } from '../../lib/format'
 
-/* So many days until now, or two times. */
-export type Range = number | [from: number, to: number]
+/* A range is a number of days until now, or two times in milliseconds. */
+export type TimeRange = number | [from: number, to: number]
 
 const DAY = 86_400_000
 const RANGES: [number, string][] = [
@@ -13,42 +13,44 @@ const RANGES: [number, string][] = [
   [30, '30 days']
 ]
 
-export const timesOf = (range: Range): [number, number] => (typeof range === 'number' ? [now() - range * DAY, now()] : range)
+export const resolveRange = (range: TimeRange): [number, number] => (typeof range === 'number' ? [now() - range * DAY, now()] : range)
 
-export const nameOf = (range: Range): string =>
-  typeof range === 'number' ? (RANGES.find(([n]) => n === range)?.[1] ?? '') : `${span(range[1] - range[0])} from ${clock(range[0])}`
+export const formatRange = (range: TimeRange): string =>
+  typeof range === 'number'
+    ? (RANGES.find(([days]) => days === range)?.[1] ?? '')
+    : `${formatDuration(range[1] - range[0])} from ${formatTime(range[0])}`
 
-const localText = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 16)
+const toDateTimeInput = (time: number): string => new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 16)
 
-export function RangeButtons({ range, set }: { range: Range; set: (range: Range) => void }) {
-  const [isOpen, open] = useState(false)
-  const [from, to] = timesOf(range).map(localText)
-  const [isWrong, setWrong] = useState(false)
+export function RangePicker({ range, onChange }: { range: TimeRange; onChange: (range: TimeRange) => void }) {
+  const [isOpen, setOpen] = useState(false)
+  const [from, to] = resolveRange(range).map(toDateTimeInput)
+  const [isInvalid, setInvalid] = useState(false)
   const form = useRef<HTMLFormElement>(null)
-  // The fields follow a range that was chosen in another way, and keep the focus.
+  // Resetting the form shows a range that was chosen elsewhere, without taking the focus from its fields.
   useLayoutEffect(() => {
     form.current?.reset()
-    setWrong(false)
+    setInvalid(false)
   }, [`${range}`, isOpen])
   return (
     <>
       <div class="acts" role="group" aria-label="Range">
-        {RANGES.map(([n, text]) => (
-          <Button key={n} label={text} on={n === range} act={() => set(n)} />
+        {RANGES.map(([days, text]) => (
+          <Button key={days} label={text} pressed={days === range} onClick={() => onChange(days)} />
         ))}
-        <Button label="Other range" on={isOpen || typeof range !== 'number'} act={() => open(!isOpen)} />
+        <Button label="Other range" pressed={isOpen || typeof range !== 'number'} onClick={() => setOpen(!isOpen)} />
       </div>
       {isOpen && (
         <form
           ref={form}
           class="acts range"
-          onSubmit={(e) => {
-            e.preventDefault()
-            const typed = new FormData(e.currentTarget)
+          onSubmit={(event) => {
+            event.preventDefault()
+            const typed = new FormData(event.currentTarget)
             const begin = Date.parse(`${typed.get('from')}`)
-            const end = Math.min(Date.parse(`${typed.get('to')}`), now()) // a deadman would alert for the future
-            setWrong(!(begin < end))
-            if (begin < end) set([begin, end])
+            const end = Math.min(Date.parse(`${typed.get('to')}`), now()) // A deadman would alert for a time in the future.
+            setInvalid(!(begin < end))
+            if (begin < end) onChange([begin, end])
           }}
         >
           <label>
@@ -60,7 +62,7 @@ export function RangeButtons({ range, set }: { range: Range; set: (range: Range)
           <button class="b" type="submit">
             Backtest
           </button>
-          {isWrong && (
+          {isInvalid && (
             <b class="bad" role="alert">
               The range must begin in the past, and before its end.
             </b>

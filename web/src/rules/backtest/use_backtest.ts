@@ -1,51 +1,51 @@
-/* POST /backtests for a page: after a pause, and only the latest one. */
+/* Runs a rule on past data while the user edits it. Each change cancels the running backtest, and starts a new one after a short delay. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { API, Refused } from '../../api/client'
+import { API_PATH, ApiError } from '../../api/client'
 import type { Item, Schemas } from '../../api/types'
 import { useTopicHandlers } from '../../handlers/handler_dialog'
-import { ROOT } from '../../lib/router'
-import { type Range, timesOf } from './range_picker'
+import { BASE_PATH } from '../../lib/router'
+import { resolveRange, type TimeRange } from './range_picker'
 
-type Tried = Item<Schemas['BacktestResult']['rules']>
-export type Result = Omit<Schemas['BacktestResult'], 'rules'> & { rules: [Tried, Tried?] }
-export type TriedAlert = Item<Result['alerts']>
-type Line = Omit<Schemas['BacktestLine'], 'result'> & { result?: Result }
-export type Question = Omit<Schemas['BacktestRequest'], 'from' | 'to'> & { script: string; values: string }
+type RuleResult = Item<Schemas['BacktestResult']['rules']>
+export type BacktestResult = Omit<Schemas['BacktestResult'], 'rules'> & { rules: [RuleResult, RuleResult?] }
+export type BacktestAlert = Item<BacktestResult['alerts']>
+type ResponseLine = Omit<Schemas['BacktestLine'], 'result'> & { result?: BacktestResult }
+export type BacktestRequest = Omit<Schemas['BacktestRequest'], 'from' | 'to'> & { script: string; values: string }
 
-export interface Backtest {
-  result?: Result
-  question?: Question // of the result
-  range: Range // of the result
-  at: number // when it came
-  busy: boolean
-  done: number // from 0 to 1
-  error?: Refused | undefined
+export interface BacktestState {
+  result?: BacktestResult
+  parameters?: BacktestRequest // These parameters and the range belong to `result`, and may be older than the form.
+  range: TimeRange
+  receivedAt: number
+  isRunning: boolean
+  progress: number // It runs from 0 to 1.
+  error?: ApiError | undefined
 }
 
-export interface Running extends Backtest {
-  refresh: () => void // reads the data again
+export interface Backtest extends BacktestState {
+  refresh: () => void // This makes the server read the data again, instead of using its cache.
 }
 
-const PAUSE = 300 // ms after the last change
-const SLOW = 3000 // then a day is answered first
+const DEBOUNCE_MS = 300
+const SLOW_MS = 3000 // If a backtest takes this long, the next one shows the result for one day first.
 
-async function run(
-  question: Question & { refresh: boolean },
-  range: Range,
+async function runBacktest(
+  parameters: BacktestRequest & { refresh: boolean },
+  range: TimeRange,
   signal: AbortSignal,
-  progress: (done: number) => void
-): Promise<Result> {
-  const [from, to] = timesOf(range).map((time) => new Date(time).toISOString())
-  const body = { curve: true, ...question, from, to, long: '5m' }
-  const answer = await fetch(`${ROOT}${API}/backtests`, {
+  onProgress: (done: number) => void
+): Promise<BacktestResult> {
+  const [from, to] = resolveRange(range).map((time) => new Date(time).toISOString())
+  const body = { curve: true, ...parameters, from, to, long: '5m' }
+  const response = await fetch(`${BASE_PATH}${API_PATH}/backtests`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(body),
     signal
   })
-  if (!answer.ok || !answer.body)
-    throw new Refused(answer.status, (await answer.json().catch(() => ({}))).error ?? 'The server does not run it.')
-  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader()
+  if (!response.ok || !response.body)
+    throw new ApiError(response.status, (await response.json().catch(() => ({}))).error ?? 'The server does not run it.')
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader()
   let text = ''
   for (;;) {
     const { value, done } = await reader.read()
@@ -53,50 +53,57 @@ async function run(
     const lines = text.split('\n')
     text = lines.pop() ?? ''
     for (const line of lines.filter(Boolean)) {
-      const found: Line = JSON.parse(line)
-      if (found.error) throw new Refused(400, found.error)
-      if (found.progress) progress(found.progress.done ?? 0)
-      if (found.result) return found.result
+      const message: ResponseLine = JSON.parse(line)
+      if (message.error) throw new ApiError(400, message.error)
+      if (message.progress) onProgress(message.progress.done ?? 0)
+      if (message.result) return message.result
     }
-    if (done) throw new Refused(0, 'The backtest ended without a result.')
+    if (done) throw new ApiError(0, 'The backtest ended without a result.')
   }
 }
 
-/* Nothing: the question has an error, and the last result stays. */
-export function useBacktest(question: Question | undefined, wanted: Range): Running {
-  const [state, setState] = useState<Backtest>({ range: 0, at: 0, busy: false, done: 0 })
-  const took = useRef(SLOW)
-  const asked = useRef(false)
+/* Pass undefined while the rule has an error. The last result then stays. */
+export function useBacktest(parameters: BacktestRequest | undefined, wantedRange: TimeRange): Backtest {
+  const [state, setState] = useState<BacktestState>({ range: 0, receivedAt: 0, isRunning: false, progress: 0 })
+  const lastDurationMs = useRef(SLOW_MS)
+  const hasStarted = useRef(false)
   const [refreshes, setRefreshes] = useState(0)
   const refreshed = useRef(0)
   const handlers =
     useTopicHandlers()
-      ?.map((h) => `${h.topic}/${h.handler}`)
-      .sort() ?? [] // the result counts their notifications
+      ?.map((handler) => `${handler.topic}/${handler.handler}`)
+      .sort() ?? [] // The result counts the notifications of the handlers, so it depends on them.
   useEffect(() => {
-    if (!question) return setState((s) => ({ ...s, busy: false }))
-    const ended = new AbortController()
-    const update = (changes: Partial<Backtest>) => !ended.signal.aborted && setState((s) => ({ ...s, ...changes }))
+    if (!parameters) return setState((previous) => ({ ...previous, isRunning: false }))
+    const controller = new AbortController()
+    const update = (changes: Partial<BacktestState>) => !controller.signal.aborted && setState((previous) => ({ ...previous, ...changes }))
     const start = async () => {
-      update({ busy: true, done: 0 })
+      update({ isRunning: true, progress: 0 })
       try {
-        for (const range of typeof wanted === 'number' && wanted > 1 && took.current >= SLOW ? [1, wanted] : [wanted]) {
+        for (const range of typeof wantedRange === 'number' && wantedRange > 1 && lastDurationMs.current >= SLOW_MS
+          ? [1, wantedRange]
+          : [wantedRange]) {
           const began = performance.now()
-          const result = await run({ ...question, refresh: refreshed.current < refreshes }, range, ended.signal, (done) => update({ done }))
-          if (range === wanted) took.current = performance.now() - began
-          update({ result, question, range, at: Date.now(), busy: range !== wanted, done: 0, error: undefined })
+          const result = await runBacktest(
+            { ...parameters, refresh: refreshed.current < refreshes },
+            range,
+            controller.signal,
+            (progress) => update({ progress })
+          )
+          if (range === wantedRange) lastDurationMs.current = performance.now() - began
+          update({ result, parameters, range, receivedAt: Date.now(), isRunning: range !== wantedRange, progress: 0, error: undefined })
         }
         refreshed.current = refreshes
       } catch (error) {
-        update({ busy: false, error: error instanceof Refused ? error : new Refused(0, 'The server does not answer.') })
+        update({ isRunning: false, error: error instanceof ApiError ? error : new ApiError(0, 'The server does not answer.') })
       }
     }
-    const timer = setTimeout(start, asked.current ? PAUSE : 0)
-    asked.current = true
+    const timer = setTimeout(start, hasStarted.current ? DEBOUNCE_MS : 0)
+    hasStarted.current = true
     return () => {
       clearTimeout(timer)
-      ended.abort()
+      controller.abort()
     }
-  }, [JSON.stringify([question, wanted, handlers]), refreshes])
+  }, [JSON.stringify([parameters, wantedRange, handlers]), refreshes])
   return { ...state, refresh: () => setRefreshes((n) => n + 1) }
 }

@@ -1,4 +1,4 @@
-/* The editor of scripts: CodeMirror with the words of TICKscript. */
+/* Sets up CodeMirror for TICKscript, with highlighting, completion and error marks. This file is loaded on demand. */
 import {
   autocompletion,
   type Completion,
@@ -14,15 +14,15 @@ import { EditorState } from '@codemirror/state'
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view'
 import { tags } from '@lezer/highlight'
 
-/* --- the language --- */
+/* --- Syntax highlighting --- */
 
-const tick = StreamLanguage.define<{ text: boolean }>({
+const tickLanguage = StreamLanguage.define<{ inTripleQuotes: boolean }>({
   name: 'TICKscript',
-  startState: () => ({ text: false }), // '''of many lines'''
+  startState: () => ({ inTripleQuotes: false }), // Only a string in triple quotes can span lines.
   token(stream, state) {
-    if (state.text || stream.match("'''")) {
-      state.text = !stream.match(/^.*?'''/)
-      if (state.text) stream.skipToEnd()
+    if (state.inTripleQuotes || stream.match("'''")) {
+      state.inTripleQuotes = !stream.match(/^.*?'''/)
+      if (state.inTripleQuotes) stream.skipToEnd()
       return 'string'
     }
     if (stream.eatSpace()) return null
@@ -64,82 +64,92 @@ const theme = EditorView.theme({
   '.cm-diagnosticAction': { background: 'var(--ink)', color: 'var(--paper)', font: 'inherit', padding: '2px 8px' }
 })
 
-/* --- completion --- */
+/* --- Completion --- */
 
-interface Word {
+interface VocabularyEntry {
   name: string
   arguments: string
   about: string
-  properties?: Word[]
+  properties?: VocabularyEntry[]
   handlers?: boolean
 }
-export interface Words {
-  nodes: Word[]
-  handlers: Word[]
-  functions: Word[]
+export interface Vocabulary {
+  nodes: VocabularyEntry[]
+  handlers: VocabularyEntry[]
+  functions: VocabularyEntry[]
 }
 
-const option = (w: Word, type: string): Completion => ({ label: w.name, detail: w.arguments, info: w.about, type, apply: `${w.name}(` })
+const toCompletion = (entry: VocabularyEntry, type: string): Completion => ({
+  label: entry.name,
+  detail: entry.arguments,
+  info: entry.about,
+  type,
+  apply: `${entry.name}(`
+})
 
-/* The node, and the handler below it, that a property at this place belongs to. */
-function owners(before: string, all: Words): Word[] {
+/* Returns the handler and the node whose properties may follow the text `before`. */
+function findPropertyOwners(before: string, vocabulary: Vocabulary): VocabularyEntry[] {
   const node = [...before.matchAll(/\|\s*(\w+)\s*\(/g)].pop()
-  const of = all.nodes.find((n) => n.name === node?.[1])
-  if (!node || !of) return []
+  const nodeEntry = vocabulary.nodes.find((n) => n.name === node?.[1])
+  if (!node || !nodeEntry) return []
   const methods = [...before.slice(node.index).matchAll(/\.\s*(\w+)\s*\(/g)].map((m) => m[1])
-  const handler = methods.map((m) => of.handlers && all.handlers.find((h) => h.name === m)).filter((h) => !!h)
-  return [...handler.slice(-1), of]
+  const handler = methods.map((m) => nodeEntry.handlers && vocabulary.handlers.find((h) => h.name === m)).filter((h) => !!h)
+  return [...handler.slice(-1), nodeEntry]
 }
 
 const completions =
-  (words: Options['words']) =>
+  (loadVocabulary: EditorOptions['loadVocabulary']) =>
   async (context: CompletionContext): Promise<CompletionResult | null> => {
     const word = context.matchBefore(/[|.]?\s*\w*/)
     const before = context.state.sliceDoc(0, word?.from ?? context.pos)
     if (!word || (word.from === word.to && !context.explicit)) return null
-    const all = await words().catch(() => undefined)
-    if (!all) return null
-    const sign = /^[|.]/.exec(word.text)?.[0]
+    const vocabulary = await loadVocabulary().catch(() => undefined)
+    if (!vocabulary) return null
+    const operator = /^[|.]/.exec(word.text)?.[0]
     const from = word.to - (/\w*$/.exec(word.text)?.[0].length ?? 0)
-    if (sign === '|') return { from, options: all.nodes.map((n) => option(n, 'class')), validFor: /^\w*$/ }
-    if (sign === '.') {
-      const of = owners(before, all)
-      const handlers = of.some((o) => o.handlers) ? all.handlers.map((h) => option(h, 'function')) : []
+    if (operator === '|') return { from, options: vocabulary.nodes.map((n) => toCompletion(n, 'class')), validFor: /^\w*$/ }
+    if (operator === '.') {
+      const owners = findPropertyOwners(before, vocabulary)
+      const handlers = owners.some((o) => o.handlers) ? vocabulary.handlers.map((h) => toCompletion(h, 'function')) : []
       return {
         from,
-        options: [...of.flatMap((o) => (o.properties ?? []).map((p) => option(p, 'property'))), ...handlers],
+        options: [...owners.flatMap((o) => (o.properties ?? []).map((p) => toCompletion(p, 'property'))), ...handlers],
         validFor: /^\w*$/
       }
     }
     const isLambda = /lambda:[^\n]*$/.test(before)
     if (!isLambda && !context.explicit) return null
     const vars = [...context.state.doc.toString().matchAll(/^\s*var\s+(\w+)/gm)].map((m) => ({ label: m[1] as string, type: 'variable' }))
-    return { from, options: [...vars, ...(isLambda ? all.functions.map((f) => option(f, 'function')) : [])], validFor: /^\w*$/ }
+    return {
+      from,
+      options: [...vars, ...(isLambda ? vocabulary.functions.map((f) => toCompletion(f, 'function')) : [])],
+      validFor: /^\w*$/
+    }
   }
 
-/* --- the editor --- */
+/* --- The editor --- */
 
-export interface Marked {
+export interface ErrorMark {
   from: number
   to: number
   message: string
   correction?: string | undefined
 }
 
-export interface Options {
+export interface EditorOptions {
   text: string
-  fixed: boolean
-  set: (text: string) => void
-  words: () => Promise<Words>
+  readOnly: boolean
+  onChange: (text: string) => void
+  loadVocabulary: () => Promise<Vocabulary>
 }
 
 export interface Editor {
-  put: (text: string) => void
-  mark: (mistakes: Marked[]) => void
-  close: () => void
+  setText: (text: string) => void
+  showErrors: (errors: ErrorMark[]) => void
+  destroy: () => void
 }
 
-const diagnostic = ({ from, to, message, correction }: Marked): Diagnostic => ({
+const toDiagnostic = ({ from, to, message, correction }: ErrorMark): Diagnostic => ({
   from,
   to,
   message,
@@ -149,49 +159,50 @@ const diagnostic = ({ from, to, message, correction }: Marked): Diagnostic => ({
     : []
 })
 
-export function edit(parent: HTMLElement, { text, fixed, set, words }: Options): Editor {
+export function createEditor(parent: HTMLElement, { text, readOnly, onChange, loadVocabulary }: EditorOptions): Editor {
   const view = new EditorView({
     parent,
     state: EditorState.create({
       doc: text,
       extensions: [
         lineNumbers(),
-        EditorView.lineWrapping, // the page scrolls, not a part of it
+        EditorView.lineWrapping, // Wrapping avoids a second scroll bar.
         lintGutter(),
         history(),
         drawSelection(),
         closeBrackets(),
         highlightActiveLine(),
-        tick,
+        tickLanguage,
         syntaxHighlighting(colours),
         theme,
-        autocompletion({ override: [completions(words)], icons: false }),
+        autocompletion({ override: [completions(loadVocabulary)], icons: false }),
         keymap.of([...completionKeymap, ...lintKeymap, ...defaultKeymap, ...historyKeymap, indentWithTab]),
         EditorState.tabSize.of(4),
-        EditorState.readOnly.of(fixed),
+        EditorState.readOnly.of(readOnly),
         EditorView.contentAttributes.of({ 'aria-label': 'Script. Escape, then Tab leaves the editor.' }),
-        // Here it closes what is open, and lets Tab leave the editor. For the page it would mean "back".
-        EditorView.domEventHandlers({ keydown: (e) => void (e.key === 'Escape' && e.stopPropagation()) }),
-        EditorView.updateListener.of((u) => u.docChanged && set(u.state.doc.toString()))
+        // In the editor, Escape closes pop-ups and lets Tab leave. It must not reach the page, where it means "back".
+        EditorView.domEventHandlers({ keydown: (event) => void (event.key === 'Escape' && event.stopPropagation()) }),
+        EditorView.updateListener.of((update) => update.docChanged && onChange(update.state.doc.toString()))
       ]
     })
   })
   return {
     // Only what differs is replaced, so that the cursor and the history stay.
-    put: (next) => {
+    setText: (next) => {
       const old = view.state.doc.toString()
       const shorter = Math.min(old.length, next.length)
       let from = 0
       while (from < shorter && old[from] === next[from]) from++
-      let same = 0
-      while (same < shorter - from && old[old.length - 1 - same] === next[next.length - 1 - same]) same++
-      if (old !== next) view.dispatch({ changes: { from, to: old.length - same, insert: next.slice(from, next.length - same) } })
+      let suffixLength = 0
+      while (suffixLength < shorter - from && old[old.length - 1 - suffixLength] === next[next.length - 1 - suffixLength]) suffixLength++
+      if (old !== next)
+        view.dispatch({ changes: { from, to: old.length - suffixLength, insert: next.slice(from, next.length - suffixLength) } })
     },
-    mark: (mistakes) => {
+    showErrors: (errors) => {
       const end = view.state.doc.length
-      const inside = mistakes.map((m) => diagnostic({ ...m, from: Math.min(m.from, end), to: Math.min(m.to, end) }))
+      const inside = errors.map((m) => toDiagnostic({ ...m, from: Math.min(m.from, end), to: Math.min(m.to, end) }))
       view.dispatch(setDiagnostics(view.state, inside))
     },
-    close: () => view.destroy()
+    destroy: () => view.destroy()
   }
 }

@@ -1,70 +1,76 @@
-/* The script of a rule, in an editor where there is room for one. */
+/* Shows the script of a rule in a text editor. A narrow screen has no editor. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { call } from '../../api/client'
-import { wide } from '../../components/button'
-import { type Mistake, offsetOf } from '../values/rule_values'
-import type { Editor, Words } from './codemirror'
+import { request } from '../../api/client'
+import { wideScreenQuery } from '../../components/button'
+import { getOffset, type ScriptError } from '../values/rule_values'
+import type { Editor, Vocabulary } from './codemirror'
 
-let asked: Promise<Words> | undefined
+let vocabulary: Promise<Vocabulary> | undefined
 
-/* Once: they change with the server's version only. */
-function words(): Promise<Words> {
-  asked ??= call<Words>('GET', '/scripts/words').catch((e) => {
-    asked = undefined
+/* Loads the names for completion once, because they change only with the server's version. */
+function loadVocabulary(): Promise<Vocabulary> {
+  vocabulary ??= request<Vocabulary>('GET', '/scripts/words').catch((e) => {
+    vocabulary = undefined
     throw e
   })
-  return asked
+  return vocabulary
 }
 
-/* "parser: unexpected = line 1 char 11 in "..". expected: .." stands at its place, and with a correction nobody needs a list. */
-export function textOf(m: Mistake): string {
-  const text = m.message.replace(/^parser: /, '').replace(/ line \d+ char \d+ in ".*"\. expected: /s, ', expected ')
-  if (m.correction) return text.replace(/, expected .*/s, '')
-  return m.hint ? `${text}: ${m.hint}` : text
+/* Shortens an error for display at its position. It drops the position, and also the expected tokens if there is a correction. */
+export function formatScriptError(error: ScriptError): string {
+  const text = error.message.replace(/^parser: /, '').replace(/ line \d+ char \d+ in ".*"\. expected: /s, ', expected ')
+  if (error.correction) return text.replace(/, expected .*/s, '')
+  return error.hint ? `${text}: ${error.hint}` : text
 }
 
-function placeOf(m: Mistake, text: string) {
-  const from = m.line ? offsetOf(text, m.line, m.column ?? 1) : 0
-  const message = textOf(m)
-  return { from, to: from + (m.length ?? 0), message, correction: m.correction }
+function toErrorMark(error: ScriptError, text: string) {
+  const from = error.line ? getOffset(text, error.line, error.column ?? 1) : 0
+  const message = formatScriptError(error)
+  return { from, to: from + (error.length ?? 0), message, correction: error.correction }
 }
 
-export function Script({
+export function ScriptEditor({
   text,
-  changes,
-  set,
-  mistakes,
-  fixed
+  externalEdits,
+  onChange,
+  errors,
+  readOnly
 }: {
   text: string
-  changes: number // counts those made beside the editor: what is typed comes back as `text`, too, and may be older by then
-  set: (text: string) => void
-  mistakes: Mistake[]
-  fixed: boolean
+  // The editor takes over `text` only when this count changes, because `text` lags behind while the user types.
+  externalEdits: number
+  onChange: (text: string) => void
+  errors: ScriptError[]
+  readOnly: boolean
 }) {
   const ref = useRef<HTMLDivElement>(null)
   const [editor, setEditor] = useState<Editor>()
-  const latest = useRef({ text, set })
-  latest.current = { text, set }
+  const latest = useRef({ text, onChange })
+  latest.current = { text, onChange }
   useEffect(() => {
-    let open: Editor | undefined
-    let ended = false
+    let created: Editor | undefined
+    let isUnmounted = false
     const load = async () => {
-      const { edit } = await import('./codemirror')
-      if (ended || !ref.current) return
-      open = edit(ref.current, { text: latest.current.text, fixed, words, set: (t) => latest.current.set(t) })
-      setEditor(open)
+      const { createEditor } = await import('./codemirror')
+      if (isUnmounted || !ref.current) return
+      created = createEditor(ref.current, {
+        text: latest.current.text,
+        readOnly,
+        loadVocabulary,
+        onChange: (t) => latest.current.onChange(t)
+      })
+      setEditor(created)
     }
-    if (wide.matches) load().catch(() => {}) // the script is shown, and its values can be changed
+    if (wideScreenQuery.matches) load().catch(() => {}) // Without the editor, the script is shown as plain text.
     return () => {
-      ended = true
-      open?.close()
+      isUnmounted = true
+      created?.destroy()
       setEditor(undefined)
     }
-  }, [fixed, wide.matches])
-  useLayoutEffect(() => editor?.put(text), [changes])
-  useEffect(() => editor?.mark(mistakes.map((m) => placeOf(m, text))), [editor, JSON.stringify(mistakes)])
-  if (!wide.matches) return null
+  }, [readOnly, wideScreenQuery.matches])
+  useLayoutEffect(() => editor?.setText(text), [externalEdits])
+  useEffect(() => editor?.showErrors(errors.map((error) => toErrorMark(error, text))), [editor, JSON.stringify(errors)])
+  if (!wideScreenQuery.matches) return null
   return (
     <div class="script" ref={ref}>
       {!editor && <pre class="pad">{text}</pre>}

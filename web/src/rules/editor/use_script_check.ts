@@ -1,28 +1,28 @@
-/* What the server says about a script while it is written. */
+/* Has the server check a script while the user types. The result has its errors, its adjustable values and its alert nodes. */
 import { useEffect, useState } from 'preact/hooks'
-import { call } from '../../api/client'
-import type { Checked, Rule } from '../values/rule_values'
+import { request } from '../../api/client'
+import type { CheckedScript, Rule } from '../values/rule_values'
 
-const PAUSE = 150
+const DEBOUNCE_MS = 150
 
-export interface Check extends Checked {
-  script: string // that was checked
+export interface ScriptCheck extends CheckedScript {
+  script: string // This is the text that was checked. The user may have typed more since.
 }
 
-export function useCheck(rule: Rule | undefined): Check | undefined {
-  const [checked, setChecked] = useState<Check>()
+export function useScriptCheck(rule: Rule | undefined): ScriptCheck | undefined {
+  const [checked, setChecked] = useState<ScriptCheck>()
   const script = rule?.script ?? ''
   useEffect(() => {
     if (!script) return
-    let latest = true
-    const look = () =>
-      call<Checked>('POST', '/scripts/check', { script, vars: rule?.vars }).then(
-        (answer) => latest && setChecked({ ...answer, script }),
-        () => {} // the bar says that the server does not answer
+    let isCurrent = true
+    const check = () =>
+      request<CheckedScript>('POST', '/scripts/check', { script, vars: rule?.vars }).then(
+        (response) => isCurrent && setChecked({ ...response, script }),
+        () => {} // The connection banner reports a server that does not respond.
       )
-    const timer = setTimeout(look, checked ? PAUSE : 0)
+    const timer = setTimeout(check, checked ? DEBOUNCE_MS : 0)
     return () => {
-      latest = false
+      isCurrent = false
       clearTimeout(timer)
     }
   }, [script, JSON.stringify(rule?.vars)])

@@ -1,44 +1,44 @@
-/* A text that is chosen from the known ones, or typed. */
+/* A drop-down list of known values, which turns into a text field if the user chooses "Another one…". */
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { useWrong } from '../invalid_fields'
+import { useReportInvalid } from '../invalid_fields'
 
 export type Choice = [value: string, label: string]
 
-const OTHER = '\n' // no value has a line end
+const OTHER = '\n' // No real value contains a line break.
 
-export const choicesOf = (texts: string[]): Choice[] => [...new Set(texts)].map((t) => [t, t])
+export const toChoices = (texts: string[]): Choice[] => [...new Set(texts)].map((t) => [t, t])
 
-export function Pick({
+export function ComboField({
   name,
   label,
   hidesLabel,
   value,
   choices = [],
-  wrongWith,
-  set
+  validate,
+  onChange
 }: {
   name: string
   label: string
   hidesLabel?: boolean
   value: string
   choices?: Choice[]
-  wrongWith?: (text: string) => string | undefined // without it only the choices are possible
-  set: (value: string) => void
+  validate?: (text: string) => string | undefined // It returns an error message. Without it, the user cannot type a value.
+  onChange: (value: string) => void
 }) {
   const id = useId()
   const input = useRef<HTMLInputElement>(null)
   const [typed, setTyped] = useState<string>()
-  const wrong = typed !== undefined && wrongWith?.(typed)
+  const error = typed !== undefined && validate?.(typed)
   const isText = typed !== undefined || !choices.length
-  useWrong(!!wrong)
+  useReportInvalid(!!error)
   // The user may type as soon as the field is drawn.
   useLayoutEffect(() => {
     if (isText && choices.length && document.activeElement !== input.current) input.current?.select()
     if (isText && choices.length) input.current?.focus()
   }, [isText])
-  const type = (text: string) => {
+  const handleInput = (text: string) => {
     setTyped(text)
-    if (!wrongWith?.(text)) set(text.trim())
+    if (!validate?.(text)) onChange(text.trim())
   }
   return (
     <div class="labelled">
@@ -55,10 +55,10 @@ export function Pick({
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}
-          aria-invalid={!!wrong}
+          aria-invalid={!!error}
           aria-describedby={`${id}-wrong`}
-          onInput={(e) => type(e.currentTarget.value)}
-          onBlur={() => wrong || setTyped(undefined)}
+          onInput={(event) => handleInput(event.currentTarget.value)}
+          onBlur={() => error || setTyped(undefined)}
         />
       ) : (
         <select
@@ -66,18 +66,18 @@ export function Pick({
           name={name}
           class="field"
           value={value}
-          onChange={(e) => (e.currentTarget.value === OTHER ? setTyped(value) : set(e.currentTarget.value))}
+          onChange={(event) => (event.currentTarget.value === OTHER ? setTyped(value) : onChange(event.currentTarget.value))}
         >
           {(choices.some(([v]) => v === value) ? choices : [[value, value] as Choice, ...choices]).map(([v, text]) => (
             <option key={v} value={v}>
               {text}
             </option>
           ))}
-          {wrongWith && <option value={OTHER}>Another one…</option>}
+          {validate && <option value={OTHER}>Another one…</option>}
         </select>
       )}
-      <span id={`${id}-wrong`} class="bad" hidden={!wrong}>
-        {wrong}
+      <span id={`${id}-wrong`} class="bad" hidden={!error}>
+        {error}
       </span>
     </div>
   )

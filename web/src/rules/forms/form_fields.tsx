@@ -1,94 +1,131 @@
-/* The entries of a form, with the names and values of the data that arrive. */
+/* The fields of a rule's form. They suggest the names and values of the data that arrive, and warn if the rule does not fit those data. */
 
-import { useAnswer } from '../../api/client'
+import { useResponse } from '../../api/client'
 import type { Responses, Schemas } from '../../api/types'
-import { NoData } from '../../app/onboarding'
-import { list } from '../../cluster/member_names'
+import { NoDataHelp } from '../../app/onboarding'
+import { formatList } from '../../cluster/member_names'
 import { Button } from '../../components/button'
 import { Warning } from '../../components/validation'
-import { choicesOf, Pick } from './combo_field'
-import { fit, type Measurement, measurementsOf, mixedTags, numbersOf, valuesOfTag, withDigits } from './fit_to_data'
-import { databaseOf, type Entries, type Entry, type Form, listOf, wrongWith, wrongWithName } from './forms'
-import { type Filter, readFilters, writeFilters, wrongWithValue } from './tag_filters'
+import { ComboField, toChoices } from './combo_field'
+import {
+  findMixedTags,
+  fitToMeasurement,
+  listMeasurements,
+  listNumericFields,
+  listTagValues,
+  type Measurement,
+  withDigits
+} from './fit_to_data'
+import { type FormEntries, type FormField, parseDatabase, type RuleForm, splitList, validateEntry, validateName } from './forms'
+import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
 
 const HOUR = 3_600_000
 
-/* `all`: nothing while it is not known. Of a measurement that has not arrived here, InfluxDB may know the fields and tags. */
-function useData({ database = '', measurement = '' }: Entries) {
-  const { db, rp } = databaseOf(database)
-  const schema = useAnswer<Schemas['InputSchema']>('/input/schema').value
-  const all = schema && measurementsOf(schema)
-  const arrived = all?.find((m) => m.database === database && m.name === measurement)
-  const isCut = arrived?.tags.some((t) => t.count > t.values.length)
-  const whole = useAnswer<Schemas['InputSchema']>(isCut ? `/input/schema?${new URLSearchParams({ db, rp, measurement })}` : '').value
-  const past = useAnswer<Responses['listData']>(all && !arrived ? `/data?${new URLSearchParams({ db, measurement })}` : '', '', HOUR).value
-  const tags = (past?.tags ?? []).map((name) => ({ name, count: 1, values: [] }))
-  const stored = past?.fields?.length ? ({ database, name: measurement, series: 0, fields: past.fields, tags } as Measurement) : undefined
-  return { all, m: measurementsOf(whole)[0] ?? arrived ?? stored }
+/* Returns all measurements, which are undefined while they load, and the selected one. If that has not arrived at this server, its
+ * fields and tags are looked up in InfluxDB. */
+function useMeasurements({ database = '', measurement: measurementName = '' }: FormEntries) {
+  const { db, rp } = parseDatabase(database)
+  const schema = useResponse<Schemas['InputSchema']>('/input/schema').value
+  const measurements = schema && listMeasurements(schema)
+  const arrived = measurements?.find((measurement) => measurement.database === database && measurement.name === measurementName)
+  const isTruncated = arrived?.tags.some((t) => t.count > t.values.length)
+  const fullSchema = useResponse<Schemas['InputSchema']>(
+    isTruncated ? `/input/schema?${new URLSearchParams({ db, rp, measurement: measurementName })}` : ''
+  ).value
+  const influxData = useResponse<Responses['listData']>(
+    measurements && !arrived ? `/data?${new URLSearchParams({ db, measurement: measurementName })}` : '',
+    '',
+    HOUR
+  ).value
+  const tags = (influxData?.tags ?? []).map((name) => ({ name, count: 1, values: [] }))
+  const stored = influxData?.fields?.length
+    ? ({ database, name: measurementName, series: 0, fields: influxData.fields, tags } as Measurement)
+    : undefined
+  return { measurements, measurement: listMeasurements(fullSchema)[0] ?? arrived ?? stored }
 }
 
-function Filters({ filters, m, set }: { filters: Filter[]; m: Measurement | undefined; set: (filters: Filter[]) => void }) {
-  const tags = m?.tags.map((t) => t.name) ?? []
-  const of = (tag: string): Filter => ({ tag, op: '==', value: valuesOfTag(m, tag)[0] ?? '' })
-  const change = (i: number, to: Filter) => set(filters.with(i, to))
+function FilterFields({
+  filters,
+  measurement,
+  onChange
+}: {
+  filters: TagFilter[]
+  measurement: Measurement | undefined
+  onChange: (filters: TagFilter[]) => void
+}) {
+  const tags = measurement?.tags.map((t) => t.name) ?? []
+  const createFilter = (tag: string): TagFilter => ({ tag, op: '==', value: listTagValues(measurement, tag)[0] ?? '' })
+  const change = (i: number, to: TagFilter) => onChange(filters.with(i, to))
   return (
     <fieldset class="whole">
       <legend>Only where</legend>
-      {filters.map((f, i) => (
+      {filters.map((filter, i) => (
         <div key={i} class="filter">
-          <Pick
+          <ComboField
             name="filter-tag"
             label={`Tag of filter ${i + 1}`}
             hidesLabel
-            value={f.tag}
-            choices={choicesOf(tags)}
-            wrongWith={wrongWithName}
-            set={(tag) => change(i, { ...of(tag), op: f.op })}
+            value={filter.tag}
+            choices={toChoices(tags)}
+            validate={validateName}
+            onChange={(tag) => change(i, { ...createFilter(tag), op: filter.op })}
           />
-          <Pick
+          <ComboField
             name="filter-op"
             label={`Comparison of filter ${i + 1}`}
             hidesLabel
-            value={f.op}
+            value={filter.op}
             choices={[
               ['==', 'is'],
               ['!=', 'is not']
             ]}
-            set={(op) => change(i, { ...f, op: op as Filter['op'] })}
+            onChange={(op) => change(i, { ...filter, op: op as TagFilter['op'] })}
           />
-          <Pick
+          <ComboField
             name="filter-value"
             label={`Value of filter ${i + 1}`}
             hidesLabel
-            value={f.value}
-            choices={choicesOf(valuesOfTag(m, f.tag))}
-            wrongWith={wrongWithValue}
-            set={(value) => change(i, { ...f, value })}
+            value={filter.value}
+            choices={toChoices(listTagValues(measurement, filter.tag))}
+            validate={validateTagValue}
+            onChange={(value) => change(i, { ...filter, value })}
           />
-          <button type="button" class="b" aria-label={`Remove filter ${i + 1}`} onClick={() => set(filters.toSpliced(i, 1))}>
+          <button type="button" class="b" aria-label={`Remove filter ${i + 1}`} onClick={() => onChange(filters.toSpliced(i, 1))}>
             ×
           </button>
         </div>
       ))}
       <Button
         label="Add a filter"
-        act={() => set([...filters, of(tags.find((t) => !filters.some((f) => f.tag === t)) ?? tags[0] ?? 'host')])}
+        onClick={() =>
+          onChange([...filters, createFilter(tags.find((t) => !filters.some((filter) => filter.tag === t)) ?? tags[0] ?? 'host')])
+        }
       />
     </fieldset>
   )
 }
 
-function Groups({ label, chosen, m, set }: { label: string; chosen: string[]; m: Measurement; set: (tags: string[]) => void }) {
+function GroupByField({
+  label,
+  chosen,
+  measurement,
+  onChange
+}: {
+  label: string
+  chosen: string[]
+  measurement: Measurement
+  onChange: (tags: string[]) => void
+}) {
   return (
     <fieldset class="whole tags">
       <legend>{label}</legend>
-      {[...new Set([...m.tags.map((t) => t.name), ...chosen])].map((tag) => (
+      {[...new Set([...measurement.tags.map((t) => t.name), ...chosen])].map((tag) => (
         <label key={tag}>
           <input
             type="checkbox"
             name={`by-${tag}`}
             checked={chosen.includes(tag)}
-            onChange={(e) => set(e.currentTarget.checked ? [...chosen, tag] : chosen.filter((t) => t !== tag))}
+            onChange={(event) => onChange(event.currentTarget.checked ? [...chosen, tag] : chosen.filter((t) => t !== tag))}
           />{' '}
           {tag}
         </label>
@@ -97,33 +134,42 @@ function Groups({ label, chosen, m, set }: { label: string; chosen: string[]; m:
   )
 }
 
-function Doubts({ form, entries, all, m, set }: Props & { all: Measurement[]; m: Measurement | undefined }) {
-  if (!m)
+function DataWarnings({
+  form,
+  entries,
+  measurements,
+  measurement,
+  onChange
+}: Props & { measurements: Measurement[]; measurement: Measurement | undefined }) {
+  if (!measurement)
     return (
       <Warning>
         <div>
-          {all.length ? (
+          {measurements.length ? (
             `No point of ${entries.measurement} has arrived in ${entries.database}. The rule cannot alert until one does.`
           ) : (
-            <NoData />
+            <NoDataHelp />
           )}
         </div>
       </Warning>
     )
-  const fields = form.entries.filter((e) => e.kind === 'field').map((e) => entries[e.name] ?? '')
-  const lacking = fields.filter((f) => !numbersOf(m).includes(f))
-  const [mixed] = mixedTags(form, entries, m)
+  const fields = form.fields.filter((field) => field.kind === 'field').map((field) => entries[field.name] ?? '')
+  const lacking = fields.filter((f) => !listNumericFields(measurement).includes(f))
+  const [mixed] = findMixedTags(form, entries, measurement)
   return (
     <>
       {lacking.length > 0 && (
         <Warning>
-          <span>{`${m.name} has no field ${list(lacking)} with numbers. The rule cannot alert.`}</span>
+          <span>{`${measurement.name} has no field ${formatList(lacking)} with numbers. The rule cannot alert.`}</span>
         </Warning>
       )}
       {mixed && (
         <Warning>
           <span>{`Several series share one alert: they differ in ${mixed}. Their values alternate, so the alert can flap or never begin.`}</span>
-          <Button label={`An alert for each ${mixed}`} act={() => set({ ...entries, tags: [...listOf(entries.tags), mixed].join(', ') })} />
+          <Button
+            label={`An alert for each ${mixed}`}
+            onClick={() => onChange({ ...entries, tags: [...splitList(entries.tags), mixed].join(', ') })}
+          />
         </Warning>
       )}
     </>
@@ -131,47 +177,74 @@ function Doubts({ form, entries, all, m, set }: Props & { all: Measurement[]; m:
 }
 
 interface Props {
-  form: Form
-  entries: Entries
-  set: (entries: Entries) => void
+  form: RuleForm
+  entries: FormEntries
+  onChange: (entries: FormEntries) => void
 }
 
-export function FormEntries({ form, entries, set }: Props) {
-  const { all, m } = useData(entries)
-  const here = all?.filter((o) => o.database === entries.database) ?? []
-  const known: Partial<Record<Entry['kind'], string[]>> = {
-    database: all?.map((o) => o.database) ?? [],
-    measurement: here.map((o) => o.name),
-    field: m ? numbersOf(m) : [],
-    tag: m?.tags.map((t) => t.name) ?? [],
-    value: valuesOfTag(m, entries.tag).filter((v) => !wrongWithName(v))
+export function RuleFormFields({ form, entries, onChange }: Props) {
+  const { measurements, measurement } = useMeasurements(entries)
+  const inSameDatabase = measurements?.filter((o) => o.database === entries.database) ?? []
+  const suggestions: Partial<Record<FormField['kind'], string[]>> = {
+    database: measurements?.map((o) => o.database) ?? [],
+    measurement: inSameDatabase.map((o) => o.name),
+    field: measurement ? listNumericFields(measurement) : [],
+    tag: measurement?.tags.map((t) => t.name) ?? [],
+    value: listTagValues(measurement, entries.tag).filter((v) => !validateName(v))
   }
-  const take = (e: Entry, text: string) => {
-    const next = { ...entries, [e.name]: text }
-    const inDatabase = all?.filter((o) => o.database === next.database) ?? []
-    const other = inDatabase.find((o) => o.name === next.measurement) ?? (e.kind === 'database' ? inDatabase[0] : undefined)
-    if (e.kind === 'database' || e.kind === 'measurement') return set(other ? fit(form, next, other) : next)
-    if (e.kind === 'tag') next.is = valuesOfTag(m, text).find((v) => !wrongWithName(v)) ?? next.is ?? ''
-    set(withDigits(next, m))
+  const setEntry = (field: FormField, text: string) => {
+    const next = { ...entries, [field.name]: text }
+    const inDatabase = measurements?.filter((o) => o.database === next.database) ?? []
+    const other = inDatabase.find((o) => o.name === next.measurement) ?? (field.kind === 'database' ? inDatabase[0] : undefined)
+    if (field.kind === 'database' || field.kind === 'measurement') return onChange(other ? fitToMeasurement(form, next, other) : next)
+    if (field.kind === 'tag') next.is = listTagValues(measurement, text).find((v) => !validateName(v)) ?? next.is ?? ''
+    onChange(withDigits(next, measurement))
   }
-  const control = (e: Entry) => {
-    const value = entries[e.name] ?? ''
-    if (e.kind === 'receiver') return null
-    if (e.kind === 'filter') return <Filters key={e.name} filters={readFilters(value)} m={m} set={(to) => take(e, writeFilters(to))} />
-    if (e.kind === 'tags' && m)
-      return <Groups key={e.name} label={e.label} chosen={listOf(value)} m={m} set={(to) => take(e, to.join(', '))} />
-    const choices = e.choices
-      ? { choices: e.choices }
-      : { choices: choicesOf(known[e.kind] ?? []), wrongWith: (t: string) => wrongWith(e, t) }
-    return <Pick key={e.name} name={e.name} label={e.label} value={value} {...choices} set={(text) => take(e, text)} />
+  const renderField = (field: FormField) => {
+    const value = entries[field.name] ?? ''
+    if (field.kind === 'receiver') return null
+    if (field.kind === 'filter')
+      return (
+        <FilterFields
+          key={field.name}
+          filters={parseFilters(value)}
+          measurement={measurement}
+          onChange={(to) => setEntry(field, formatFilters(to))}
+        />
+      )
+    if (field.kind === 'tags' && measurement)
+      return (
+        <GroupByField
+          key={field.name}
+          label={field.label}
+          chosen={splitList(value)}
+          measurement={measurement}
+          onChange={(to) => setEntry(field, to.join(', '))}
+        />
+      )
+    const choices = field.choices
+      ? { choices: field.choices }
+      : { choices: toChoices(suggestions[field.kind] ?? []), validate: (t: string) => validateEntry(field, t) }
+    return (
+      <ComboField
+        key={field.name}
+        name={field.name}
+        label={field.label}
+        value={value}
+        {...choices}
+        onChange={(text) => setEntry(field, text)}
+      />
+    )
   }
   return (
     <>
       <div class="pad entries">
         <h2>{form.title}</h2>
-        {form.entries.map(control)}
+        {form.fields.map(renderField)}
       </div>
-      {all && <Doubts form={form} entries={entries} all={all} m={m} set={set} />}
+      {measurements && (
+        <DataWarnings form={form} entries={entries} measurements={measurements} measurement={measurement} onChange={onChange} />
+      )}
     </>
   )
 }

@@ -1,50 +1,51 @@
-/* Ten common rules for people who do not know TICKscript. What a form writes is a plain script, and nothing marks it: a script is shown as a
- * form if the form writes the same bytes. */
-import { readFilters, writeFilters } from './tag_filters'
+/* The forms for ten common rules, for people who do not know TICKscript. Each has its fields and a template of its script. The entries
+ * of a form are what the user has entered in its fields. */
+import { formatFilters, parseFilters } from './tag_filters'
 
-export interface Entry {
+export interface FormField {
   name: string
   label: string
-  usual: string
+  initial: string
   kind: 'database' | 'measurement' | 'field' | 'tag' | 'value' | 'tags' | 'filter' | 'receiver' | 'text' | 'choice'
   choices?: [value: string, label: string][]
 }
 
-export interface Form {
+export interface RuleForm {
   id: string
   title: string
   example: string
-  entries: Entry[]
+  fields: FormField[]
   script: string
-  combinesSeries?: boolean // it does not matter how many series a group has
+  combinesSeries?: boolean // The rule works with any number of series in a group.
 }
 
-export type Entries = Record<string, string>
+export type FormEntries = Record<string, string>
 
-const database: Entry = { name: 'database', label: 'Database and retention policy', usual: 'telegraf.autogen', kind: 'database' }
-const measurement = (usual: string): Entry => ({ name: 'measurement', label: 'Measurement', usual, kind: 'measurement' })
-const field = (usual: string, label = 'Field', name = 'field'): Entry => ({ name, label, usual, kind: 'field' })
-const tags = (usual = 'host'): Entry => ({ name: 'tags', label: 'An alert for each', usual, kind: 'tags' })
-const filter = (usual = ''): Entry => ({ name: 'filter', label: 'Only where', usual, kind: 'filter' })
+const database: FormField = { name: 'database', label: 'Database and retention policy', initial: 'telegraf.autogen', kind: 'database' }
+const measurement = (initial: string): FormField => ({ name: 'measurement', label: 'Measurement', initial, kind: 'measurement' })
+const field = (initial: string, label = 'Field', name = 'field'): FormField => ({ name, label, initial, kind: 'field' })
+const tags = (initial = 'host'): FormField => ({ name: 'tags', label: 'An alert for each', initial, kind: 'tags' })
+const filter = (initial = ''): FormField => ({ name: 'filter', label: 'Only where', initial, kind: 'filter' })
 const cpu = [database, measurement('cpu'), field('usage_user')]
 const allCores = filter(`"cpu" == 'cpu-total'`)
-const side: Entry = {
+const side: FormField = {
   name: 'side',
   label: 'Alert when the value is',
-  usual: 'above',
+  initial: 'above',
   kind: 'choice',
   choices: [
     ['above', 'above the limit'],
     ['below', 'below the limit']
   ]
 }
-const ends: Entry[] = [
-  { name: 'to', label: 'Notify', usual: 'topic', kind: 'receiver' }, // the method: topic or onCall
-  { name: 'topic', label: 'Notify', usual: 'ops', kind: 'receiver' },
-  { name: 'more', label: 'Add to the message', usual: '', kind: 'text' }
+const notificationFields: FormField[] = [
+  // This is the property of the alert node: topic or onCall.
+  { name: 'to', label: 'Notify', initial: 'topic', kind: 'receiver' },
+  { name: 'topic', label: 'Notify', initial: 'ops', kind: 'receiver' },
+  { name: 'more', label: 'Add to the message', initial: '', kind: 'text' }
 ]
 
-/* «name» is an entry. «id», «where», «known», «sign» and «digits» follow from others. */
+/* In a template, «name» stands for the entry of that name. generateScript() derives the other placeholders from the entries. */
 const FROM = `stream
     |from()
         .measurement('«measurement»')«where»
@@ -63,12 +64,12 @@ const alert = (message: string, conditions: string): string => `    |alert()
         .«to»('«topic»')
 `
 
-export const FORMS: Form[] = [
+export const FORMS: RuleForm[] = [
   {
     id: 'limit',
     title: 'Above or below a limit',
     example: 'CPU usage above 80 %',
-    entries: [...cpu, side, allCores, tags(), ...ends],
+    fields: [...cpu, side, allCores, tags(), ...notificationFields],
     script: `${BEGIN}// Warning «side»
 var warn = 80.0
 
@@ -85,7 +86,7 @@ ${FROM}${alert(
     id: 'for_a_time',
     title: 'Above or below a limit for a time',
     example: 'CPU usage above 90 % for 5 minutes',
-    entries: [...cpu, side, allCores, tags(), ...ends],
+    fields: [...cpu, side, allCores, tags(), ...notificationFields],
     script: `${BEGIN}// Critical «side»
 var crit = 90.0
 
@@ -101,7 +102,7 @@ ${alert(VALUE, '.crit(lambda: "held" >= int(least / 1s))')}`
     id: 'mean',
     title: 'Mean over a time',
     example: 'the mean of 10 minutes above 85 %',
-    entries: [...cpu, side, allCores, tags(), ...ends],
+    fields: [...cpu, side, allCores, tags(), ...notificationFields],
     script: `${BEGIN}// Critical when the mean is «side»
 var crit = 85.0
 
@@ -120,7 +121,7 @@ ${alert('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '
     id: 'rate',
     title: 'Rises fast',
     example: '1,000 errors more in a minute',
-    entries: [database, measurement('net'), field('err_in'), filter(), tags('host, interface'), ...ends],
+    fields: [database, measurement('net'), field('err_in'), filter(), tags('host, interface'), ...notificationFields],
     script: `${BEGIN}// Critical when it rises in a minute by more than
 var crit = 1000.0
 
@@ -134,7 +135,7 @@ ${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute'
     id: 'silent',
     title: 'No data',
     example: 'a host sends nothing for 5 minutes',
-    entries: [database, measurement('cpu'), filter(), tags(), ...ends],
+    fields: [database, measurement('cpu'), filter(), tags(), ...notificationFields],
     combinesSeries: true,
     script: `${BEGIN}// Critical when no data arrived for
 var silent = 5m
@@ -150,7 +151,7 @@ ${FROM}    |deadman(0.0, silent«known»)
     id: 'share',
     title: 'Share of two values',
     example: '5 % of the packets are dropped',
-    entries: [
+    fields: [
       database,
       measurement('net'),
       field('drop_in', 'Field that is counted'),
@@ -158,7 +159,7 @@ ${FROM}    |deadman(0.0, silent«known»)
       {
         name: 'total',
         label: 'These fields are',
-        usual: 'spread',
+        initial: 'spread',
         kind: 'choice',
         choices: [
           ['spread', 'counters that only rise'],
@@ -167,7 +168,7 @@ ${FROM}    |deadman(0.0, silent«known»)
       },
       filter(),
       tags('host, interface'),
-      ...ends
+      ...notificationFields
     ],
     script: `${BEGIN}// Critical when the share is above (percent)
 var crit = 5.0
@@ -199,7 +200,7 @@ ${alert('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»',
     id: 'change',
     title: 'A value changes',
     example: 'the number of users has changed',
-    entries: [database, measurement('system'), field('n_users'), filter(), tags(), ...ends],
+    fields: [database, measurement('system'), field('n_users'), filter(), tags(), ...notificationFields],
     script: `${BEGIN}// Warning after a change for
 var span = 10m
 
@@ -218,7 +219,7 @@ ${alert(
     id: 'week_ago',
     title: 'Compared with a week ago',
     example: 'half of the connections of last week',
-    entries: [database, measurement('netstat'), field('tcp_established'), filter(), tags(), ...ends],
+    fields: [database, measurement('netstat'), field('tcp_established'), filter(), tags(), ...notificationFields],
     script: `${BEGIN}// Critical when it is below this share of last week (percent)
 var crit = 50.0
 
@@ -247,14 +248,14 @@ ${alert('«field» is {{ index .Fields "share" | printf "%.0f" }} % of a week ag
     id: 'count',
     title: 'Too many',
     example: 'more than 5 errors in 10 minutes',
-    entries: [
+    fields: [
       database,
       measurement('syslog'),
-      { name: 'tag', label: 'Count the points whose tag', usual: 'severity', kind: 'tag' },
-      { name: 'is', label: 'has this value', usual: 'err', kind: 'value' },
+      { name: 'tag', label: 'Count the points whose tag', initial: 'severity', kind: 'tag' },
+      { name: 'is', label: 'has this value', initial: 'err', kind: 'value' },
       filter(),
       tags('hostname'),
-      ...ends
+      ...notificationFields
     ],
     combinesSeries: true,
     // Only a later point or a barrier closes a window. So the other points pass as zeros, and a barrier follows when there are none.
@@ -280,13 +281,13 @@ ${alert('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" 
     id: 'full_soon',
     title: 'Full soon',
     example: 'a disk is full within 4 hours',
-    entries: [
+    fields: [
       database,
       measurement('disk'),
       field('used_percent', 'Field with the used part in percent'),
       filter(),
       tags('host, path'),
-      ...ends
+      ...notificationFields
     ],
     script: `${BEGIN}// Critical when it is full within (hours)
 var crit = 4.0
@@ -313,54 +314,52 @@ ${alert(
   }
 ]
 
-/* --- from entries to a script --- */
-
-export const listOf = (text = ''): string[] =>
+export const splitList = (text = ''): string[] =>
   text
     .split(',')
     .map((t) => t.trim())
     .filter(Boolean)
 
-/* "telegraf.autogen". The name of a database may have dots, too. */
-export function databaseOf(text = ''): { db: string; rp: string } {
+/* Splits a text such as "telegraf.autogen" at its last dot, because the name of a database may have dots too. */
+export function parseDatabase(text = ''): { db: string; rp: string } {
   const [, db = text, rp = ''] = /^(.*)\.(.*)$/s.exec(text) ?? []
   return { db, rp }
 }
 
-const wrongWithText = (text: string): string | undefined =>
+const validateText = (text: string): string | undefined =>
   /["'\\\n«»]|\{\{/.test(text) ? 'Quotes, backslashes and double braces need the editor.' : undefined
 
-/* Nothing: a form can write it. */
-export const wrongWithName = (text: string): string | undefined => (text.trim() ? wrongWithText(text) : 'Fill in this field.')
+/* Returns an error message, or undefined if a form can put the name into its script. */
+export const validateName = (text: string): string | undefined => (text.trim() ? validateText(text) : 'Fill in this field.')
 
-export function wrongWith(e: Entry, text: string): string | undefined {
-  if (e.kind === 'text' || e.kind === 'tags') return wrongWithText(text)
-  return wrongWithName(text) ?? (e.kind === 'database' && !/^.+\..+$/.test(text) ? 'Write both: telegraf.autogen' : undefined)
+export function validateEntry(field: FormField, text: string): string | undefined {
+  if (field.kind === 'text' || field.kind === 'tags') return validateText(text)
+  return validateName(text) ?? (field.kind === 'database' && !/^.+\..+$/.test(text) ? 'Write both: telegraf.autogen' : undefined)
 }
 
 /* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
  * that were saved without this condition have the entry `unchecked`, and stay as they are. */
-function whereOf(form: Form, entries: Entries): string {
-  const fields = entries.unchecked ? [] : form.entries.filter((e) => e.kind === 'field')
-  const terms = [...fields.map((e) => `isPresent("${entries[e.name]}")`), entries.filter].filter(Boolean)
+function buildWhere(form: RuleForm, entries: FormEntries): string {
+  const fields = entries.unchecked ? [] : form.fields.filter((field) => field.kind === 'field')
+  const terms = [...fields.map((field) => `isPresent("${entries[field.name]}")`), entries.filter].filter(Boolean)
   return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
 }
 
 /* Rules that were saved without the state in their message have the entry `stateless`, and stay as they are. */
-function chooseScript(form: Form, { stateless }: Entries): string {
+function chooseScript(form: RuleForm, { stateless }: FormEntries): string {
   if (!stateless) return form.script
   return form.script.replace(STATE, '').replace(VALUE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE)
 }
 
-const VARS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
+const VAR_DECLARATIONS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
 
-/* `values`: those of the vars, in their order; without them the usual ones. */
-export function write(form: Form, entries: Entries, values: string[] = []): string {
-  const names = listOf(entries.tags)
-  const all: Entries = {
+/* `values` has the values of the script's vars, in their order. They default to those of the template. */
+export function generateScript(form: RuleForm, entries: FormEntries, values: string[] = []): string {
+  const names = splitList(entries.tags)
+  const placeholders: FormEntries = {
     ...entries,
-    ...databaseOf(entries.database),
-    where: whereOf(form, entries),
+    ...parseDatabase(entries.database),
+    where: buildWhere(form, entries),
     // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
     known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
     tags: names.map((t) => `'${t}'`).join(', '),
@@ -371,20 +370,18 @@ export function write(form: Form, entries: Entries, values: string[] = []): stri
   }
   let i = 0
   return chooseScript(form, entries)
-    .replace(VARS, (_, before, usual) => before + (values[i++] ?? usual))
-    .replace(/«(\w+)»/g, (_, name) => all[name] ?? '')
+    .replace(VAR_DECLARATIONS, (_, before, initial) => before + (values[i++] ?? initial))
+    .replace(/«(\w+)»/g, (_, name) => placeholders[name] ?? '')
 }
-
-/* --- and back --- */
 
 const literal = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 
-function readAs(form: Form, script: string): Entries | undefined {
+function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
   const seen = new Set<string>()
   const values: string[] = []
-  const variant: Entries = script.includes(STATE) ? {} : { stateless: 'yes' }
+  const variant: FormEntries = script.includes(STATE) ? {} : { stateless: 'yes' }
   const pattern = chooseScript(form, variant)
-    .replace(VARS, '$1«#»')
+    .replace(VAR_DECLARATIONS, '$1«#»')
     .split(/(«[\w#]+»)/)
     .map((part) => {
       const name = /^«(.+)»$/.exec(part)?.[1]
@@ -398,31 +395,31 @@ function readAs(form: Form, script: string): Entries | undefined {
     .join('')
   const found = new RegExp(`^${pattern}$`).exec(script)
   if (!found) return undefined
-  for (const v of script.matchAll(VARS)) values.push(v[2] as string)
+  for (const match of script.matchAll(VAR_DECLARATIONS)) values.push(match[2] as string)
   const { db, rp, tags: names = '', more = '', where = '', known = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
-  const entries: Entries = { ...rest, ...variant, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
-  entries.filter = writeFilters(readFilters(where))
-  const hasChecks = !!names || form.entries.some((e) => e.kind === 'field')
+  const entries: FormEntries = { ...rest, ...variant, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  entries.filter = formatFilters(parseFilters(where))
+  const hasChecks = !!names || form.fields.some((field) => field.kind === 'field')
   if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
-  if (form.entries.some((e) => e.choices?.every(([value]) => value !== entries[e.name]))) return undefined
+  if (form.fields.some((field) => field.choices?.every(([value]) => value !== entries[field.name]))) return undefined
   if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
-  return write(form, entries, values) === script ? entries : undefined
+  return generateScript(form, entries, values) === script ? entries : undefined
 }
 
-export function read(script: string): { form: Form; entries: Entries } | undefined {
+export function recognizeForm(script: string): { form: RuleForm; entries: FormEntries } | undefined {
   for (const form of FORMS) {
-    const entries = readAs(form, script)
+    const entries = parseAsForm(form, script)
     if (entries) return { form, entries }
   }
   return undefined
 }
 
-/* The beginning of a rule that is written in the editor. */
-export const SCRIPT: Form = {
+/* A rule that is written in the text editor begins with this script. */
+export const STARTER_SCRIPT: RuleForm = {
   id: 'script',
   title: '',
   example: '',
-  entries: [...cpu, allCores, tags(), ...ends],
+  fields: [...cpu, allCores, tags(), ...notificationFields],
   script: `${BEGIN}${FROM}    |alert()
         .id('{{ .TaskName }}:{{ .Group }}')
         .crit(lambda: "«field»" > 90.0)
@@ -431,6 +428,7 @@ export const SCRIPT: Form = {
 `
 }
 
-export const usualEntries = (form: Form): Entries => Object.fromEntries(form.entries.map((e) => [e.name, e.usual]))
+export const getInitialEntries = (form: RuleForm): FormEntries =>
+  Object.fromEntries(form.fields.map((field) => [field.name, field.initial]))
 
-export const valuesIn = (script: string): string[] => [...script.matchAll(VARS)].map((v) => v[2] as string)
+export const readVarValues = (script: string): string[] => [...script.matchAll(VAR_DECLARATIONS)].map((match) => match[2] as string)

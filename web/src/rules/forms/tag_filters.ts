@@ -1,24 +1,26 @@
-/* The filters of a form, and the condition of from().where() that stands for them. */
+/* Converts between the tag filters of a form and the condition of from().where() in its script. */
 
-export interface Filter {
+export interface TagFilter {
   tag: string
   op: '==' | '!='
   value: string
 }
 
-export const readFilters = (condition = ''): Filter[] =>
-  [...condition.matchAll(/"([^"]*)" (==|!=) '([^']*)'/g)].map(([, tag = '', op, value = '']) => ({ tag, op: op as Filter['op'], value }))
+export const parseFilters = (condition = ''): TagFilter[] =>
+  [...condition.matchAll(/"([^"]*)" (==|!=) '([^']*)'/g)].map(([, tag = '', op, value = '']) => ({ tag, op: op as TagFilter['op'], value }))
 
-/* A tag has one value, so several values that it should have are alternatives. */
-export function writeFilters(all: Filter[]): string {
+/* Joins the filters with AND. Several "==" filters for one tag are joined with OR, because a tag has only one value. */
+export function formatFilters(filters: TagFilter[]): string {
   const terms = new Map<string, string[]>()
-  all.forEach(({ tag, op, value }, i) => {
+  filters.forEach(({ tag, op, value }, i) => {
     const key = op === '==' ? `=${tag}` : `${i}`
     terms.set(key, [...(terms.get(key) ?? []), `"${tag}" ${op} '${value}'`])
   })
-  return [...terms.values()].map((any) => (any.length > 1 ? `(${any.join(' OR ')})` : any[0])).join(' AND ')
+  return [...terms.values()]
+    .map((alternatives) => (alternatives.length > 1 ? `(${alternatives.join(' OR ')})` : alternatives[0]))
+    .join(' AND ')
 }
 
-/* Backslashes are plain characters in a string, as in the paths of Windows, unless they stand before its closing quote. */
-export const wrongWithValue = (text: string): string | undefined =>
+/* Returns an error message, or undefined if the value is valid. TICKscript takes a backslash literally, except before the closing quote. */
+export const validateTagValue = (text: string): string | undefined =>
   /['\n«»]|\\$/.test(text) ? 'Single quotes, and a backslash at the end, need the editor.' : undefined

@@ -1,43 +1,44 @@
-/* A number or a duration, with a button on each side. */
+/* The field for a number or duration of a rule, with buttons that step it down and up. */
 import { useState } from 'preact/hooks'
-import { useWrong } from '../invalid_fields'
-import { labelOf, plain, readValue, stepped, type Value } from './rule_values'
+import { useReportInvalid } from '../invalid_fields'
+import { normalizeValue, parseValueLabel, type RuleValue, stepValue, trimFloat } from './rule_values'
 
-const TYPES = { int: 'a whole number', float: 'a number', duration: 'a duration such as 5m or 1h' }
+const TYPE_DESCRIPTIONS = { int: 'a whole number', float: 'a number', duration: 'a duration such as 5m or 1h' }
 
 export function ValueField({
-  v,
+  value,
   saved,
-  on,
-  pick,
-  set,
+  isSelected,
+  onSelect,
+  onChange,
   disabled
 }: {
-  v: Value
+  value: RuleValue
   saved: string | undefined
-  on: boolean
-  pick: () => void
-  set: (text: string) => void
+  isSelected: boolean
+  onSelect: () => void
+  onChange: (text: string) => void
   disabled?: boolean
 }) {
-  const [typed, setTyped] = useState<string>() // while it is no such value
-  const { label, unit } = labelOf(v)
-  const name = v.name || !v.level ? label : `${v.level}: ${label}`
-  const take = (text: string) => {
-    const value = readValue(v.type, text)
-    setTyped(value === undefined || value !== text ? text : undefined)
-    if (value !== undefined) set(value)
+  // This holds the input while it is invalid or differs from its normalized form.
+  const [typed, setTyped] = useState<string>()
+  const { label, unit } = parseValueLabel(value)
+  const name = value.name || !value.level ? label : `${value.level}: ${label}`
+  const handleInput = (text: string) => {
+    const parsed = normalizeValue(value.type, text)
+    setTyped(parsed === undefined || parsed !== text ? text : undefined)
+    if (parsed !== undefined) onChange(parsed)
   }
-  const step = (by: number) => {
+  const step = (steps: number) => {
     setTyped(undefined)
-    pick()
-    set(stepped(v, by, saved))
+    onSelect()
+    onChange(stepValue(value, steps, saved))
   }
-  const wrong = typed !== undefined && readValue(v.type, typed) === undefined
-  useWrong(wrong)
-  const id = `value-${v.name ?? `${v.line}-${v.column}`}`
+  const isInvalid = typed !== undefined && normalizeValue(value.type, typed) === undefined
+  useReportInvalid(isInvalid)
+  const id = `value-${value.name ?? `${value.line}-${value.column}`}`
   return (
-    <div class={on ? 'value on' : 'value'}>
+    <div class={isSelected ? 'value on' : 'value'}>
       <label for={id}>{name}</label>
       <span class="stepper">
         <button type="button" aria-label={`${name}: less`} disabled={disabled} onClick={() => step(-1)}>
@@ -45,28 +46,30 @@ export function ValueField({
         </button>
         <input
           id={id}
-          value={typed ?? plain(v.text)}
+          value={typed ?? trimFloat(value.text)}
           disabled={disabled}
-          inputMode={v.type === 'duration' ? 'text' : 'decimal'}
+          inputMode={value.type === 'duration' ? 'text' : 'decimal'}
           autocomplete="off"
-          aria-invalid={wrong}
+          aria-invalid={isInvalid}
           aria-describedby={`${id}-more`}
-          onFocus={pick}
-          onInput={(e) => take(e.currentTarget.value)}
-          onBlur={() => wrong || setTyped(undefined)}
-          onKeyDown={(e) => {
-            const by = { ArrowUp: 1, ArrowDown: -1 }[e.key]
-            if (!by) return
-            e.preventDefault()
-            step(by)
+          onFocus={onSelect}
+          onInput={(event) => handleInput(event.currentTarget.value)}
+          onBlur={() => isInvalid || setTyped(undefined)}
+          onKeyDown={(event) => {
+            const steps = { ArrowUp: 1, ArrowDown: -1 }[event.key]
+            if (!steps) return
+            event.preventDefault()
+            step(steps)
           }}
         />
         <button type="button" aria-label={`${name}: more`} disabled={disabled} onClick={() => step(1)}>
           +
         </button>
       </span>
-      <span id={`${id}-more`} class={wrong ? 'bad' : 'muted'}>
-        {wrong ? `This must be ${TYPES[v.type]}.` : `${unit}${saved !== undefined && saved !== v.text ? ` saved: ${plain(saved)}` : ''}`}
+      <span id={`${id}-more`} class={isInvalid ? 'bad' : 'muted'}>
+        {isInvalid
+          ? `This must be ${TYPE_DESCRIPTIONS[value.type]}.`
+          : `${unit}${saved !== undefined && saved !== value.text ? ` saved: ${trimFloat(saved)}` : ''}`}
       </span>
     </div>
   )

@@ -1,99 +1,129 @@
-/* The values of a rule as fields. */
+/* The adjustable numbers and durations of a rule: their state, their fields, and their links to the backtest and its chart. */
 import { useRef, useState } from 'preact/hooks'
-import type { Limits } from '../backtest/backtest_chart'
-import type { Choice } from '../backtest/backtest_pane'
-import type { Question } from '../backtest/use_backtest'
-import { type Check, useCheck } from '../editor/use_script_check'
-import { read } from '../forms/forms'
-import { around, asVar, change, keyOf, labelOf, type Rule, type Value, type Version, valueInLine, valuesOf } from './rule_values'
+import type { LimitControls } from '../backtest/backtest_chart'
+import type { VariedValue } from '../backtest/backtest_pane'
+import type { BacktestRequest } from '../backtest/use_backtest'
+import { type ScriptCheck, useScriptCheck } from '../editor/use_script_check'
+import { recognizeForm } from '../forms/forms'
+import {
+  applyVars,
+  extractAsVar,
+  findValueOfLimit,
+  getValueKey,
+  listAlternatives,
+  parseValueLabel,
+  type Rule,
+  type RuleValue,
+  setRuleValue,
+  type Version
+} from './rule_values'
 import { ValueField } from './value_field'
 
-interface Known {
-  values: Value[]
-  script: string // in which they have their places
+interface ValuePositions {
+  values: RuleValue[]
+  script: string // The positions refer to this text.
 }
 
-/* While one value changes, the places of the others are known without asking. While the script has an error, those from before are shown. */
-function usePlaces(rule: Rule | undefined, checked: Check | undefined) {
-  const [known, setKnown] = useState<Known>()
+/* Returns the values with their positions in the script. They come from the server's check, or from `setKnown` after a field has changed
+ * one. While the script has an error, the previous ones are returned, and `isCurrent` is false. */
+function useValuePositions(rule: Rule | undefined, checked: ScriptCheck | undefined) {
+  const [known, setKnown] = useState<ValuePositions>()
   const found = checked?.values && { values: checked.values, script: checked.script }
-  const fresh = [found, known].find((k) => k && k.script === rule?.script)
-  const last = useRef(fresh)
-  if (fresh) last.current = fresh
-  return { places: last.current?.values ?? [], fresh: !!fresh, setKnown }
+  const current = [found, known].find((k) => k && k.script === rule?.script)
+  const last = useRef(current)
+  if (current) last.current = current
+  return { positions: last.current?.values ?? [], isCurrent: !!current, setKnown }
 }
 
-export function useValues(rule: Rule | undefined, base: Version | undefined, checked: Check | undefined, put: (rule: Rule) => void) {
-  const [active, pick] = useState('')
-  const { places, fresh, setKnown } = usePlaces(rule, checked)
-  const saved = valuesOf(useCheck(base)?.values ?? [], base?.vars ?? {})
-  const first = useRef<Record<string, string>>({}) // without a saved value it is the middle of those around it
-  const fixed = !!base?.['template-id'] // the script is that of a template: only its vars can be changed
-  const isForm = !fixed && !!rule && !!read(rule.script) // another number in a condition would end that
-  const values = valuesOf(places, rule?.vars ?? {}).filter((v) => v.name || !isForm)
-  const chosen = values.find((v) => keyOf(v) === active) ?? values.find((v) => v.type !== 'duration') ?? values[0]
-  if (chosen) first.current[keyOf(chosen)] ??= chosen.text
+export function useRuleValues(
+  rule: Rule | undefined,
+  base: Version | undefined,
+  checked: ScriptCheck | undefined,
+  replaceRule: (rule: Rule) => void
+) {
+  const [selectedKey, select] = useState('')
+  const { positions, isCurrent, setKnown } = useValuePositions(rule, checked)
+  const saved = applyVars(useScriptCheck(base)?.values ?? [], base?.vars ?? {})
+  const initialTexts = useRef<Record<string, string>>({}) // The alternatives of an unsaved value are centred on its first text.
+  const isFromTemplate = !!base?.['template-id'] // Only the vars of a template can be changed.
+  // A form hides literal limits, because it would not recognize its script after a change of one.
+  const isForm = !isFromTemplate && !!rule && !!recognizeForm(rule.script)
+  const values = applyVars(positions, rule?.vars ?? {}).filter((value) => value.name || !isForm)
+  const selected =
+    values.find((value) => getValueKey(value) === selectedKey) ?? values.find((value) => value.type !== 'duration') ?? values[0]
+  if (selected) initialTexts.current[getValueKey(selected)] ??= selected.text
 
-  // Limits have no name: they are the same ones as long as there are as many.
-  const savedText = (v: Value): string | undefined =>
-    (v.name ? saved.find((o) => o.name === v.name) : saved.length === values.length ? saved[values.indexOf(v)] : undefined)?.text
-  const set = (v: Value, text: string) => {
-    if (!rule || !fresh || (fixed && !v.name)) return
-    const next = change(rule, places, v, text, fixed)
+  // Literal limits have no name. They are matched by their order, as long as their number is unchanged.
+  const savedText = (value: RuleValue): string | undefined =>
+    (value.name
+      ? saved.find((other) => other.name === value.name)
+      : saved.length === values.length
+        ? saved[values.indexOf(value)]
+        : undefined
+    )?.text
+  const onChange = (value: RuleValue, text: string) => {
+    if (!rule || !isCurrent || (isFromTemplate && !value.name)) return
+    const next = setRuleValue(rule, positions, value, text, isFromTemplate)
     setKnown({ values: next.values, script: next.rule.script })
-    put(next.rule)
+    replaceRule(next.rule)
   }
 
-  const tried = rule && chosen && asVar(rule, chosen)
-  const middle = chosen && (savedText(chosen) ?? first.current[keyOf(chosen)] ?? chosen.text)
-  const question: Pick<Question, 'script' | 'vars' | 'values'> | undefined =
-    rule && fresh
+  const extracted = rule && selected && extractAsVar(rule, selected)
+  const middle = selected && (savedText(selected) ?? initialTexts.current[getValueKey(selected)] ?? selected.text)
+  const backtestParameters: Pick<BacktestRequest, 'script' | 'vars' | 'values'> | undefined =
+    rule && isCurrent
       ? {
-          script: tried?.script ?? rule.script,
+          script: extracted?.script ?? rule.script,
           vars: rule.vars,
-          values: tried && middle ? `${tried.name}=${around(chosen, middle)}` : 'none'
+          values: extracted && middle ? `${extracted.name}=${listAlternatives(selected, middle)}` : 'none'
         }
       : undefined
-  const choice: Choice | undefined = tried && {
-    name: tried.name,
-    label: labelOf(chosen).label,
-    saved: savedText(chosen) ?? '',
-    take: (text) => set(chosen, text)
+  const variedValue: VariedValue | undefined = extracted && {
+    name: extracted.name,
+    label: parseValueLabel(selected).label,
+    saved: savedText(selected) ?? '',
+    onSelect: (text) => onChange(selected, text)
   }
-  const limits: Limits = {
+  const limits: LimitControls = {
     find: (found) =>
       found.map((limit, i) => {
-        const v = valueInLine(rule?.script ?? '', values, limit)
+        const value = findValueOfLimit(rule?.script ?? '', values, limit)
         const line = rule?.script.split('\n')[limit.line - 1] ?? ''
         const level = /\.warn/.test(line) ? 'WARNING' : /\.info/.test(line) ? 'INFO' : 'CRITICAL'
-        const own = v && { label: labelOf(v).label, value: Number(v.text), ...(fixed && !v.name ? {} : { of: v }) }
-        return { key: `${i}`, label: '', level, value: limit.value, ...own }
+        const adjustable = value && {
+          label: parseValueLabel(value).label,
+          value: Number(value.text),
+          ...(isFromTemplate && !value.name ? {} : { source: value })
+        }
+        return { key: `${i}`, label: '', level, value: limit.value, ...adjustable }
       }),
-    set: (v, text) => {
-      pick(keyOf(v))
-      set(v, text)
+    onChange: (value, text) => {
+      select(getValueKey(value))
+      onChange(value, text)
     }
   }
-  return { values, fresh, fixed, chosen, pick, savedText, set, question, choice, limits }
+  return { values, isCurrent, isFromTemplate, selected, select, savedText, onChange, backtestParameters, variedValue, limits }
 }
 
-export function Values({ of, disabled }: { of: ReturnType<typeof useValues>; disabled: boolean }) {
-  if (of.fixed && !of.values.length) return null
+export function ValuesFields({ state, disabled }: { state: ReturnType<typeof useRuleValues>; disabled: boolean }) {
+  if (state.isFromTemplate && !state.values.length) return null
   return (
     <div class="pad values">
       <h2>Values</h2>
-      {of.values.map((v) => (
+      {state.values.map((value) => (
         <ValueField
-          key={keyOf(v)}
-          v={v}
-          saved={of.savedText(v)}
-          on={v === of.chosen}
-          pick={() => of.pick(keyOf(v))}
-          set={(text) => of.set(v, text)}
-          disabled={disabled || !of.fresh || (of.fixed && !v.name)}
+          key={getValueKey(value)}
+          value={value}
+          saved={state.savedText(value)}
+          isSelected={value === state.selected}
+          onSelect={() => state.select(getValueKey(value))}
+          onChange={(text) => state.onChange(value, text)}
+          disabled={disabled || !state.isCurrent || (state.isFromTemplate && !value.name)}
         />
       ))}
-      {!of.values.length && of.fresh && <p class="muted">The script has no var with a number, and no limit in a condition of an alert.</p>}
+      {!state.values.length && state.isCurrent && (
+        <p class="muted">The script has no var with a number, and no limit in a condition of an alert.</p>
+      )}
     </div>
   )
 }

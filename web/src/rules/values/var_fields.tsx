@@ -1,12 +1,12 @@
-/* The vars of a template or a task that are not among its values: texts, conditions, lists, and numbers without a default. */
+/* The fields for those vars of a template or task that have no stepper: strings, conditions, lists, and numbers without a default. */
 
-import { useAnswer } from '../../api/client'
+import { useResponse } from '../../api/client'
 import type { Schemas } from '../../api/types'
-import { list } from '../../cluster/member_names'
+import { formatList } from '../../cluster/member_names'
 import { Warning } from '../../components/validation'
-import { path } from '../../lib/router'
-import { choicesOf, Pick } from '../forms/combo_field'
-import { isSet, type Rule, readVar, type Value, type Var, varText } from './rule_values'
+import { buildPath } from '../../lib/router'
+import { ComboField, toChoices } from '../forms/combo_field'
+import { formatVar, isSet, parseVar, type Rule, type RuleValue, type Var } from './rule_values'
 
 const EXAMPLES: Partial<Record<Var['type'], string>> = {
   lambda: 'a condition such as "usage_idle" < 10',
@@ -17,41 +17,54 @@ const EXAMPLES: Partial<Record<Var['type'], string>> = {
   float: 'a number'
 }
 
-export function VarFields({ template, rule, values, put }: { template: string; rule: Rule; values: Value[]; put: (rule: Rule) => void }) {
-  const declared = useAnswer<Schemas['Template']>(template && `${path('templates', template)}?script-format=raw`).value?.vars
-  const all = Object.entries((template ? declared : rule.vars) ?? {}).filter(([name]) => !values.some((v) => v.name === name))
-  const missing = all.filter(([name, v]) => !isSet(v) && !isSet(rule.vars[name])).map(([name]) => name)
-  const set = (name: string, v: Var, text: string) => {
+export function VarFields({
+  template,
+  rule,
+  values,
+  replaceRule
+}: {
+  template: string
+  rule: Rule
+  values: RuleValue[]
+  replaceRule: (rule: Rule) => void
+}) {
+  const declared = useResponse<Schemas['Template']>(template && `${buildPath('templates', template)}?script-format=raw`).value?.vars
+  const vars = Object.entries((template ? declared : rule.vars) ?? {}).filter(([name]) => !values.some((value) => value.name === name))
+  const missing = vars.filter(([name, variable]) => !isSet(variable) && !isSet(rule.vars[name])).map(([name]) => name)
+  const setVar = (name: string, variable: Var, text: string) => {
     const { [name]: _, ...others } = rule.vars
-    const isUnset = !text && !!template && !(v.type === 'string' && isSet(v))
-    put({ ...rule, vars: isUnset ? others : { ...rule.vars, [name]: { type: v.type, value: readVar(v.type, text) } } })
+    const isUnset = !text && !!template && !(variable.type === 'string' && isSet(variable))
+    replaceRule({
+      ...rule,
+      vars: isUnset ? others : { ...rule.vars, [name]: { type: variable.type, value: parseVar(variable.type, text) } }
+    })
   }
-  if (!template && !all.length) return null
+  if (!template && !vars.length) return null
   return (
     <>
       <div class="pad entries">
         <h2>{template ? `Template ${template}` : 'Vars'}</h2>
-        {all.map(([name, v]) => (
+        {vars.map(([name, variable]) => (
           <div key={name}>
-            <Pick
+            <ComboField
               name={`var-${name}`}
               label={name}
-              value={varText(rule.vars[name] ?? v)}
-              {...(v.type === 'bool'
-                ? { choices: choicesOf(['true', 'false']) }
+              value={formatVar(rule.vars[name] ?? variable)}
+              {...(variable.type === 'bool'
+                ? { choices: toChoices(['true', 'false']) }
                 : {
-                    wrongWith: (text: string) =>
-                      text && readVar(v.type, text) === undefined ? `This must be ${EXAMPLES[v.type]}.` : undefined
+                    validate: (text: string) =>
+                      text && parseVar(variable.type, text) === undefined ? `This must be ${EXAMPLES[variable.type]}.` : undefined
                   })}
-              set={(text) => set(name, v, text)}
+              onChange={(text) => setVar(name, variable, text)}
             />
-            <span class="muted">{v.description || EXAMPLES[v.type]}</span>
+            <span class="muted">{variable.description || EXAMPLES[variable.type]}</span>
           </div>
         ))}
       </div>
       {missing.length > 0 && (
         <Warning>
-          <span>A value is missing for {list(missing)}.</span>
+          <span>A value is missing for {formatList(missing)}.</span>
         </Warning>
       )}
     </>

@@ -1,72 +1,72 @@
-/* The difference between two scripts, and two changes put together. */
+/* Compares two versions of a rule line by line, and merges concurrent changes. */
 import { diff3Merge, diffIndices } from 'node-diff3'
-import { count } from '../../lib/format'
+import { pluralize } from '../../lib/format'
 import type { Rule } from '../values/rule_values'
 
-const lines = (text: string): string[] => text.replace(/\n$/, '').split('\n')
+const splitLines = (text: string): string[] => text.replace(/\n$/, '').split('\n')
 
-/* Script and vars as one text. */
-const textOf = ({ script, vars }: Rule): string[] => [
-  ...lines(script),
-  ...Object.entries(vars).map(([name, v]) => `vars: ${name} = ${JSON.stringify(v.value)}`)
+/* Returns the lines of the script, followed by a line for each var. */
+const ruleToLines = ({ script, vars }: Rule): string[] => [
+  ...splitLines(script),
+  ...Object.entries(vars).map(([name, variable]) => `vars: ${name} = ${JSON.stringify(variable.value)}`)
 ]
 
-export const isSame = (a: Rule, b: Rule): boolean => a.script === b.script && JSON.stringify(a.vars) === JSON.stringify(b.vars)
+export const isSameRule = (a: Rule, b: Rule): boolean => a.script === b.script && JSON.stringify(a.vars) === JSON.stringify(b.vars)
 
-export const changedLines = (a: Rule, b: Rule): number =>
-  diffIndices(textOf(a), textOf(b)).reduce((sum, d) => sum + Math.max(d.buffer1[1], d.buffer2[1]), 0)
+export const countChangedLines = (a: Rule, b: Rule): number =>
+  diffIndices(ruleToLines(a), ruleToLines(b)).reduce((sum, hunk) => sum + Math.max(hunk.buffer1[1], hunk.buffer2[1]), 0)
 
-interface Line {
+interface DiffLine {
   sign: '' | '−' | '+'
-  n: number
+  lineNumber: number
   text: string
 }
 
-const AROUND = 2
+const CONTEXT_LINES = 2
 
-/* Changed lines with two on each side; a number stands for so many that are the same. */
-function parts(before: string[], after: string[]): (Line | number)[] {
-  const found: (Line | number)[] = []
-  const same = (from: number, to: number, first: boolean, last: boolean) => {
-    const head = first ? 0 : AROUND
-    const tail = last ? 0 : AROUND
+/* Returns the changed lines with their context. A number stands for that many unchanged lines that are left out. */
+function buildDiff(before: string[], after: string[]): (DiffLine | number)[] {
+  const diff: (DiffLine | number)[] = []
+  const addUnchanged = (from: number, to: number, first: boolean, last: boolean) => {
+    const head = first ? 0 : CONTEXT_LINES
+    const tail = last ? 0 : CONTEXT_LINES
     const hidden = to - from - head - tail
     for (let i = from; i < to; i++) {
       if (hidden > 1 && i === from + head) {
-        found.push(hidden)
+        diff.push(hidden)
         i += hidden
         if (i >= to) break
       }
-      found.push({ sign: '', n: i + 1, text: after[i] as string })
+      diff.push({ sign: '', lineNumber: i + 1, text: after[i] as string })
     }
   }
-  let at = 0
+  let position = 0
   for (const { buffer1, buffer2 } of diffIndices(before, after)) {
-    same(at, buffer2[0], !at, false)
-    for (let i = 0; i < buffer1[1]; i++) found.push({ sign: '−', n: buffer1[0] + i + 1, text: before[buffer1[0] + i] as string })
-    for (let i = 0; i < buffer2[1]; i++) found.push({ sign: '+', n: buffer2[0] + i + 1, text: after[buffer2[0] + i] as string })
-    at = buffer2[0] + buffer2[1]
+    addUnchanged(position, buffer2[0], !position, false)
+    for (let i = 0; i < buffer1[1]; i++) diff.push({ sign: '−', lineNumber: buffer1[0] + i + 1, text: before[buffer1[0] + i] as string })
+    for (let i = 0; i < buffer2[1]; i++) diff.push({ sign: '+', lineNumber: buffer2[0] + i + 1, text: after[buffer2[0] + i] as string })
+    position = buffer2[0] + buffer2[1]
   }
-  same(at, after.length, !at, true)
-  return found
+  addUnchanged(position, after.length, !position, true)
+  return diff
 }
 
-const SAID = { '': '', '−': 'removed: ', '+': 'added: ' }
+const SIGN_LABELS = { '': '', '−': 'removed: ', '+': 'added: ' }
 
-export function Difference({ from, to }: { from: Rule; to: Rule }) {
+export function RuleDiff({ from, to }: { from: Rule; to: Rule }) {
   return (
     <ol class="diff mono">
-      {parts(textOf(from), textOf(to)).map((l, i) =>
-        typeof l === 'number' ? (
+      {buildDiff(ruleToLines(from), ruleToLines(to)).map((line, i) =>
+        typeof line === 'number' ? (
           <li key={i} class="muted same">
-            {count(l, 'line')} without a change
+            {pluralize(line, 'line')} without a change
           </li>
         ) : (
-          <li key={i} class={l.sign === '+' ? 'added' : l.sign ? 'removed' : ''}>
-            <i aria-hidden="true">{l.n}</i>
-            <b aria-hidden="true">{l.sign}</b>
-            <span class="sr">{SAID[l.sign]}</span>
-            <span>{l.text || ' '}</span>
+          <li key={i} class={line.sign === '+' ? 'added' : line.sign ? 'removed' : ''}>
+            <i aria-hidden="true">{line.lineNumber}</i>
+            <b aria-hidden="true">{line.sign}</b>
+            <span class="sr">{SIGN_LABELS[line.sign]}</span>
+            <span>{line.text || ' '}</span>
           </li>
         )
       )}
@@ -74,16 +74,16 @@ export function Difference({ from, to }: { from: Rule; to: Rule }) {
   )
 }
 
-/* Two changes of one script. Nothing: they are in the same lines. */
-export function merge(mine: Rule, base: Rule, theirs: Rule): Rule | undefined {
-  const regions = diff3Merge(lines(mine.script), lines(base.script), lines(theirs.script))
+/* Does a three-way merge. Returns undefined if both sides have changed the same line or var. */
+export function mergeRules(mine: Rule, base: Rule, theirs: Rule): Rule | undefined {
+  const regions = diff3Merge(splitLines(mine.script), splitLines(base.script), splitLines(theirs.script))
   if (regions.some((r) => r.conflict)) return undefined
   const names = new Set([...Object.keys(mine.vars), ...Object.keys(theirs.vars)])
   const vars: Rule['vars'] = {}
   for (const name of names) {
-    const [a, b, c] = [mine, base, theirs].map((r) => JSON.stringify(r.vars[name]))
-    if (a !== b && b !== c && a !== c) return undefined
-    const kept = (a === b ? theirs : mine).vars[name]
+    const [myValue, baseValue, theirValue] = [mine, base, theirs].map((rule) => JSON.stringify(rule.vars[name]))
+    if (myValue !== baseValue && baseValue !== theirValue && myValue !== theirValue) return undefined
+    const kept = (myValue === baseValue ? theirs : mine).vars[name]
     if (kept) vars[name] = kept
   }
   const end = theirs.script.endsWith('\n') ? '\n' : ''
