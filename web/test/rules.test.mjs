@@ -1,4 +1,4 @@
-/* Rules as people change them: node --test web/test */
+/* Tests the logic behind the forms of rules, handlers and schedules. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { build } from 'esbuild'
@@ -7,6 +7,8 @@ const here = new URL('..', import.meta.url).pathname
 const modules = [
   'rules/values/rule_values',
   'rules/forms/forms',
+  'rules/forms/entries',
+  'rules/forms/form_script',
   'rules/forms/tag_filters',
   'rules/forms/fit_to_data',
   'handlers/options',
@@ -22,7 +24,7 @@ const { outputFiles } = await build({
   jsx: 'automatic',
   jsxImportSource: 'preact'
 })
-globalThis.location = { pathname: '/', search: '' } // of the address, which the differences do not need
+globalThis.location = { pathname: '/', search: '' } // The imported modules read these globals when they load.
 globalThis.matchMedia = () => ({})
 globalThis.localStorage = { getItem: () => null }
 const {

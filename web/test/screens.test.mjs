@@ -1,4 +1,4 @@
-/* Names of alerts, axes, the history of the cluster, and what forms make of input and errors: node --test web/test */
+/* Tests the names of alerts, axis labels, cluster events, and the input and errors of forms. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { build } from 'esbuild'

@@ -1,8 +1,13 @@
 /* The screen "Account": the signed-in user's permissions, password and tokens. */
 
-import { ApiError, currentUser, request } from '../api/client'
-import { ErrorBanner, Section, showMessage, useAction, useTitle } from '../components/button'
+import { ApiError, request } from '../api/client'
+import { currentUser } from '../api/session'
+import { useAction } from '../api/use_action'
+import { ErrorBanner } from '../components/banners'
 import { EmptyState } from '../components/empty_state'
+import { useTitle } from '../components/page_title'
+import { Section } from '../components/section'
+import { showMessage } from '../components/toast'
 import { TokensSection } from './tokens'
 
 const PASSWORD_FIELDS = [

@@ -1,9 +1,13 @@
 /* The form in which a user signs in with a name and a password. */
 
 import { useState } from 'preact/hooks'
-import { currentUser, loadCurrentUser, loginError, loginRequired, refetch, request } from '../api/client'
-import { ErrorBanner, focusElement, useAction, useTitle } from '../components/button'
-
+import { loadCurrentUser, request } from '../api/client'
+import { currentUser, loginError, loginRequired } from '../api/session'
+import { useAction } from '../api/use_action'
+import { refetch } from '../api/use_response'
+import { ErrorBanner } from '../components/banners'
+import { useTitle } from '../components/page_title'
+import { focusElement } from '../lib/viewport'
 /* `isFirstScreen` is true if the console has shown nothing else yet, so that reloading the page loses nothing. */
 export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   const [name, setName] = useState('')

@@ -1,9 +1,15 @@
 /* Lists, creates and revokes named tokens. The secret of a new one is only in the state of this component. */
+
 import { useState } from 'preact/hooks'
-import { deleteResource, request, useResponse } from '../api/client'
+import { deleteResource, request } from '../api/client'
 import type { CurrentUser, Responses, Schemas } from '../api/types'
-import { Button, copyToClipboard, ErrorBanner, Section, useAction } from '../components/button'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
 import { confirmAction } from '../components/prompt'
+import { Section } from '../components/section'
+import { copyToClipboard } from '../lib/clipboard'
 import { buildPath } from '../lib/router'
 
 type Token = Schemas['Token']

@@ -9,7 +9,6 @@ export type Escalation = Item<AlertRow['escalation']>
 export type Level = AlertRow['level']
 /* The API calls an unacknowledged alert 'free', and an acknowledged one 'taken'. It lists an alert's notifications under `told`. */
 export type AlertState = AlertRow['state']
-export type ByLevel = Schemas['ByLevel']
 
 export type AlertList = Responses['listAlerts'] & MissingMembers
 export type NotificationExplanation = Responses['explainNotifications']

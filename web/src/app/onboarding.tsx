@@ -1,8 +1,10 @@
 /* Guides a new installation to its first notification, by naming what it still lacks: data, a rule or a handler. */
 
-import { currentUser, useMembers, useResponse } from '../api/client'
+import { currentUser } from '../api/session'
 import type { Responses } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { getMemberName } from '../cluster/member_names'
+import { useMembers } from '../cluster/use_members'
 import { BASE_PATH, getUrlOnMember } from '../lib/router'
 
 const POLL_MS = 4000

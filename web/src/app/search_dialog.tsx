@@ -1,12 +1,15 @@
 /* The dialog "Find". It searches alerts, tasks, handlers, people and screens, and offers actions on the alerts that it finds. */
+
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { getAlertName, getAlertSummary, getTaskId } from '../alerts/alert_names'
+import { getAlertUrl } from '../alerts/alert_urls'
 import { formatAlertId } from '../alerts/history_texts'
-import { mayRespond, useResponse } from '../api/client'
+import { mayRespond } from '../api/session'
 import type { AlertHistory, AlertList, AlertRow, Level, OnCallOverview, Task, WatchingTasks } from '../api/types'
-import { getAlertUrl, LevelIcon } from '../components/button'
-import { Dialog } from '../components/prompt'
+import { useResponse } from '../api/use_response'
+import { Dialog } from '../components/dialog'
+import { LevelIcon } from '../components/level_icon'
 import { describeConditions, describeDestination, getReceiverName, getTaskOfTopic, useReceivers } from '../handlers/receivers'
 import {
   formatAge,

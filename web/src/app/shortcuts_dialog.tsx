@@ -1,6 +1,7 @@
 /* The dialog that lists all keyboard shortcuts. */
+
 import { useState } from 'preact/hooks'
-import { Dialog } from '../components/prompt'
+import { Dialog } from '../components/dialog'
 import { singleKeysEnabled } from '../lib/shortcuts'
 
 const SHORTCUTS: [string, string][] = [

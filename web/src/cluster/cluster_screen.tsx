@@ -1,16 +1,24 @@
 /* The screen "Cluster": the health and load of each member, their problems, and recent events. */
+
 import type { ComponentChildren } from 'preact'
 import { shortenIds } from '../alerts/history_texts'
-import { deleteResource, isAdmin, request, useResponse } from '../api/client'
+import { deleteResource, request } from '../api/client'
+import { isAdmin } from '../api/session'
 import type { LogEntry, Member, MemberStats, MissingMembers } from '../api/types'
-import { Button, ErrorBanner, LevelIcon, ResponseStatus, showMessage, useAction, useTitle } from '../components/button'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { ErrorBanner, ResponseStatus } from '../components/banners'
+import { Button } from '../components/button'
+import { LevelIcon } from '../components/level_icon'
+import { useTitle } from '../components/page_title'
 import { promptForText } from '../components/prompt'
-import { formatAge, formatBytes, formatNumber, formatPercent, formatTime, now, pluralize } from '../lib/format'
+import { showMessage } from '../components/toast'
+import { formatAge, formatBytes, formatList, formatNumber, formatPercent, formatShortList, formatTime, now, pluralize } from '../lib/format'
 import { route } from '../lib/router'
 import { listClusterEvents, replaceMemberIds } from './cluster_events'
 import { compareMembers } from './compare_members'
 import { DisagreementBanner } from './disagreement_banner'
-import { formatList, formatShortList, getMemberName } from './member_names'
+import { getMemberName } from './member_names'
 import { useDisagreement } from './use_disagreement'
 
 function formatHeadline(members: Member[]): string {

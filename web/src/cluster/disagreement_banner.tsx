@@ -1,11 +1,11 @@
 /* The banner that appears when two members of the cluster disagree. It shows what each of them sees. */
 
-import { useMembers } from '../api/client'
 import type { Member } from '../api/types'
-import { LEVELS, pluralize } from '../lib/format'
+import { formatList, LEVELS, pluralize } from '../lib/format'
 import { getUrlOnMember } from '../lib/router'
-import { formatList, getMemberName } from './member_names'
+import { getMemberName } from './member_names'
 import type { Disagreement } from './use_disagreement'
+import { useMembers } from './use_members'
 
 const LEVEL_NOUNS = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }
 

@@ -22,11 +22,3 @@ export const replaceMemberAddresses = (text = ''): string =>
 /* Leaves out the ID and the address with which the text of a member's problem begins, and the labels of alerts that it mentions. */
 export const shortenProblem = (text: string): string =>
   text.replace(/^member [\da-f-]{36} \(.*?\)( is failed)?/, (_, down) => (down ? 'Down' : 'It')).replace(/\{\w+=".*?"\}/g, '')
-
-/* Joins names, and abbreviates more than four of them, as in "a, b and 9 more". */
-export const formatShortList = (names: string[]): string =>
-  formatList(names.length > 4 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)
-
-/* Joins names, as in "a, b and c". */
-export const formatList = (names: string[]): string =>
-  names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`

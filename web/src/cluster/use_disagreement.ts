@@ -1,8 +1,11 @@
 /* Detects a network partition. Each side of a partition continues with its own data, and a browser that reaches both can compare them. */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { API_PATH, refetch, useMembers } from '../api/client'
+import { API_PATH } from '../api/client'
 import type { Member } from '../api/types'
+import { refetch } from '../api/use_response'
 import { compareMembers } from './compare_members'
+import { useMembers } from './use_members'
 
 const GRACE_MS = 6000 // Members may differ for this long while a change is being replicated.
 

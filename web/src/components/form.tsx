@@ -1,12 +1,12 @@
 /* The dialog and the fields with which handlers, contacts and schedules are edited. */
+
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type ApiError, request } from '../api/client'
 import { createStore } from '../lib/store'
-import { ErrorBanner } from './button'
+import { ErrorBanner } from './banners'
+import { Dialog } from './dialog'
 import { type FieldError, locateError } from './field_errors'
-import { Dialog } from './prompt'
-
 /* Fetches a definition without the cache, because a form must not begin with an old copy and the browser must not store secrets. An
  * empty path fetches nothing. */
 export function useFetchOnce<T>(path: string): { value?: T; error?: ApiError } {

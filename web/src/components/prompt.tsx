@@ -1,36 +1,8 @@
 /* Asks the user for a text or a confirmation in a dialog, and returns the reply as a promise. The app renders one PromptDialog. */
-import type { ComponentChildren } from 'preact'
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { createStore } from '../lib/store'
 
-export function Dialog({
-  label,
-  onClose,
-  children,
-  wide,
-  ignoresBackdropClick
-}: {
-  label: string
-  onClose: () => void
-  children: ComponentChildren
-  wide?: boolean
-  ignoresBackdropClick?: boolean // Forms set this, because closing would discard what was typed.
-}) {
-  const ref = useRef<HTMLDialogElement>(null)
-  // A layout effect opens the dialog before the next key press.
-  useLayoutEffect(() => ref.current?.showModal(), [])
-  return (
-    <dialog
-      ref={ref}
-      class={wide ? 'wide' : ''}
-      aria-label={label}
-      onClose={onClose}
-      onClick={(event) => !ignoresBackdropClick && event.target === ref.current && onClose()}
-    >
-      {children}
-    </dialog>
-  )
-}
+import { useState } from 'preact/hooks'
+import { createStore } from '../lib/store'
+import { Dialog } from './dialog'
 
 interface PromptRequest {
   title: string

@@ -1,10 +1,11 @@
 /* Has the server validate a definition while the user edits it, and shows the warnings. A proposal is a set of unsaved definitions. */
+
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { Responses } from '../api/types'
 import { capitalize } from '../lib/format'
-import { LevelIcon } from './button'
+import { LevelIcon } from './level_icon'
 
 const DEBOUNCE_MS = 300
 

@@ -1,10 +1,14 @@
 /* The dialog in which a handler is created, changed, tested and deleted. */
+
 import { useState } from 'preact/hooks'
-import { deleteResource, request, useResponse } from '../api/client'
+import { deleteResource, request } from '../api/client'
 import type { Handler, Responses, Schemas } from '../api/types'
-import { Button, showMessage, useAction } from '../components/button'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { Button } from '../components/button'
 import { FormDialog, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
+import { showMessage } from '../components/toast'
 import { useWarnings, validateDefinitions, Warnings } from '../components/validation'
 import { buildPath } from '../lib/router'
 import { useChatSettings } from './chat_settings'
@@ -15,7 +19,6 @@ import { findUnusedName, type Options } from './options'
 import { getProductName } from './products'
 import { getTaskOfTopic, type ReceiverId } from './receivers'
 import { changeReceivers } from './service_settings'
-
 /* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
   useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(

@@ -1,13 +1,13 @@
 /* Generates form fields from the server's description of each kind of handler and its options. */
+
 import type { ComponentChildren } from 'preact'
-import { useResponse } from '../api/client'
 import type { HandlerKind, HandlerOption, OnCallOverview, Responses } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { Button } from '../components/button'
 import { CheckboxField, LabelledControl, SelectField } from '../components/form'
+import { HOUR } from '../lib/format'
 import { type FieldInputs, formatOption, type Options } from './options'
 import { COMMON_KINDS, describeOption, getProductName } from './products'
-
-const HOUR = 3_600_000
 export const WEBHOOK = 'post'
 
 export const useHandlerKinds = (): HandlerKind[] | undefined =>

@@ -1,9 +1,10 @@
 /* Loads and describes receivers. A receiver is a handler of a topic or a contact of a person. */
-import { request, useResponse } from '../api/client'
+
+import { request } from '../api/client'
 import type { Receiver, Responses } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { formatNanoseconds } from './options'
 import { getProductName } from './products'
-
 export const RECEIVERS_PATH = '/alerts/receivers'
 
 /* The topic of a contact is ''. */

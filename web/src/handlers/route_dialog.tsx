@@ -1,14 +1,15 @@
 /* The dialog that shows who would be notified of an alert with given tags. */
+
 import { useState } from 'preact/hooks'
-import { useResponse } from '../api/client'
 import type { Responses } from '../api/types'
-import { Button, ErrorBanner } from '../components/button'
+import { useResponse } from '../api/use_response'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { Dialog } from '../components/dialog'
 import { SelectField, TextField } from '../components/form'
-import { Dialog } from '../components/prompt'
 import { Warning } from '../components/validation'
 import { buildPath } from '../lib/router'
 import { useTopicHandlers } from './handler_dialog'
-
 export function RouteDialog({ onClose }: { onClose: () => void }) {
   const topics = [...new Set(useTopicHandlers()?.map((handler) => handler.topic))]
   const [chosen, setTopic] = useState<string>()

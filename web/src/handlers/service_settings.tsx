@@ -1,11 +1,12 @@
 /* The part of a handler's form that edits its service in the server's configuration. A service is a section such as [smtp], or one
  * element of a list such as [[slack]]. A new destination becomes a new element. Settings that other handlers use are locked until the
  * user asks to change them for all. */
+
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { API_PATH, type ApiError, request } from '../api/client'
 import type { HandlerKind, HandlerOption, Responses, Schemas } from '../api/types'
-import { formatShortList } from '../cluster/member_names'
 import { CheckboxField, type Choice, SelectField, useFetchOnce } from '../components/form'
+import { formatShortList } from '../lib/format'
 import { buildPath } from '../lib/router'
 import { Collapsible, OptionFields } from './option_fields'
 import { type FieldInputs, findUnusedName, listProminentOptions, type Options, parseChangedOptions } from './options'

@@ -1,8 +1,11 @@
 /* The dialog in which the user chooses the handler that gets a test message. */
+
 import { useState } from 'preact/hooks'
 import type { Receiver } from '../api/types'
-import { Button, ErrorBanner, useAction } from '../components/button'
-import { Dialog } from '../components/prompt'
+import { useAction } from '../api/use_action'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { Dialog } from '../components/dialog'
 import { sendTest } from './handler_dialog'
 import { describeConditions, describeDestination, getReceiverName, isSameReceiver, type ReceiverId, useReceivers } from './receivers'
 

@@ -2,9 +2,9 @@
 import type { Level } from '../api/types'
 
 const SECOND = 1000
-const MINUTE = 60 * SECOND
-const HOUR = 60 * MINUTE
-const DAY = 24 * HOUR
+export const MINUTE = 60 * SECOND
+export const HOUR = 60 * MINUTE
+export const DAY = 24 * HOUR
 
 let serverClockOffset = 0 // The server's clock is this many milliseconds ahead of the browser's.
 
@@ -71,7 +71,6 @@ export const LEVELS = ['CRITICAL', 'WARNING', 'INFO'] as const
 /* Returns "Critical", "Warning", "Info" or "OK". */
 export const formatLevel = (level: Level): string => (level === 'OK' ? level : level[0] + level.slice(1).toLowerCase())
 export const formatLevelLowercase = (level: Level): string => (level === 'OK' ? level : level.toLowerCase())
-export const rankLevel = (level: Level): number => [...LEVELS, 'OK'].indexOf(level)
 
 /* Converts a duration in Go's notation, such as "1h26m40.5s", to milliseconds. */
 export function parseDuration(text = ''): number {
@@ -88,3 +87,11 @@ export function formatLatency(text?: string): string {
 }
 
 export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+
+/* Joins names, and abbreviates more than four of them, as in "a, b and 9 more". */
+export const formatShortList = (names: string[]): string =>
+  formatList(names.length > 4 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)
+
+/* Joins names, as in "a, b and c". */
+export const formatList = (names: string[]): string =>
+  names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names[names.length - 1]}`

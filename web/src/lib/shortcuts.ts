@@ -1,10 +1,10 @@
 /* Keyboard shortcuts. If several components bind a key, one with priority wins, and otherwise the one that was mounted last. */
+
 import { useLayoutEffect, useRef } from 'preact/hooks'
-import { loginRequired } from '../api/client'
+import { loginRequired } from '../api/session'
 import { isDoublePress } from './double_press'
 import { navigate } from './router'
-import { readStorage, writeStorage } from './store'
-
+import { readStorage, writeStorage } from './storage'
 export type Shortcuts = Record<string, () => void>
 
 const bindings: { current: Shortcuts }[] = []

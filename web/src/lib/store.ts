@@ -4,6 +4,8 @@ import { useLayoutEffect, useReducer } from 'preact/hooks'
 export interface Store<T> {
   value: T
   set(value: T): void
+  /* Returns a function that ends the subscription. */
+  subscribe(listener: () => void): () => void
   use(): T
 }
 
@@ -19,35 +21,18 @@ export function createStore<T>(value: T): Store<T> {
     set(next) {
       if (next === store.value) return
       store.value = next
-      for (const forceUpdate of subscribers) forceUpdate()
+      for (const listener of subscribers) listener()
+    },
+    subscribe(listener) {
+      subscribers.add(listener)
+      return () => void subscribers.delete(listener)
     },
     use() {
       const forceUpdate = useForceUpdate()
       // useEffect runs after the paint, and would miss a value that is set until then.
-      useLayoutEffect(() => {
-        subscribers.add(forceUpdate)
-        return () => void subscribers.delete(forceUpdate)
-      }, [])
+      useLayoutEffect(() => store.subscribe(forceUpdate), [])
       return store.value
     }
   }
   return store
-}
-
-/* Returns '' if the key is not stored. */
-export function readStorage(key: string): string {
-  try {
-    return localStorage.getItem(key) ?? ''
-  } catch {
-    return '' // The user has disabled localStorage.
-  }
-}
-
-export function writeStorage(key: string, value: string): void {
-  try {
-    if (value) localStorage.setItem(key, value)
-    else localStorage.removeItem(key)
-  } catch {
-    // The storage is disabled or full. The page works without it.
-  }
 }

@@ -1,10 +1,13 @@
 /* The dialog that adds a person or a contact, and changes or deletes a contact. */
+
 import { useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { OnCallOverview } from '../api/types'
-import { Button, showMessage, useAction } from '../components/button'
+import { useAction } from '../api/use_action'
+import { Button } from '../components/button'
 import { FormDialog, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
+import { showMessage } from '../components/toast'
 import { describeWarnings } from '../components/validation'
 import { useConditions } from '../handlers/conditions'
 import { useDestination } from '../handlers/destination'

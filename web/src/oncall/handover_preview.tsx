@@ -1,8 +1,9 @@
 /* Says who will be on call when a changed schedule is saved. The server computes it, with overrides and the calendar. */
+
 import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { SchedulePreview } from '../api/types'
-import { formatList } from '../cluster/member_names'
+import { formatList } from '../lib/format'
 import { type ScheduleDraft, serializeSchedule } from './schedule_draft'
 
 const DEBOUNCE_MS = 250

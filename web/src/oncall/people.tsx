@@ -1,10 +1,16 @@
 /* The list of people with their contacts, and a test of each. */
+
 import { useState } from 'preact/hooks'
-import { deleteResource, mayChange, request } from '../api/client'
+import { deleteResource, request } from '../api/client'
+import { mayChange } from '../api/session'
 import type { Person, Receiver, Responses } from '../api/types'
+import { useAction } from '../api/use_action'
 import { Avatar } from '../components/avatar'
-import { Button, ErrorBanner, Section, showMessage, useAction } from '../components/button'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
 import { confirmAction } from '../components/prompt'
+import { Section } from '../components/section'
+import { showMessage } from '../components/toast'
 import { getProductName } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceivers } from '../handlers/service_settings'

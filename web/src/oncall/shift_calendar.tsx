@@ -1,11 +1,13 @@
 /* A calendar of a schedule's shifts, with one horizontal strip for each week. */
+
 import { useState } from 'preact/hooks'
-import { API_PATH, useResponse } from '../api/client'
+import { API_PATH } from '../api/client'
 import type { Responses } from '../api/types'
-import { formatList } from '../cluster/member_names'
+import { useResponse } from '../api/use_response'
 import { Avatar, getPersonColour } from '../components/avatar'
-import { Button, ErrorBanner } from '../components/button'
-import { now } from '../lib/format'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { formatList, now } from '../lib/format'
 import { buildPath } from '../lib/router'
 import { clipShiftsToWeek, formatWallDay, formatWallTime, getStartOfWeek, type TimeZone, WEEK } from './time_zone'
 

@@ -1,7 +1,7 @@
 /* Converts between instants and wall times. A wall time is what the clocks of a zone show, in milliseconds as if that zone were UTC. */
-import type { Shift } from '../api/types'
 
-export const DAY = 86_400_000
+import type { Shift } from '../api/types'
+import { DAY } from '../lib/format'
 export const WEEK = 7 * DAY
 
 export interface TimeZone {

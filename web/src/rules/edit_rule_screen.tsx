@@ -1,20 +1,25 @@
 /* The screen on which a rule is created or edited. A backtest beside the fields shows the effect of each change before it is saved. */
+
 import { useState } from 'preact/hooks'
-import { mayChange } from '../api/client'
-import { Button, ErrorBanner, useTitle } from '../components/button'
+import { mayChange } from '../api/session'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { useTitle } from '../components/page_title'
 import { Warnings } from '../components/validation'
 import { pluralize } from '../lib/format'
 import { buildPath, navigate } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
-import { readStorage, writeStorage } from '../lib/store'
+import { readStorage, writeStorage } from '../lib/storage'
 import { FileNotice } from '../tasks/file_notice'
 import { BacktestPane } from './backtest/backtest_pane'
 import type { TimeRange } from './backtest/range_picker'
 import { useBacktest } from './backtest/use_backtest'
 import { formatScriptError, ScriptEditor } from './editor/script_editor'
 import { useScriptCheck } from './editor/use_script_check'
+import { parseDatabase } from './forms/entries'
 import { RuleFormFields } from './forms/form_fields'
-import { type FormEntries, generateScript, parseDatabase, readVarValues, recognizeForm } from './forms/forms'
+import { generateScript, readVarValues, recognizeForm } from './forms/form_script'
+import type { FormEntries } from './forms/forms'
 import { invalidFieldCount } from './invalid_fields'
 import { NotifySection, useRuleWarnings, useUnhandledTopic } from './notify_section'
 import { ReviewPane } from './review_pane'
@@ -22,7 +27,6 @@ import { type RuleSource, useDraft } from './use_draft'
 import { useRuleValues, ValuesFields } from './values/values_section'
 import { VarFields } from './values/var_fields'
 import { countChangedLines } from './versions/diff'
-
 export function EditRuleScreen(source: RuleSource) {
   const { id } = source
   const { base, rule, error, isChanged, externalEdits, setBase, setScript, replaceRule } = useDraft(source)

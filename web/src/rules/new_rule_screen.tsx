@@ -1,8 +1,10 @@
 /* The screen "New rule", on which the user chooses a form, a template or an empty script. */
 
-import { useResponse } from '../api/client'
-import { Section, useTitle, wideScreenQuery } from '../components/button'
+import { useResponse } from '../api/use_response'
+import { useTitle } from '../components/page_title'
+import { Section } from '../components/section'
 import { route } from '../lib/router'
+import { wideScreenQuery } from '../lib/viewport'
 import { EditRuleScreen } from './edit_rule_screen'
 import { FORMS } from './forms/forms'
 

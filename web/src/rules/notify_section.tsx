@@ -1,15 +1,19 @@
 /* The section of the rule editor that shows and chooses who is notified, and warns if nobody would be. */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { mayChange, useResponse } from '../api/client'
+import { mayChange } from '../api/session'
 import type { Handler, OnCallOverview } from '../api/types'
-import { formatList, formatShortList } from '../cluster/member_names'
+import { useResponse } from '../api/use_response'
 import { Button } from '../components/button'
+import type { Choice } from '../components/form'
 import { type Finding, useWarnings, Warning } from '../components/validation'
 import { HandlerDialog, useTopicHandlers } from '../handlers/handler_dialog'
 import { useHandlerKinds } from '../handlers/option_fields'
 import { TestDialog } from '../handlers/test_dialog'
-import { type Choice, ComboField } from './forms/combo_field'
-import { type FormEntries, splitList, validateName } from './forms/forms'
+import { formatList, formatShortList } from '../lib/format'
+import { ComboField } from './forms/combo_field'
+import { splitList, validateName } from './forms/entries'
+import type { FormEntries } from './forms/forms'
 import type { CheckedScript, Rule } from './values/rule_values'
 
 const SCHEDULE_PREFIX = 'onCall:' // This distinguishes schedules from topics in the list of choices.

@@ -1,15 +1,19 @@
 /* The last step before a rule is saved. It shows the changes, asks for a reason, and resolves a conflict with another user's version. */
+
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { askForAuthor } from '../alerts/actions/acknowledge'
-import { ApiError, currentUser, request } from '../api/client'
-import { Button, ErrorBanner, showMessage, useAction } from '../components/button'
+import { askForAuthor } from '../account/author'
+import { ApiError, request } from '../api/client'
+import { currentUser } from '../api/session'
+import { useAction } from '../api/use_action'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { showMessage } from '../components/toast'
 import { type Finding, Warnings } from '../components/validation'
 import { formatAge } from '../lib/format'
 import { buildPath, navigate } from '../lib/router'
 import { NoHandlerWarning } from './notify_section'
 import type { Rule, Version } from './values/rule_values'
 import { mergeRules, RuleDiff } from './versions/diff'
-
 export const getVersionAuthor = (version: Version): string => version.user || version.program || 'Somebody'
 
 export const loadLatestVersion = async (id: string): Promise<Version> => {

@@ -1,12 +1,15 @@
 /* Holds the rule that is being edited, and the saved version on which it is based. Unsaved changes are compressed into the fragment of
  * the URL, so they survive a reload, can be shared, and move along to another member. */
+
 import { useEffect, useState } from 'preact/hooks'
 import { type ApiError, request } from '../api/client'
 import type { OnCallOverview, Responses, Schemas } from '../api/types'
 import { getTaskOfTopic } from '../handlers/receivers'
 import { buildPath } from '../lib/router'
+import { getInitialEntries, parseDatabase } from './forms/entries'
 import { listMeasurements, proposeEntries } from './forms/fit_to_data'
-import { FORMS, type FormEntries, generateScript, getInitialEntries, parseDatabase, STARTER_SCRIPT } from './forms/forms'
+import { generateScript } from './forms/form_script'
+import { FORMS, type FormEntries, STARTER_SCRIPT } from './forms/forms'
 import type { Rule, Version } from './values/rule_values'
 import { isSameRule } from './versions/diff'
 

@@ -1,8 +1,8 @@
 /* Converts between the terms that people type (terms.ts) and the conditions of a silence. */
+
 import { formatAlertId } from '../alerts/history_texts'
 import type { Matcher, Silence } from '../api/types'
-import { escapeRegex, escapeTagName, TAG_PREFIX, type Term } from './terms'
-
+import { escapeGlob, escapeRegex, escapeTagName, TAG_PREFIX, type Term } from './terms'
 export const parseTerm = (text: string): Term | undefined => {
   const match = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
   return match ? { name: match[1] as string, op: match[2] as '=', value: match[3] as string } : undefined
@@ -74,4 +74,18 @@ export function describeSilence(silence: Silence): string {
       silence.alerts.length > 3 ? `${silence.alerts.length - 3} more` : ''
     )
   return terms.filter(Boolean).join(', ') || 'everything'
+}
+
+/* Reads the terms of a link that was made for Alertmanager, such as #/silences/new?filter={alertname="Down", job=~"db.*"}. */
+export function readAlertmanagerFilter(hash: string): Term[] {
+  const filter = new URLSearchParams(hash.slice(hash.indexOf('?'))).get('filter') ?? ''
+  const matchers = [...filter.matchAll(/([^\s{,=!]+)\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|([^,}]*))/g)]
+  return matchers.map(([, label = '', op = '=', quoted, bare = '']) => {
+    const value = quoted?.replace(/\\(["\\])/g, '$1') ?? bare.trim()
+    return {
+      name: label === 'alertname' ? 'task' : escapeTagName(label),
+      op: op as Term['op'],
+      value: op[1] === '~' ? value : escapeGlob(value)
+    }
+  })
 }

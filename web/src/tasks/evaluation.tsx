@@ -1,14 +1,10 @@
 /* Explains why an alert did or did not fire at a given time: in one sentence, in a plot, and in a table of its conditions. */
 
-import { formatAlertId } from '../alerts/history_texts'
-import { useResponse } from '../api/client'
-import type { AlertChange, AlertHistory, AlertRow, Delivery, Evaluation } from '../api/types'
+import type { Evaluation } from '../api/types'
 import { Plot } from '../charts/plot'
-import { ErrorBanner, getAlertUrl, LevelIcon } from '../components/button'
-import { formatLatency, formatLevel, formatLevelLowercase, formatNumber, formatTime, now } from '../lib/format'
+import { LevelIcon } from '../components/level_icon'
+import { formatLevel, formatNumber, formatTime } from '../lib/format'
 import { navigate, withQuery } from '../lib/router'
-
-const DAY = 86_400_000
 
 /* Formats a time for <input type="datetime-local">, with seconds. */
 const toDateTimeInput = (time: string): string => {
@@ -16,7 +12,7 @@ const toDateTimeInput = (time: string): string => {
   return new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
 }
 
-const formatValue = (value: unknown): string => (typeof value === 'number' ? formatNumber(value) : String(value))
+export const formatValue = (value: unknown): string => (typeof value === 'number' ? formatNumber(value) : String(value))
 
 const LEVEL_SUBJECTS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
 
@@ -130,59 +126,5 @@ export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluatio
       </div>
       <ConditionsTable evaluation={evaluation} />
     </>
-  )
-}
-
-const describeDeliveries = (change: AlertChange, deliveries: Delivery[]): string =>
-  change.silenced
-    ? 'silenced'
-    : deliveries
-        .filter(
-          (delivery) =>
-            delivery.topic === change.topic &&
-            delivery.event === change.id &&
-            delivery.level === change.level &&
-            delivery.time === change.time
-        )
-        .map((delivery) => `${delivery.handler} ${delivery.state === 'sent' ? formatLatency(delivery.duration) : 'did not accept it'}`)
-        .join(', ')
-
-export function LevelChanges({ task, field }: { task: string; field?: string | undefined }) {
-  const from = new Date(Math.floor(now() / DAY) * DAY - 30 * DAY).toISOString()
-  const { value, error } = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ task, from, limit: '20' })}`, 'alerts')
-  const deliveries = useResponse<{ deliveries: Delivery[] }>('/alerts/deliveries?done=true&limit=200', 'deliveries').value?.deliveries ?? []
-  return (
-    <div class="part">
-      <h2>Level changes in the last 30 days</h2>
-      <ErrorBanner error={error} />
-      {value && !value.changes.length && <p class="muted">None.</p>}
-      <table class="chg">
-        <tbody>
-          {value?.changes.map((change) => {
-            const fieldValue = field === undefined ? undefined : change.fields?.[field]
-            return (
-              <tr key={change.time + change.id + change.level}>
-                <td>
-                  <time dateTime={change.time}>{formatTime(change.time, true)}</time>
-                </td>
-                <td>
-                  <LevelIcon level={change.level} size={13} />
-                </td>
-                <td>
-                  <a class="id" href={getAlertUrl(change as unknown as AlertRow)}>
-                    {formatAlertId(change.id)}
-                  </a>
-                </td>
-                <td>
-                  {formatLevel(change.previous)} to {formatLevelLowercase(change.level)}
-                </td>
-                <td class="r">{fieldValue === undefined ? '' : formatValue(fieldValue)}</td>
-                <td class="muted desk">{describeDeliveries(change, deliveries)}</td>
-              </tr>
-            )
-          })}
-        </tbody>
-      </table>
-    </div>
   )
 }

@@ -1,15 +1,14 @@
 /* Draws the nodes of a task, with the points that each one emits and drops, and its output at the selected time. */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Evaluation, PipelineNode } from '../api/types'
-import { formatBytes, formatLevelLowercase, formatNumber, formatPercent, pluralize } from '../lib/format'
+import { formatBytes, formatLevelLowercase, formatNumber, formatPercent, MINUTE, pluralize } from '../lib/format'
 import { describeNodeArguments } from './node_arguments'
 
 interface Snapshot {
   time: number
   nodes: PipelineNode[]
 }
-
-const MINUTE = 60_000
 
 /* Returns a function that gives the increase of a node's counter per millisecond, or undefined while that is unknown. It averages over
  * up to two minutes, because points arrive in bursts and windows are emitted rarely. */

@@ -1,9 +1,11 @@
 /* The alerting rules of a task that queries Prometheus: expression, curve, pending alerts and the latest error. */
+
 import { useEffect, useState } from 'preact/hooks'
-import { type ApiError, request, useResponse } from '../api/client'
+import { type ApiError, request } from '../api/client'
 import type { Evaluation } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { Plot } from '../charts/plot'
-import { ErrorBanner } from '../components/button'
+import { ErrorBanner } from '../components/banners'
 import { formatDuration, formatNumber, formatTime, now } from '../lib/format'
 
 /* These responses have the forms of Prometheus' API. */

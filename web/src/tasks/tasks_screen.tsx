@@ -1,14 +1,20 @@
 /* The screen "Tasks": all tasks with their activity, headed by those that cannot alert or are noisy. */
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { mayChange, useMembers, useResponse } from '../api/client'
+
+import { useRef, useState } from 'preact/hooks'
+import { mayChange } from '../api/session'
 import type { Explanation, TaskList, TaskRow } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { OnboardingStep } from '../app/onboarding'
 import { BarChart } from '../charts/bar_chart'
-import { Button, ErrorBanner, FilterInput, LevelIcon, Section, useTitle } from '../components/button'
+import { useMembers } from '../cluster/use_members'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { FilterInput } from '../components/filter_input'
+import { LevelIcon } from '../components/level_icon'
+import { useTitle } from '../components/page_title'
+import { Section } from '../components/section'
 import { formatNumber, formatPercent, formatTime, LEVELS, now, parseDuration, pluralize } from '../lib/format'
 import { buildPath, navigate, route, withQuery } from '../lib/router'
-import { createStore } from '../lib/store'
-import { TaskScreen } from './task_screen'
 
 const PAGE_SIZE = 100
 const INITIAL_TROUBLED = 10
@@ -76,7 +82,7 @@ function TaskTableRow({ task, uptime }: { task: TaskRow; uptime: number }) {
   )
 }
 
-function TasksScreen() {
+export function TasksScreen() {
   const { query } = route.use()
   const filter = query.get('filter') ?? ''
   const page = Number(query.get('page'))
@@ -167,29 +173,4 @@ function TasksScreen() {
       )}
     </main>
   )
-}
-
-const ruleScreens = createStore<typeof import('../rules') | undefined>(undefined)
-
-function LazyRuleScreen({ id, screen }: { id: string; screen: string }) {
-  const { RuleRoutes } = ruleScreens.use() ?? {}
-  const [failed, setFailed] = useState(false)
-  useEffect(() => {
-    import('../rules').then(ruleScreens.set, () => setFailed(true))
-  }, [])
-  if (RuleRoutes) return <RuleRoutes id={id} screen={screen} />
-  return <main>{failed && <p class="say">This screen could not be loaded. Reload the page when the server answers.</p>}</main>
-}
-
-export function TaskRoutes() {
-  const [first, id = '', screen = ''] = route.use().path
-  if (first !== 'tasks' && first !== 'new')
-    return (
-      <main class="pad">
-        <h1>There is no page at this address</h1>
-        <a href="/">All alerts</a>
-      </main>
-    )
-  if (first === 'new' || screen) return <LazyRuleScreen id={id} screen={screen || 'new'} />
-  return id ? <TaskScreen key={id} id={id} /> : <TasksScreen />
 }

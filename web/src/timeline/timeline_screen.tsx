@@ -1,12 +1,17 @@
 /* The screen "Timeline": the incidents of the last hours or days, for the handover of a shift. It can be copied as text. */
 
 import { quoteNote } from '../alerts/history_texts'
-import { useResponse } from '../api/client'
 import type { Incident, IncidentReport } from '../api/types'
+import { useResponse } from '../api/use_response'
 import { replaceMemberAddresses } from '../cluster/member_names'
 import { Avatar } from '../components/avatar'
-import { Button, copyToClipboard, LevelIcon, ResponseStatus, Section, useTitle } from '../components/button'
+import { ResponseStatus } from '../components/banners'
+import { Button } from '../components/button'
 import { EmptyState } from '../components/empty_state'
+import { LevelIcon } from '../components/level_icon'
+import { useTitle } from '../components/page_title'
+import { Section } from '../components/section'
+import { copyToClipboard } from '../lib/clipboard'
 import { formatDuration, formatTime, pluralize } from '../lib/format'
 import { navigate, route, withQuery } from '../lib/router'
 

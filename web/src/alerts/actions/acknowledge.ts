@@ -1,34 +1,19 @@
 /* Acknowledges alerts and incidents. The server stores an acknowledgement as a kind of silence, so deleting that silence undoes it. */
 
-import { currentUser, deleteResource, refetch, request } from '../../api/client'
+import { askForUserName } from '../../account/author'
+import { deleteResource, request } from '../../api/client'
+import { currentUser } from '../../api/session'
 import { type AlertRow, isIncidentRow, type Silence } from '../../api/types'
-import { getRowKey, showMessage } from '../../components/button'
-import { promptForText } from '../../components/prompt'
+import { refetch } from '../../api/use_response'
+import { showMessage } from '../../components/toast'
 import { buildPath, route } from '../../lib/router'
-import { readStorage, writeStorage } from '../../lib/store'
 import { getAlertName } from '../alert_names'
-
+import { getRowKey } from '../alert_urls'
 /* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
 export function buildAlertSelector(alert: AlertRow) {
   if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
   const { filter = '', level = '' } = Object.fromEntries(route.value.query)
   return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '' }
-}
-
-/* Returns the name of the signed-in user. If the server has no accounts, it returns the name that this browser has stored. */
-export const getUserName = (): string | undefined => (currentUser.value?.['signed-in'] ? currentUser.value.name : readStorage('name'))
-
-export async function askForUserName(): Promise<string | undefined> {
-  const name = getUserName() || (await promptForText('Your name', 'It is shown next to your acknowledgements and changes.'))
-  if (name && !currentUser.value?.['signed-in']) writeStorage('name', name)
-  return name
-}
-
-/* Returns the author for the body of a request, which only a server without accounts needs. Returns undefined if the user cancels. */
-export async function askForAuthor(): Promise<{ by?: string } | undefined> {
-  if (currentUser.value?.['signed-in']) return {}
-  const by = await askForUserName()
-  return by ? { by } : undefined
 }
 
 /* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */

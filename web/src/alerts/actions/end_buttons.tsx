@@ -1,11 +1,15 @@
 /* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host. */
 
-import { mayChange, request } from '../../api/client'
+import { askForAuthor } from '../../account/author'
+import { request } from '../../api/client'
+import { mayChange } from '../../api/session'
 import { type AlertRow, isIncidentRow } from '../../api/types'
-import { Button, showMessage, type useAction } from '../../components/button'
+import type { useAction } from '../../api/use_action'
+import { Button } from '../../components/button'
 import { confirmAction } from '../../components/prompt'
+import { showMessage } from '../../components/toast'
 import { getAlertName } from '../alert_names'
-import { askForAuthor, buildAlertSelector } from './acknowledge'
+import { buildAlertSelector } from './acknowledge'
 
 async function endAlerts(alert: AlertRow): Promise<void> {
   const by = await askForAuthor()

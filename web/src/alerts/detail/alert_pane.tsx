@@ -1,17 +1,25 @@
 /* The pane that shows one alert: its state and buttons, followed by the sections with its details. */
 
-import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { mayRespond, useResponse } from '../../api/client'
+import { getUserName } from '../../account/author'
+import { mayRespond } from '../../api/session'
 import type { AlertRow } from '../../api/types'
-import { Button, copyLink, ErrorBanner, LevelIcon, ResponseStatus, useAction } from '../../components/button'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner, ResponseStatus } from '../../components/banners'
+import { Button } from '../../components/button'
+import { LevelIcon } from '../../components/level_icon'
+import { linkify } from '../../components/links'
+import { copyLink } from '../../lib/clipboard'
 import { formatAge, formatLevel, formatNumber, formatTime } from '../../lib/format'
 import { buildPath, getPreviousUrl, navigate, withQuery } from '../../lib/router'
 import { getNewSilenceUrl } from '../../silences/terms'
-import { acknowledge, getUserName, unacknowledge } from '../actions/acknowledge'
+import { acknowledge, unacknowledge } from '../actions/acknowledge'
 import { EndButtons } from '../actions/end_buttons'
 import { getAlertName, getAlertSummary } from '../alert_names'
-import { AlertSections, CurrentValue, ResponderNotes } from './alert_sections'
+import { AlertSections } from './alert_sections'
+import { ResponderNotes } from './description'
+import { CurrentValue } from './values_section'
 export const AlertTitle = ({ text }: { text: string }) => (
   <h1 class={text.length > 80 ? 'long' : ''}>
     <bdi>{text}</bdi>
@@ -101,18 +109,6 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
     </div>
   )
 }
-
-/* Turns the URLs in a text into links. */
-export const linkify = (text: string): ComponentChildren =>
-  text
-    .split(/(https?:\/\/[^\s"'<>]+)/)
-    .map((part, i) => (i % 2 ? <ExternalLink href={part}>{part.replace(/^https?:\/\//, '')}</ExternalLink> : part))
-
-export const ExternalLink = ({ href, children }: { href: string; children: ComponentChildren }) => (
-  <a href={href} target="_blank" rel="noreferrer">
-    {children}
-  </a>
-)
 
 export function AlertPane({ topic, id, row }: { topic: string; id: string; row: AlertRow | undefined }) {
   const response = useResponse<AlertRow>(`/alerts/events${buildPath(topic, id)}`, 'alerts silences deliveries')

@@ -1,11 +1,17 @@
 /* The section "Who is next?": the coming steps of an alert's escalation, with buttons to escalate it now or hand it over. */
+
 import { useState } from 'preact/hooks'
-import { mayRespond, request, useResponse } from '../../api/client'
+import { askForAuthor } from '../../account/author'
+import { request } from '../../api/client'
+import { mayRespond } from '../../api/session'
 import type { AlertRow, Escalation, OnCallOverview } from '../../api/types'
-import { formatList } from '../../cluster/member_names'
-import { Button, ErrorBanner, showMessage, useAction } from '../../components/button'
-import { formatDuration, formatTime, now } from '../../lib/format'
-import { askForAuthor, buildAlertSelector } from '../actions/acknowledge'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { showMessage } from '../../components/toast'
+import { formatDuration, formatList, formatTime, now } from '../../lib/format'
+import { buildAlertSelector } from '../actions/acknowledge'
 import { getAlertName } from '../alert_names'
 
 const formatPeople = (people: string[]): string => formatList(people) || 'nobody'

@@ -1,71 +1,42 @@
 /* The screen "Alerts": the list of open and recently resolved alerts, with the selected alert or incident beside it. */
 
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { disconnected, mayChange, mayRespond, type ResponseState, useMembers, useResponse } from '../../api/client'
+import { useRef, useState } from 'preact/hooks'
+import { disconnected } from '../../api/client'
+import { mayChange, mayRespond } from '../../api/session'
 import { type AlertList, type AlertState, isIncidentRow } from '../../api/types'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
 import { OnboardingStep } from '../../app/onboarding'
 import { DisagreementBanner } from '../../cluster/disagreement_banner'
 import { useDisagreement } from '../../cluster/use_disagreement'
-import {
-  Button,
-  copyLink,
-  ErrorBanner,
-  FilterInput,
-  focusSelectedRow,
-  getAlertUrl,
-  getRowKey,
-  hasJustActed,
-  LevelIcon,
-  ResponseStatus,
-  Section,
-  useAction,
-  useTitle
-} from '../../components/button'
+import { useMembers } from '../../cluster/use_members'
+import { ErrorBanner, ResponseStatus } from '../../components/banners'
+import { Button } from '../../components/button'
+import { FilterInput } from '../../components/filter_input'
+import { LevelIcon } from '../../components/level_icon'
+import { useTitle } from '../../components/page_title'
+import { Section } from '../../components/section'
+import { FailingHandlersBanner } from '../../handlers/failing_banner'
+import { copyLink } from '../../lib/clipboard'
 import { formatAge, formatLevel, formatNumber, LEVELS, now, pluralize } from '../../lib/format'
 import { navigate, route, withQuery } from '../../lib/router'
 import { useShortcuts } from '../../lib/shortcuts'
+import { focusSelectedRow } from '../../lib/viewport'
+import { SilencesSummary } from '../../silences/silences_summary'
 import { getNewSilenceUrl } from '../../silences/terms'
 import { acknowledge } from '../actions/acknowledge'
 import { getAlertName } from '../alert_names'
+import { getAlertUrl, getRowKey } from '../alert_urls'
 import { AlertPane } from '../detail/alert_pane'
 import { IncidentPane } from '../detail/incident_pane'
 import { AlertRows } from './alert_rows'
-import { EmptyListSummary, FailingHandlersBanner, SilencesSummary } from './empty_list_summary'
+import { EmptyListSummary } from './empty_list_summary'
 import { countOpen, formatAlertsHeadline } from './headline'
+import { useStableList } from './use_stable_list'
 
-const IDLE_MS = 3000
 const NO_DATA_MS = 180_000 // After this long without a point, the headline warns that nothing can alert.
 const PAGE_SIZE = 100
 const MAX_ROWS = 200 // Further rows are found with the filter.
-
-/* Returns the list to show, the number of new rows that are held back, and a function that shows them. */
-function useStableList(response: ResponseState<AlertList>, listPath: string): [AlertList | undefined, number, () => void] {
-  const [shown, setShown] = useState<{ list: AlertList | undefined; listPath: string }>({ list: undefined, listPath })
-  const lastInputAt = useRef(0)
-  const next = response.value
-  const keys = (list?: AlertList) => (list?.events ?? []).map(getRowKey)
-  const wouldMoveRows = shown.listPath === listPath && shown.list && keys(shown.list).join('\n') !== keys(next).join('\n')
-  const showLatest = () => setShown({ list: next, listPath })
-  useEffect(() => {
-    const recordInput = () => {
-      lastInputAt.current = Date.now()
-    }
-    for (const kind of ['pointermove', 'pointerdown', 'wheel', 'keydown']) addEventListener(kind, recordInput, { passive: true })
-    return () => {
-      for (const kind of ['pointermove', 'pointerdown', 'wheel', 'keydown']) removeEventListener(kind, recordInput)
-    }
-  }, [])
-  useEffect(() => {
-    if (!next || shown.list === next) return
-    const isIdle = () => hasJustActed() || Date.now() - lastInputAt.current >= IDLE_MS
-    if (!wouldMoveRows || isIdle()) return showLatest()
-    const timer = setInterval(() => isIdle() && showLatest(), 250)
-    return () => clearInterval(timer)
-  }, [next, wouldMoveRows])
-  const before = new Set(keys(shown.list))
-  const newRowCount = wouldMoveRows ? keys(next).filter((k) => !before.has(k)).length : 0
-  return [shown.list ?? next, newRowCount, showLatest]
-}
 
 /* Returns a sentence if no task runs or no data arrive, and otherwise ''. */
 function useMonitoringOutage(hasOpenAlerts: boolean): string {

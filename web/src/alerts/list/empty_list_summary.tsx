@@ -1,45 +1,9 @@
 /* Replaces an empty list of alerts. It shows whether data arrive and handlers work, so that the user can judge whether all is well. */
 
-import { useMembers, useResponse } from '../../api/client'
 import { type Handler, SILENCES_PATH, type SilenceList } from '../../api/types'
-import { LevelIcon } from '../../components/button'
-import { formatAge, formatDuration, formatNumber, formatTime, now, pluralize } from '../../lib/format'
-
-export function FailingHandlersBanner() {
-  const failing = useResponse<{ handlers: Handler[] }>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
-    (handler) => handler.state === 'failing'
-  )
-  return failing?.length ? (
-    <a class="say bad-w" href="/deliveries">
-      <LevelIcon level="CRITICAL" decorative />
-      <b>Failing handlers: {failing.map((handler) => handler.handler).join(', ')}</b>
-    </a>
-  ) : null
-}
-
-export function SilencesSummary() {
-  const active =
-    useResponse<SilenceList>(SILENCES_PATH, 'silences').value?.silences.filter((silence) => silence.state === 'holds' && silence.hits) ?? []
-  const nextExpiry = active
-    .map((silence) => silence.expires ?? '')
-    .filter(Boolean)
-    .sort()[0]
-  const remainingMs = Date.parse(nextExpiry ?? '') - now()
-  return active.length ? (
-    <>
-      by {pluralize(active.length, 'silence')}
-      {nextExpiry &&
-        (remainingMs < 900_000 ? (
-          <b>
-            , {active.length > 1 ? 'one' : 'it'} ends in {formatDuration(remainingMs)}
-          </b>
-        ) : (
-          `, the next ends at ${formatTime(nextExpiry)}`
-        ))}
-    </>
-  ) : null
-}
-
+import { useResponse } from '../../api/use_response'
+import { useMembers } from '../../cluster/use_members'
+import { formatAge, formatNumber, formatTime, pluralize } from '../../lib/format'
 export function EmptyListSummary({ filter }: { filter: string }) {
   const members = useMembers(filter ? 0 : 10_000)
   const handlers = useResponse<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers

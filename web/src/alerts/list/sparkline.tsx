@@ -1,9 +1,10 @@
 /* The small plot in the row of an alert. Its values are loaded when the row comes into view. */
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { request } from '../../api/client'
 import type { AlertRow, Explanation } from '../../api/types'
-import { getExplanationPath } from '../../components/button'
 import { getTaskId } from '../alert_names'
+import { getExplanationPath } from '../alert_urls'
 
 const cache = new Map<string, Promise<Explanation | undefined>>()
 let queue: Promise<unknown> = Promise.resolve()

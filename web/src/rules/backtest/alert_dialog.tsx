@@ -1,7 +1,9 @@
 /* The dialog that shows one alert of a backtest, with the values of its series before and after it. */
 
-import { Button, ErrorBanner, LevelIcon } from '../../components/button'
-import { Dialog } from '../../components/prompt'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { Dialog } from '../../components/dialog'
+import { LevelIcon } from '../../components/level_icon'
 import { formatDuration, formatLevel, formatTime, now, parseDuration, pluralize } from '../../lib/format'
 import { BacktestChart, type LimitControls } from './backtest_chart'
 import type { TimeRange } from './range_picker'

@@ -1,11 +1,14 @@
 /* The pane with the result of a backtest: what the edited rule would have sent, compared with the saved rule. An alert is "lost" if the
  * saved rule raises it, and the edited one does not, or at a lower level. */
-import { timeTicks } from 'd3-time'
+
 import { useState } from 'preact/hooks'
-import { Button, ErrorBanner, LevelIcon } from '../../components/button'
-import { formatDuration, formatNumber, formatTime, parseDuration, pluralize } from '../../lib/format'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { LevelIcon } from '../../components/level_icon'
+import { formatDuration, formatNumber, formatTime, pluralize } from '../../lib/format'
 import { trimFloat } from '../values/rule_values'
 import { BacktestAlertDialog } from './alert_dialog'
+import { AlertStrips } from './alert_strips'
 import { BacktestChart, type LimitControls } from './backtest_chart'
 import { formatRange, RangePicker, type TimeRange } from './range_picker'
 import type { Backtest, BacktestAlert, BacktestResult } from './use_backtest'
@@ -80,108 +83,6 @@ function AlternativeValues({ result, texts, saved, label, onSelect }: VariedValu
           )
         })}
       </ul>
-    </section>
-  )
-}
-
-const STRIP_WIDTH = 1000
-const INITIAL_ROWS = 6
-const MAX_TICKS = 3
-
-interface StripRow {
-  id: string
-  lost: BacktestAlert[]
-  raised: BacktestAlert[]
-}
-
-const findLongest = (alerts: BacktestAlert[]): BacktestAlert | undefined =>
-  alerts.toSorted((a, b) => parseDuration(b.duration) - parseDuration(a.duration))[0]
-const formatLongest = (alerts: BacktestAlert[]): string => formatDuration(parseDuration(findLongest(alerts)?.duration))
-
-/* Draws a time line for each alert ID. The alerts that the edited rule raises are above it, and those that it loses are below. */
-function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; onOpenAlert: (alert?: BacktestAlert) => void }) {
-  const [shown, setShown] = useState(INITIAL_ROWS)
-  const rows = new Map<string, StripRow>()
-  for (const alert of result.alerts) {
-    const row = rows.get(alert.id) ?? { id: alert.id, lost: [], raised: [] }
-    rows.set(alert.id, row)
-    row[alert.change === 'lost' ? 'lost' : 'raised'].push(alert)
-  }
-  const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.raised.length - a.raised.length)
-  const from = Math.max(
-    Date.parse(result.from),
-    Math.min(Date.parse(result['data-from'] ?? result.from), ...result.alerts.map((alert) => Date.parse(alert.begin)))
-  )
-  const to = Date.parse(result.to)
-  const x = (time: number) => ((time - from) / (to - from)) * STRIP_WIDTH
-  const renderMarks = (alerts: BacktestAlert[], y: number, lost: boolean) =>
-    alerts.map((alert, i) => (
-      <rect
-        key={i}
-        class={lost ? 'lost' : `f-${alert.level}`}
-        x={x(Date.parse(alert.begin))}
-        width={Math.max(3, x(from + parseDuration(alert.duration)))}
-        y={y}
-        height="8"
-      />
-    ))
-  const inside = timeTicks(new Date(from), new Date(to), MAX_TICKS).filter(
-    (tick) => x(+tick) > 0.1 * STRIP_WIDTH && x(+tick) < 0.9 * STRIP_WIDTH
-  )
-  const ticks = inside.filter((_, i) => i % Math.ceil(inside.length / MAX_TICKS) === 0)
-  const lost = result.lost ?? 0
-  if (!all.length) return null
-  return (
-    <section class="part">
-      <h2>
-        <span>
-          {lost ? `${pluralize(lost, 'alert')} would not be raised, or at a lower level` : pluralize(result.rules[0].alerts, 'alert')}{' '}
-          <span class="muted">
-            {lost
-              ? `below the lines; none is longer than ${formatDuration(parseDuration(result['longest-lost']))}`
-              : result.new
-                ? `${formatNumber(result.new)} of them new`
-                : ''}
-          </span>
-        </span>
-      </h2>
-      <table class="strips">
-        <tbody>
-          {all.slice(0, shown).map((row) => (
-            <tr key={row.id}>
-              <th scope="row">
-                <button type="button" class="text" onClick={() => onOpenAlert(findLongest(row.lost.length ? row.lost : row.raised))}>
-                  {row.id}
-                </button>
-              </th>
-              <td aria-hidden="true">
-                <svg viewBox={`0 0 ${STRIP_WIDTH} 20`} height="20" preserveAspectRatio="none">
-                  <line class="grid" x2={STRIP_WIDTH} y1="10" y2="10" />
-                  {renderMarks(row.raised, 1, false)}
-                  {renderMarks(row.lost, 11, true)}
-                </svg>
-              </td>
-              <td class="r">
-                {row.lost.length
-                  ? `${formatNumber(row.lost.length)} lost, ${formatLongest(row.lost)} at most`
-                  : `${pluralize(row.raised.length, 'alert')}, ${formatLongest(row.raised)} at most`}
-              </td>
-            </tr>
-          ))}
-          <tr>
-            <td />
-            <td class="times">
-              {ticks.map((tick) => (
-                <time key={+tick} style={{ left: `${x(+tick) / (STRIP_WIDTH / 100)}%` }}>
-                  {formatTime(+tick).replace(' 00:00', '')}
-                </time>
-              ))}
-            </td>
-            <td />
-          </tr>
-        </tbody>
-      </table>
-      {all.length > shown && <Button label={`Show more of the ${formatNumber(all.length)} IDs`} onClick={() => setShown(shown * 5)} />}
     </section>
   )
 }

@@ -1,12 +1,11 @@
 /* The buttons and fields that choose the time range of a backtest. */
+
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Button } from '../../components/button'
-import { formatDuration, formatTime, now } from '../../lib/format'
-
+import { DAY, formatDuration, formatTime, now } from '../../lib/format'
 /* A range is a number of days until now, or two times in milliseconds. */
 export type TimeRange = number | [from: number, to: number]
 
-const DAY = 86_400_000
 const RANGES: [number, string][] = [
   [1, '24 hours'],
   [7, '7 days'],

@@ -1,7 +1,8 @@
 /* Shows the script of a rule in a text editor. A narrow screen has no editor. */
+
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { request } from '../../api/client'
-import { wideScreenQuery } from '../../components/button'
+import { wideScreenQuery } from '../../lib/viewport'
 import { getOffset, type ScriptError } from '../values/rule_values'
 import type { Editor, Vocabulary } from './codemirror'
 

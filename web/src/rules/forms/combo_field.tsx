@@ -1,8 +1,8 @@
 /* A drop-down list of known values, which turns into a text field if the user chooses "Another one…". */
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { useReportInvalid } from '../invalid_fields'
 
-export type Choice = [value: string, label: string]
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Choice } from '../../components/form'
+import { useReportInvalid } from '../invalid_fields'
 
 const OTHER = '\n' // No real value contains a line break.
 

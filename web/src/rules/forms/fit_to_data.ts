@@ -1,6 +1,8 @@
 /* Fits the entries of a form to the data that arrive. */
+
 import type { Item, Schemas } from '../../api/types'
-import { type FormEntries, getInitialEntries, type RuleForm, splitList, validateName } from './forms'
+import { getInitialEntries, splitList, validateName } from './entries'
+import type { FormEntries, RuleForm } from './forms'
 import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
 
 type Schema = Schemas['InputSchema']

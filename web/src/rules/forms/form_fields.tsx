@@ -1,12 +1,13 @@
 /* The fields of a rule's form. They suggest the names and values of the data that arrive, and warn if the rule does not fit those data. */
 
-import { useResponse } from '../../api/client'
 import type { Responses, Schemas } from '../../api/types'
+import { useResponse } from '../../api/use_response'
 import { NoDataHelp } from '../../app/onboarding'
-import { formatList } from '../../cluster/member_names'
 import { Button } from '../../components/button'
 import { Warning } from '../../components/validation'
+import { formatList, HOUR } from '../../lib/format'
 import { ComboField, toChoices } from './combo_field'
+import { parseDatabase, splitList, validateEntry, validateName } from './entries'
 import {
   findMixedTags,
   fitToMeasurement,
@@ -16,10 +17,8 @@ import {
   type Measurement,
   withDigits
 } from './fit_to_data'
-import { type FormEntries, type FormField, parseDatabase, type RuleForm, splitList, validateEntry, validateName } from './forms'
+import type { FormEntries, FormField, RuleForm } from './forms'
 import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
-
-const HOUR = 3_600_000
 
 /* Returns all measurements, which are undefined while they load, and the selected one. If that has not arrived at this server, its
  * fields and tags are looked up in InfluxDB. */

@@ -1,10 +1,11 @@
 /* The adjustable numbers and durations of a rule: their state, their fields, and their links to the backtest and its chart. */
+
 import { useRef, useState } from 'preact/hooks'
 import type { LimitControls } from '../backtest/backtest_chart'
 import type { VariedValue } from '../backtest/backtest_pane'
 import type { BacktestRequest } from '../backtest/use_backtest'
 import { type ScriptCheck, useScriptCheck } from '../editor/use_script_check'
-import { recognizeForm } from '../forms/forms'
+import { recognizeForm } from '../forms/form_script'
 import {
   applyVars,
   extractAsVar,

@@ -1,9 +1,9 @@
 /* The fields for those vars of a template or task that have no stepper: strings, conditions, lists, and numbers without a default. */
 
-import { useResponse } from '../../api/client'
 import type { Schemas } from '../../api/types'
-import { formatList } from '../../cluster/member_names'
+import { useResponse } from '../../api/use_response'
 import { Warning } from '../../components/validation'
+import { formatList } from '../../lib/format'
 import { buildPath } from '../../lib/router'
 import { ComboField, toChoices } from '../forms/combo_field'
 import { formatVar, isSet, parseVar, type Rule, type RuleValue, type Var } from './rule_values'

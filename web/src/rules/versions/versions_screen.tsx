@@ -1,13 +1,21 @@
 /* The screen "Versions": who has changed a rule, when and why. An earlier version can be compared and restored. */
+
 import { useState } from 'preact/hooks'
-import { askForAuthor } from '../../alerts/actions/acknowledge'
-import { mayChange, request, useResponse } from '../../api/client'
+import { askForAuthor } from '../../account/author'
+import { request } from '../../api/client'
+import { mayChange } from '../../api/session'
 import type { AlertHistory } from '../../api/types'
-import { Button, ErrorBanner, focusSelectedRow, showMessage, useAction, useTitle } from '../../components/button'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
 import { EmptyState } from '../../components/empty_state'
-import { formatAge, formatTime, now, pluralize } from '../../lib/format'
+import { useTitle } from '../../components/page_title'
+import { showMessage } from '../../components/toast'
+import { DAY, formatAge, formatTime, now, pluralize } from '../../lib/format'
 import { buildPath, navigate, route, withQuery } from '../../lib/router'
 import { useShortcuts } from '../../lib/shortcuts'
+import { focusSelectedRow } from '../../lib/viewport'
 import { BacktestPane } from '../backtest/backtest_pane'
 import type { TimeRange } from '../backtest/range_picker'
 import { useBacktest } from '../backtest/use_backtest'
@@ -66,7 +74,6 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
   )
 }
 
-const DAY = 86_400_000
 const VERSIONS_WITH_RATE = 10 // Each rate costs a request for the history.
 
 /* Shows how often alerts changed their level while a version was in use. */

@@ -1,4 +1,4 @@
-/* What people type, and what they read: node --test web/test */
+/* Tests the parsing of silence terms, and the formatting of times, headlines and nodes. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { build } from 'esbuild'

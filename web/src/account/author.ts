@@ -1,0 +1,20 @@
+/* Provides the name under which acknowledgements and changes are recorded. */
+
+import { currentUser } from '../api/session'
+import { promptForText } from '../components/prompt'
+import { readStorage, writeStorage } from '../lib/storage'
+/* Returns the name of the signed-in user. If the server has no accounts, it returns the name that this browser has stored. */
+export const getUserName = (): string | undefined => (currentUser.value?.['signed-in'] ? currentUser.value.name : readStorage('name'))
+
+export async function askForUserName(): Promise<string | undefined> {
+  const name = getUserName() || (await promptForText('Your name', 'It is shown next to your acknowledgements and changes.'))
+  if (name && !currentUser.value?.['signed-in']) writeStorage('name', name)
+  return name
+}
+
+/* Returns the author for the body of a request, which only a server without accounts needs. Returns undefined if the user cancels. */
+export async function askForAuthor(): Promise<{ by?: string } | undefined> {
+  if (currentUser.value?.['signed-in']) return {}
+  const by = await askForUserName()
+  return by ? { by } : undefined
+}

@@ -1,0 +1,96 @@
+/* The section "What happened": an alert's changes of level in the last 30 days, each with its notifications. */
+
+import { mayChange } from '../../api/session'
+import type { AlertChange, AlertHistory, AlertRow, Delivery } from '../../api/types'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner } from '../../components/banners'
+import { LevelIcon } from '../../components/level_icon'
+import { isReceipt } from '../../deliveries/receipt'
+import { DAY, formatDuration, formatLatency, formatLevel, formatList, formatTime, now, parseDuration } from '../../lib/format'
+import { quoteNote } from '../history_texts'
+
+/* Returns phrases such as "pager and chat accepted it within 0.4 s". People's contacts are notified step by step, so each has its own
+ * time. */
+function describeDeliveries(deliveries: Delivery[]): string[] {
+  const isContact = (delivery: Delivery) => delivery.handler.includes('/')
+  const sent = deliveries.filter((delivery) => delivery.state === 'sent' && !isContact(delivery))
+  const slowest = Math.max(...sent.map((delivery) => parseDuration(delivery.duration)))
+  return [
+    ...(sent.length
+      ? [`${formatList([...new Set(sent.map((delivery) => delivery.handler))])} accepted it within ${formatLatency(`${slowest}ms`)}`]
+      : []),
+    ...deliveries
+      .filter((delivery) => delivery.state === 'sent' && isContact(delivery))
+      .reverse()
+      .map((delivery) =>
+        isReceipt(delivery)
+          ? `${delivery.handler}: ${delivery.answer}`
+          : `${delivery.handler} accepted it at ${formatTime(delivery.ended, true)}`
+      ),
+    ...new Set(
+      deliveries
+        .filter((delivery) => delivery.state !== 'sent')
+        .map((delivery) =>
+          delivery.state === 'given-up'
+            ? `${delivery.handler}${isReceipt(delivery) ? '' : ' failed'}: ${delivery.status ?? ''} ${delivery.answer || delivery.error || ''}`
+            : `sending to ${delivery.handler}`
+        )
+    )
+  ]
+}
+
+function describeChange(change: AlertChange, deliveries: Delivery[], isGenerated: boolean): string {
+  const by = change.by ? ` ${change.by.name}${change.by.note ? `: ${quoteNote(change.by.note)}` : ' acknowledged it'}.` : ''
+  // A generated message only repeats the ID and the level.
+  const message = isGenerated || change.message === change.id ? '' : change.message?.replace(/\.$/, '')
+  const text =
+    change.level === 'OK'
+      ? `OK after ${formatDuration(parseDuration(change['open-for']))}.${by}`
+      : `${formatLevel(change.level)}${message && `: ${message}`}.`
+  const outcomes = describeDeliveries(deliveries.filter((delivery) => delivery.time === change.time && delivery.level === change.level))
+  return text + (change.silenced ? ' Silenced.' : outcomes.length ? ` ${outcomes.join(', ')}.` : '')
+}
+
+export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id' | 'summary'> & { topics?: string[] } }) {
+  const from = new Date(Math.floor(now() / DAY) * DAY - 30 * DAY).toISOString()
+  const query = { topic: alert.topic, event: alert.id, limit: '12' }
+  const history = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ ...query, from })}`, 'alerts deliveries')
+  const deliveries = useResponse<{ deliveries: Delivery[] }>(
+    `/alerts/deliveries?${new URLSearchParams({ event: alert.id, done: 'true', limit: '50' })}`,
+    'deliveries'
+  )
+  const deliveriesUrl = `/deliveries?${new URLSearchParams({ event: alert.id })}`
+  // An alert's ID may be empty, in which case the server returns the changes of all alerts.
+  const changes = history.value?.changes.filter((change) => change.id === alert.id)
+  // The handlers in a script have a topic of their own.
+  const isOwnTopic = (topic: string) =>
+    topic === alert.topic || alert.topics?.includes(topic) || topic.startsWith(`main:${changes?.[0]?.task}:`)
+  const all = deliveries.value?.deliveries.filter((delivery) => delivery.event === alert.id && isOwnTopic(delivery.topic)) ?? []
+  // Find a handler whose latest notification has not been delivered.
+  const undelivered = all.find(
+    (delivery, i) => delivery.state !== 'sent' && !isReceipt(delivery) && all.findIndex((other) => other.handler === delivery.handler) === i
+  )
+  return (
+    <div class="part">
+      <h2>
+        What happened <a href={deliveriesUrl}>What was sent?</a>
+      </h2>
+      <ErrorBanner error={history.error} />
+      <div class="log events">
+        {changes?.map((change) => (
+          <div key={change.time + change.level}>
+            <time dateTime={change.time}>{formatTime(change.time, true)}</time>
+            <LevelIcon level={change.level} size={13} />
+            <span>{describeChange(change, all, alert.summary !== undefined)}</span>
+          </div>
+        ))}
+      </div>
+      {changes?.length === 0 && <p class="muted">Nothing in the last 30 days.</p>}
+      {undelivered && mayChange() && (
+        <a class="go" href={deliveriesUrl}>
+          Send it again, or change the settings of {undelivered.handler}
+        </a>
+      )}
+    </div>
+  )
+}

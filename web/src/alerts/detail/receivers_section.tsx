@@ -1,0 +1,58 @@
+/* The section "Who was notified?": for each handler of an alert, when it was notified or why it was not. */
+
+import { mayChange } from '../../api/session'
+import type { AlertRow, NotificationExplanation } from '../../api/types'
+import { useResponse } from '../../api/use_response'
+import { getProductName } from '../../handlers/products'
+import { formatTime } from '../../lib/format'
+import { buildPath } from '../../lib/router'
+import { shortenIds } from '../history_texts'
+export function ReceiversSection({ alert }: { alert: AlertRow }) {
+  const { value } = useResponse<NotificationExplanation>(
+    `/alerts/why${buildPath(alert.topic, alert.id)}`,
+    'alerts deliveries silences handlers'
+  )
+  if (!value) return null
+  const skipped = value.receivers.filter((receiver) => !receiver.time)
+  return (
+    <div class="part">
+      <h2>Who was notified?</h2>
+      {value['held-by'] && <p>Further notifications are held back by {shortenIds(value['held-by'])}.</p>}
+      {!value.receivers.length && (
+        <p class="muted">
+          Nobody: its topics have no handlers.{' '}
+          {mayChange() && !alert.topic.startsWith('main:') && (
+            <a href={`/deliveries?${new URLSearchParams({ new: alert.topic })}`}>New handler</a>
+          )}
+        </p>
+      )}
+      <ul class="receivers">
+        {value.receivers
+          .filter((receiver) => receiver.time)
+          .map((receiver) => (
+            <li key={`${receiver.topic}/${receiver.handler}`} class="ends">
+              <span>
+                <b class="id">{receiver.handler}</b> <span class="muted">{getProductName(receiver.kind)}</span>
+              </span>
+              <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
+                {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, true)}
+              </span>
+            </li>
+          ))}
+        {[...new Set(skipped.map((receiver) => receiver.reason))].map((reason) => (
+          <li key={reason}>
+            {skipped
+              .filter((receiver) => receiver.reason === reason)
+              .map((receiver) => receiver.handler)
+              .join(', ')}
+            <small class="line muted">
+              Not sent: {shortenIds(reason?.replace(/^(?=(acknowledgement|silence) )/, 'held back by ') ?? '')}.
+            </small>
+          </li>
+        ))}
+      </ul>
+    </div>
+  )
+}
+
+const RESULT_LABELS: Record<string, string> = { sent: 'Sent', retrying: 'Retrying since', refused: 'Refused', 'not reached': 'Not reached' }

@@ -1,0 +1,38 @@
+/* Holds back updates that would move the rows of the list while the user points or types, so that a click hits the intended alert. */
+
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { AlertList } from '../../api/types'
+import type { ResponseState } from '../../api/use_response'
+import { hasJustActed } from '../../components/toast'
+import { getRowKey } from '../alert_urls'
+
+const IDLE_MS = 3000
+
+/* Returns the list to show, the number of new rows that are held back, and a function that shows them. */
+export function useStableList(response: ResponseState<AlertList>, listPath: string): [AlertList | undefined, number, () => void] {
+  const [shown, setShown] = useState<{ list: AlertList | undefined; listPath: string }>({ list: undefined, listPath })
+  const lastInputAt = useRef(0)
+  const next = response.value
+  const keys = (list?: AlertList) => (list?.events ?? []).map(getRowKey)
+  const wouldMoveRows = shown.listPath === listPath && shown.list && keys(shown.list).join('\n') !== keys(next).join('\n')
+  const showLatest = () => setShown({ list: next, listPath })
+  useEffect(() => {
+    const recordInput = () => {
+      lastInputAt.current = Date.now()
+    }
+    for (const kind of ['pointermove', 'pointerdown', 'wheel', 'keydown']) addEventListener(kind, recordInput, { passive: true })
+    return () => {
+      for (const kind of ['pointermove', 'pointerdown', 'wheel', 'keydown']) removeEventListener(kind, recordInput)
+    }
+  }, [])
+  useEffect(() => {
+    if (!next || shown.list === next) return
+    const isIdle = () => hasJustActed() || Date.now() - lastInputAt.current >= IDLE_MS
+    if (!wouldMoveRows || isIdle()) return showLatest()
+    const timer = setInterval(() => isIdle() && showLatest(), 250)
+    return () => clearInterval(timer)
+  }, [next, wouldMoveRows])
+  const before = new Set(keys(shown.list))
+  const newRowCount = wouldMoveRows ? keys(next).filter((k) => !before.has(k)).length : 0
+  return [shown.list ?? next, newRowCount, showLatest]
+}

@@ -1,0 +1,162 @@
+/* The navigation: a bar with the screens and the state of the connection, and tabs on a phone. */
+
+import { useEffect, useState } from 'preact/hooks'
+import { disconnected, request } from '../api/client'
+import { currentUser, mayRespond } from '../api/session'
+import { type AlertList, type Handler, SILENCES_PATH, type SilenceList } from '../api/types'
+import { clearResponseCache, useResponse } from '../api/use_response'
+import { useMembers } from '../cluster/use_members'
+import { Button } from '../components/button'
+import { LevelIcon } from '../components/level_icon'
+import { formatCurrentTime, formatNumber } from '../lib/format'
+import { route } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { createStore } from '../lib/store'
+export const overlay = createStore<'' | 'find' | 'keys' | 'more'>('')
+
+function NavBadge({ screen }: { screen: string }) {
+  const alerts = useResponse<AlertList>(screen === 'Alerts' ? '/alerts/events?level=CRITICAL&limit=1' : '', 'alerts silences').value
+  const silenceCount = useResponse<SilenceList>(screen === 'Silences' ? SILENCES_PATH : '', 'silences').value?.total
+  const members = useMembers(screen === 'Tasks' || screen === 'Cluster' ? 10_000 : 0)
+  const handlers = useResponse<{ handlers: Handler[] }>(screen === 'Deliveries' ? '/alerts/handlers' : '', 'handlers deliveries').value
+    ?.handlers
+  const failing = handlers?.filter((handler) => handler.state === 'failing').length
+  const membersDown = screen === 'Cluster' && members?.filter((member) => !member.answers).length
+  const tasks = screen === 'Tasks' && members?.find((member) => member.asked)?.figures?.tasks
+  return (
+    <span>
+      {alerts && alerts.total > 0 && (
+        <>
+          <LevelIcon level="CRITICAL" size={12} />
+          {formatNumber(alerts.total)}
+        </>
+      )}
+      {!!silenceCount && formatNumber(silenceCount)}
+      {tasks !== false && tasks !== undefined && formatNumber(tasks)}
+      {failing ? <b class="bad">{failing} failing</b> : null}
+      {membersDown ? <b class="bad">{membersDown} down</b> : null}
+    </span>
+  )
+}
+
+const SCREENS: [string, string][] = [
+  ['Alerts', ''],
+  ['Silences', 'silences'],
+  ['Timeline', 'timeline'],
+  ['Tasks', 'tasks'],
+  ['Deliveries', 'deliveries'],
+  ['On call', 'oncall'],
+  ['Cluster', 'cluster']
+]
+
+export const isCurrentScreen = (segment: string): boolean => {
+  const first = route.value.path[0] ?? ''
+  return first === segment || (first === 'alerts' && !segment) || (first === 'new' && segment === 'tasks')
+}
+
+async function signOut(): Promise<void> {
+  await request('POST', '/logout')
+  clearResponseCache()
+  location.reload() // Reloading removes the user's data from memory.
+}
+
+export function NavBar({ isWide }: { isWide: boolean }) {
+  route.use()
+  const isDisconnected = disconnected.use()
+  const user = currentUser.use()
+  const [time, setTime] = useState(formatCurrentTime())
+  useEffect(() => {
+    const timer = setInterval(() => setTime(formatCurrentTime()), 1000)
+    return () => clearInterval(timer)
+  }, [])
+  useShortcuts({ '/': () => overlay.set('find'), '?': () => overlay.set('keys') })
+  const name = user?.server?.name ?? location.host
+  return (
+    <header class="top">
+      <a class="home" href="/">
+        Kapacitor
+      </a>
+      {isWide && (
+        <nav aria-label="Screens">
+          {SCREENS.map(([title, segment]) => (
+            <a key={title} data-icon={title} href={`/${segment}`} aria-current={isCurrentScreen(segment) ? 'page' : undefined}>
+              {title}
+              <NavBadge screen={title} />
+            </a>
+          ))}
+        </nav>
+      )}
+      <span class="find">
+        <Button label="Find" shortcut="/" onClick={() => overlay.set('find')} />
+      </span>
+      <span class="conn">
+        {user?.['may-read'] && !mayRespond() && <b>read only</b>}
+        <span class={isDisconnected ? 'status is-CRITICAL' : 'status is-OK'}>
+          {isDisconnected ? 'Disconnected from' : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
+        </span>
+        {isWide && user?.['signed-in'] && <a href="/account">Account</a>}
+        {user?.['signed-in'] && user.login !== 'proxy' && (
+          <button type="button" class="text" onClick={signOut}>
+            Sign out
+          </button>
+        )}
+        <time>{time}</time>
+      </span>
+    </header>
+  )
+}
+
+/* Renders the navigation at the bottom of a phone's screen. */
+export function MobileTabs() {
+  route.use()
+  const isMenuOpen = overlay.use() === 'more'
+  const hasOwnTab = ([, segment]: [string, string]) => ['', 'silences', 'oncall'].includes(segment)
+  const menuScreens = SCREENS.filter((s) => !hasOwnTab(s))
+  return (
+    <nav class="tabs" aria-label="Screens, below">
+      {isMenuOpen && (
+        <div class="rest">
+          {menuScreens.map(([title, segment]) => (
+            <a
+              key={title}
+              data-icon={title}
+              href={`/${segment}`}
+              aria-current={isCurrentScreen(segment) ? 'page' : undefined}
+              onClick={() => overlay.set('')}
+            >
+              {title}
+              <NavBadge screen={title} />
+            </a>
+          ))}
+          {currentUser.value?.['signed-in'] && (
+            <a href="/account" data-icon="On call" onClick={() => overlay.set('')}>
+              Account
+            </a>
+          )}
+          {currentUser.value?.['signed-in'] && currentUser.value.login !== 'proxy' && (
+            <button type="button" onClick={signOut}>
+              Sign out {currentUser.value.name}
+            </button>
+          )}
+        </div>
+      )}
+      {SCREENS.filter(hasOwnTab).map(([title, segment]) => (
+        <a key={title} data-icon={title} href={`/${segment}`} aria-current={isCurrentScreen(segment) ? 'page' : undefined}>
+          {title}
+        </a>
+      ))}
+      <button type="button" data-icon="Find" onClick={() => overlay.set('find')}>
+        Find
+      </button>
+      <button
+        type="button"
+        data-icon="More"
+        aria-expanded={isMenuOpen}
+        aria-current={menuScreens.some(([, segment]) => isCurrentScreen(segment)) ? 'page' : undefined}
+        onClick={() => overlay.set(isMenuOpen ? '' : 'more')}
+      >
+        More
+      </button>
+    </nav>
+  )
+}

@@ -1,0 +1,124 @@
+/* The details of one notification: when it was sent, its body, and the receiver's response. */
+
+import { useState } from 'preact/hooks'
+import { formatAlertId } from '../alerts/history_texts'
+import { mayChange } from '../api/session'
+import type { Delivery } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { getMemberName } from '../cluster/member_names'
+import { useMembers } from '../cluster/use_members'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { showMessage } from '../components/toast'
+import { sendTest } from '../handlers/handler_dialog'
+import { useHandlerKinds } from '../handlers/option_fields'
+import { formatLatency, formatNumber, formatTime } from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { getHandlerSettingsUrl } from './handler_table'
+import { isReceipt } from './receipt'
+
+/* Formats JSON compactly: a value that fits on one line stays there, and long strings are cut. */
+function formatJson(value: unknown, indent = '\n '): string {
+  if (typeof value === 'string' && value.length > 200) return `${JSON.stringify(value.slice(0, 100))} …`
+  const flat = JSON.stringify(value)
+  if (flat.length < 70 || !(value instanceof Object)) return flat
+  const isList = Array.isArray(value)
+  const parts = Object.entries(value).map(([k, x]) => (isList ? '' : `${JSON.stringify(k)}: `) + formatJson(x, `${indent} `))
+  return (isList ? '[' : '{') + parts.join(`,${indent}`) + (isList ? ']' : '}')
+}
+
+const formatBody = (text: string): string => {
+  try {
+    return formatJson(JSON.parse(text))
+  } catch {
+    return text
+  }
+}
+
+/* Shows the body of the notification. The server withholds it from read-only users. */
+function SentBody({ delivery }: { delivery: Delivery }) {
+  const query = { body: 'true', done: 'true', topic: delivery.topic, event: delivery.event, handler: delivery.handler }
+  const all = useResponse<{ deliveries: Delivery[] }>(`/alerts/deliveries?${new URLSearchParams(query)}`, 'deliveries').value?.deliveries
+  const withBody = all?.find((other) => other.since === delivery.since && other.ended === delivery.ended)
+  const [isExpanded, setExpanded] = useState(false)
+  if (withBody?.body === undefined) return null
+  const short = formatBody(withBody.body)
+  return (
+    <div class="part">
+      <h2>What was sent</h2>
+      <p class="muted">{withBody.to}</p>
+      <pre>{isExpanded ? withBody.body : short}</pre>
+      {short.includes(' …') && <Button label="Show in full" pressed={isExpanded} onClick={() => setExpanded(!isExpanded)} />}
+      {withBody['body-bytes'] && <p class="muted">This is the beginning of {formatNumber(withBody['body-bytes'])} bytes.</p>}
+    </div>
+  )
+}
+
+export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
+  const members = useMembers()
+  const sender = members?.find((member) => member.id === delivery.member)
+  const testable = useHandlerKinds()?.find((kind) => kind.kind === delivery.kind)?.testable
+  const [runAction, error] = useAction()
+  const test = async () => {
+    await sendTest(delivery)
+    showMessage(`${delivery.handler} accepted a test message.`)
+  }
+  return (
+    <>
+      <div class="part">
+        <h2>
+          <span>
+            <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, true)}
+          </span>{' '}
+          <a href={buildPath('alerts', delivery.topic, delivery.event)}>Open the alert</a>
+        </h2>
+        <div class="log two">
+          <div>
+            <time>{formatTime(delivery.since, true)}</time>
+            <span>
+              {isReceipt(delivery) ? 'Receipt for a message' : sender ? `${getMemberName(sender)} sent it` : 'Sent'} to {delivery.handler}{' '}
+              {delivery.kind && `(${delivery.kind})`}
+              {(delivery.attempts ?? 1) > 1 && `, ${delivery.attempts} tries`}
+            </span>
+          </div>
+          {delivery.ended && (
+            <div>
+              <time>{formatTime(delivery.ended, true)}</time>
+              <span>
+                {delivery.status && (
+                  <>
+                    Answer <b>{delivery.status}</b>{' '}
+                  </>
+                )}
+                <code>{delivery.answer || (!delivery.status && delivery.error)}</code>
+                {!isReceipt(delivery) && (delivery.state === 'given-up' ? ' Dead letter.' : ` after ${formatLatency(delivery.duration)}`)}
+              </span>
+            </div>
+          )}
+        </div>
+        <ErrorBanner error={error} />
+        {delivery.handler.includes('/') ? (
+          <a class="go" href="/oncall">
+            Test the contacts of {delivery.handler.split('/')[0]}
+          </a>
+        ) : (
+          delivery.kind &&
+          mayChange() && (
+            <div class="acts">
+              {testable && <Button label={`Try ${delivery.handler} with a test message`} onClick={() => runAction(test)} />}
+              <Button label="Change its settings" onClick={() => navigate(getHandlerSettingsUrl(delivery), true)} />
+            </div>
+          )
+        )}
+      </div>
+      {delivery.error && delivery.answer && (
+        <div class="part">
+          <h2>What went wrong</h2>
+          <p>{delivery.error}</p>
+        </div>
+      )}
+      <SentBody delivery={delivery} />
+    </>
+  )
+}

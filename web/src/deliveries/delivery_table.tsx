@@ -1,0 +1,72 @@
+/* A table of notifications, in which one can be selected. Dead letters also get a checkbox. */
+
+import { formatAlertId } from '../alerts/history_texts'
+import type { Delivery } from '../api/types'
+import { shortenProblem } from '../cluster/member_names'
+import { LevelIcon } from '../components/level_icon'
+import { formatLatency, formatTime } from '../lib/format'
+import { isReceipt } from './receipt'
+
+function describeResult(delivery: Delivery) {
+  if (isReceipt(delivery)) return delivery.state === 'sent' ? 'reached' : 'not reached'
+  return delivery.state === 'sent'
+    ? `${(delivery.attempts ?? 1) > 1 ? `${delivery.attempts} tries, ` : ''}${formatLatency(delivery.duration)}`
+    : (delivery.status ?? delivery.state)
+}
+
+const summarizeMessage = ({ topic, message = '' }: Delivery): string =>
+  topic === 'kapacitor' ? shortenProblem(message.replace(/^at \S+: /, '')) : message
+export const getDeliveryKey = (delivery: Delivery): string =>
+  `${delivery.topic}/${delivery.handler}/${delivery.event}/${delivery.since}/${delivery.member}`
+
+export function DeliveryTable({
+  rows,
+  selected,
+  onSelect,
+  marked,
+  onToggleMark
+}: {
+  rows: Delivery[]
+  selected: Delivery | undefined
+  onSelect: (delivery: Delivery) => void
+  marked?: ReadonlySet<number>
+  onToggleMark?: (id: number) => void
+}) {
+  return (
+    <table class="dels">
+      <tbody>
+        {rows.map((delivery) => {
+          const id = delivery['dead-letter']
+          return (
+            <tr key={getDeliveryKey(delivery)} class={selected && getDeliveryKey(delivery) === getDeliveryKey(selected) ? 'on' : ''}>
+              <td>
+                {id !== undefined && onToggleMark && (
+                  <input
+                    type="checkbox"
+                    aria-label={`${delivery.event} to ${delivery.handler}`}
+                    checked={!!marked?.has(id)}
+                    onChange={() => onToggleMark(id)}
+                  />
+                )}
+              </td>
+              <td>
+                <time dateTime={delivery.since}>{formatTime(delivery.since, true)}</time>
+              </td>
+              <td>
+                <LevelIcon level={delivery.level} size={13} />
+              </td>
+              <td>
+                <button type="button" class="text id" onClick={() => onSelect(delivery)}>
+                  {formatAlertId(delivery.event)}
+                </button>
+                {!delivery.message?.startsWith(`${delivery.event} is `) && <small class="desk muted">{summarizeMessage(delivery)}</small>}
+              </td>
+              <td>{delivery.handler}</td>
+              <td class="r muted">{describeResult(delivery)}</td>
+            </tr>
+          )
+        })}
+      </tbody>
+    </table>
+  )
+}

@@ -1,0 +1,23 @@
+/* Helpers for the width of the screen, the focus and scrolling. */
+
+import { useEffect, useState } from 'preact/hooks'
+/* A wide screen shows two panes side by side, and a narrow one shows one at a time. */
+export const wideScreenQuery = matchMedia('(min-width: 62.5em)')
+
+/* As the `ref` of an element, it moves the focus there when the element appears. */
+export const focusElement = (element?: HTMLElement | null): void => element?.focus()
+
+/* Moves the focus after the list has rendered, but before the next key press. */
+export const focusSelectedRow = (): void => queueMicrotask(() => focusElement(document.querySelector<HTMLElement>('.sel > a')))
+
+export const scrollIntoView = (element: Element | null): void => element?.scrollIntoView({ block: 'nearest' })
+
+export function useIsWideScreen(): boolean {
+  const [isWide, setIsWide] = useState(wideScreenQuery.matches)
+  useEffect(() => {
+    const change = () => setIsWide(wideScreenQuery.matches)
+    wideScreenQuery.addEventListener('change', change)
+    return () => wideScreenQuery.removeEventListener('change', change)
+  }, [])
+  return isWide
+}

@@ -1,0 +1,84 @@
+/* Generates the script of a form, and recognizes the form of a saved script. Nothing in a script marks its form: it opens in a form if
+ * that form generates exactly the same text. */
+
+import { escapeRegex } from '../../silences/terms'
+import { parseDatabase, splitList } from './entries'
+import { FORMS, type FormEntries, type RuleForm, STATE, VALUE } from './forms'
+import { formatFilters, parseFilters } from './tag_filters'
+
+/* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
+ * that were saved without this condition have the entry `unchecked`, and stay as they are. */
+function buildWhere(form: RuleForm, entries: FormEntries): string {
+  const fields = entries.unchecked ? [] : form.fields.filter((field) => field.kind === 'field')
+  const terms = [...fields.map((field) => `isPresent("${entries[field.name]}")`), entries.filter].filter(Boolean)
+  return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
+}
+
+/* Rules that were saved without the state in their message have the entry `stateless`, and stay as they are. */
+function chooseScript(form: RuleForm, { stateless }: FormEntries): string {
+  if (!stateless) return form.script
+  return form.script.replace(STATE, '').replace(VALUE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE)
+}
+
+const VAR_DECLARATIONS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
+
+/* `values` has the values of the script's vars, in their order. They default to those of the template. */
+export function generateScript(form: RuleForm, entries: FormEntries, values: string[] = []): string {
+  const names = splitList(entries.tags)
+  const placeholders: FormEntries = {
+    ...entries,
+    ...parseDatabase(entries.database),
+    where: buildWhere(form, entries),
+    // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
+    known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
+    tags: names.map((t) => `'${t}'`).join(', '),
+    id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
+    sign: entries.side === 'below' ? '<' : '>',
+    digits: entries.digits ?? '',
+    more: entries.more ? ` ${entries.more.trim()}` : ''
+  }
+  let i = 0
+  return chooseScript(form, entries)
+    .replace(VAR_DECLARATIONS, (_, before, initial) => before + (values[i++] ?? initial))
+    .replace(/«(\w+)»/g, (_, name) => placeholders[name] ?? '')
+}
+
+function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
+  const seen = new Set<string>()
+  const values: string[] = []
+  const variant: FormEntries = script.includes(STATE) ? {} : { stateless: 'yes' }
+  const pattern = chooseScript(form, variant)
+    .replace(VAR_DECLARATIONS, '$1«#»')
+    .split(/(«[\w#]+»)/)
+    .map((part) => {
+      const name = /^«(.+)»$/.exec(part)?.[1]
+      if (!name) return escapeRegex(part)
+      if (name === '#') return '(-?[\\d.]+\\w*)'
+      if (name === 'where') return '(?<where>\\n +\\.where[^\\n]*)?'
+      if (seen.has(name)) return `\\k<${name}>`
+      seen.add(name)
+      return `(?<${name}>[^\\n]*?)`
+    })
+    .join('')
+  const found = new RegExp(`^${pattern}$`).exec(script)
+  if (!found) return undefined
+  for (const match of script.matchAll(VAR_DECLARATIONS)) values.push(match[2] as string)
+  const { db, rp, tags: names = '', more = '', where = '', known = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
+  const entries: FormEntries = { ...rest, ...variant, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  entries.filter = formatFilters(parseFilters(where))
+  const hasChecks = !!names || form.fields.some((field) => field.kind === 'field')
+  if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
+  if (form.fields.some((field) => field.choices?.every(([value]) => value !== entries[field.name]))) return undefined
+  if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
+  return generateScript(form, entries, values) === script ? entries : undefined
+}
+
+export function recognizeForm(script: string): { form: RuleForm; entries: FormEntries } | undefined {
+  for (const form of FORMS) {
+    const entries = parseAsForm(form, script)
+    if (entries) return { form, entries }
+  }
+  return undefined
+}
+
+export const readVarValues = (script: string): string[] => [...script.matchAll(VAR_DECLARATIONS)].map((match) => match[2] as string)

@@ -1,0 +1,121 @@
+/* The screen "Silences": the current and future silences, which can be extended or ended. */
+
+import { useRef, useState } from 'preact/hooks'
+import { deleteResource, request } from '../api/client'
+import { mayRespond } from '../api/session'
+import type { Silence, SilenceList } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { Avatar } from '../components/avatar'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { FilterInput } from '../components/filter_input'
+import { useTitle } from '../components/page_title'
+import { showMessage } from '../components/toast'
+import { formatDuration, formatLevel, formatNumber, HOUR, now, pluralize } from '../lib/format'
+import { navigate, route } from '../lib/router'
+import { describeSilence } from './conditions'
+import { describePeriod } from './period'
+export function SilencesScreen() {
+  const filter = route.use().query.get('filter') ?? ''
+  const [limit, setLimit] = useState(100)
+  const response = useResponse<SilenceList>(`/alerts/silences?${new URLSearchParams({ limit: `${limit}`, filter })}`, 'silences alerts')
+  const [runAction, error] = useAction()
+  const lastList = useRef<SilenceList | undefined>(undefined) // The previous list stays visible while the next one loads.
+  lastList.current = response.value ?? lastList.current
+  const { silences: all = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
+  useTitle('Silences')
+  const extend = (silence: Silence) => {
+    const { hits: _, state: __, ...rest } = silence
+    const from = Math.max(now(), Date.parse(silence.expires ?? ''))
+    return request('POST', '/alerts/silences', { ...rest, expires: new Date(from + 2 * HOUR).toISOString() })
+  }
+  const end = async (silence: Silence) => {
+    await deleteResource(`/alerts/silences/${silence.id}`)
+    const { hits: _, state: __, ...rest } = silence
+    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', rest))
+  }
+  return (
+    <main>
+      <div class="verdict">
+        <h1>
+          {!lastList.current
+            ? 'Silences'
+            : filter
+              ? pluralize(total, 'silence')
+              : total
+                ? `${pluralize(total, 'silence')} ${total === 1 ? 'matches' : 'match'} ${pluralize(hits, 'open alert')}`
+                : 'Nothing is silenced'}
+        </h1>
+        {(total > 10 || filter) && <FilterInput value={filter} />}
+        {mayRespond() && <Button primary shortcut="n" label="New silence" onClick={() => navigate('/silences/new')} />}
+        {acknowledged > 0 && !filter && (
+          <p class="muted under">The list of alerts shows {formatNumber(acknowledged)} of them as acknowledged.</p>
+        )}
+      </div>
+      <ErrorBanner error={error ?? response.error} />
+      {lastList.current && !total && !filter && (
+        <EmptyState icon="Silences">
+          A silence stops the notifications of matching alerts for a time, for example during maintenance.
+        </EmptyState>
+      )}
+      {total > all.length && <p class="pad muted">Showing the {formatNumber(all.length)} that end first.</p>}
+      {all.length > 0 && (
+        <table class="wide-rows look-at">
+          <thead>
+            <tr>
+              <th>Matches</th>
+              <th class="desk">Open alerts</th>
+              <th>Active</th>
+              <th class="desk">Reason</th>
+              <th class="desk">Created by</th>
+              <th>
+                <span class="sr">Actions</span>
+              </th>
+            </tr>
+          </thead>
+          <tbody>
+            {all.map((silence) => (
+              <tr key={silence.id}>
+                <td class="mono">
+                  {describeSilence(silence)}{' '}
+                  {silence.levels && silence.levels.length < 3 && <span class="muted">{silence.levels.map(formatLevel).join(', ')}</span>}
+                </td>
+                <td class="desk">{formatNumber(silence.hits ?? 0)}</td>
+                <td>
+                  {describePeriod(silence)}
+                  {silence.state === 'pending' && <span class="muted"> (not active now)</span>}
+                  {silence.expires && Date.parse(silence.expires) - now() < HOUR / 4 && (
+                    <b> ends in {formatDuration(Date.parse(silence.expires) - now())}</b>
+                  )}
+                  <p class="phone muted">{[silence.author, silence.comment].filter(Boolean).join(': ')}</p>
+                </td>
+                <td class="desk msg">{silence.comment}</td>
+                <td class="desk msg">
+                  {silence.author && <Avatar name={silence.author} />}
+                  {silence.author}
+                </td>
+                <td class="r">
+                  {mayRespond() && (
+                    <span class="g">
+                      {silence.expires && !silence.until && (
+                        <Button label="Extend by 2 h" onClick={() => runAction(() => extend(silence))} />
+                      )}
+                      <Button label="End it" onClick={() => runAction(() => end(silence))} />
+                    </span>
+                  )}
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {total > all.length && limit < 1000 && (
+        <p class="pad">
+          <Button label="Show more" onClick={() => setLimit(1000)} />
+        </p>
+      )}
+    </main>
+  )
+}
