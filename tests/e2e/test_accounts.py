@@ -211,7 +211,7 @@ class Accounts(unittest.TestCase):
         self.assertEqual(request(self.a.http, 'GET', '/me', None, token)[1]['rights'], ['read_api'])
         self.assertEqual((b.axe(), 'kap_' in b.eval('JSON.stringify(localStorage)')), ([], False))
         b.click('[aria-label=Tokens] li button')
-        b.click('dialog .main')
+        b.click('dialog .primary')
         wait_for('it is revoked', lambda: request(self.a.http, 'GET', '/me', None, token)[0] == 401)
 
         # The proxy's user has no permission, and signs in as a stored user.

@@ -168,7 +168,7 @@ class Console(unittest.TestCase):
     def open(self, path, *texts, member=None, script=True):
         self.browser.open((member or self.a).url + path)
         if script:  # the list stands in the first answer, before there is anything that hears a key
-            self.browser.until('document.querySelector("header.top")', 10)
+            self.browser.until('document.querySelector("header.navbar")', 10)
         self.browser.sees(*texts)
         return self.browser
 
@@ -241,10 +241,10 @@ class Console(unittest.TestCase):
     def test_an_alert_is_raised_taken_and_ends_by_keyboard(self):
         b = self.open('/', 'Not acknowledged')
         b.eval('localStorage.clear()')
-        b.until('document.activeElement.matches(".row.sel a")', 10)
+        b.until('document.activeElement.matches(".row.selected a")', 10)
         b.press('x', 'j', 'x')
         b.sees('2 rows marked')
-        b.until('document.activeElement.matches(".row.sel a")', 10)
+        b.until('document.activeElement.matches(".row.selected a")', 10)
         b.press('s')
         b.sees('2 open alerts would be silenced')
         self.assertEqual(b.eval('document.activeElement.id'), 'why')
@@ -435,11 +435,11 @@ class Console(unittest.TestCase):
                   Date.now = () => clock
                   window.released = 0
                   window.fetch = ((ask) => (to, how) => { released += /release$/.test(to); return ask(to, how) })(window.fetch)
-                  document.querySelector(".do .main").click()""")
+                  document.querySelector(".action-bar .primary").click()""")
         b.sees('You acknowledged db-07.', 'Unacknowledge')
-        b.eval('clock += 900; document.querySelector(".do .main").click()')
+        b.eval('clock += 900; document.querySelector(".action-bar .primary").click()')
         self.assertEqual(b.eval('released'), 0)
-        b.eval('clock += 200; document.querySelector(".do .main").click()')
+        b.eval('clock += 200; document.querySelector(".action-bar .primary").click()')
         b.sees('not acknowledged')
 
     # --- silences ---
@@ -523,18 +523,18 @@ class Console(unittest.TestCase):
         self.addCleanup(self.a.request, 'DELETE', '/kapacitor/v1/tasks/tickets')
         wait_for('it is given up', lambda: self.a.get('/alerts/deliveries?result=given-up&handler=tickets&event=db-07')['deliveries'])
         b = self.open('/alerts/settings/db-07', 'Send it again, or change the settings of')
-        b.eval('[...document.querySelectorAll("a.go")].find((a) => a.innerText.startsWith("Send it again")).click()')
+        b.eval('[...document.querySelectorAll("a.block-link")].find((a) => a.innerText.startsWith("Send it again")).click()')
         b.sees('Dead letters', 'Discard…', 'tickets')
-        b.eval('[...document.querySelectorAll(".dels tr")].find((r) => r.innerText.includes("tickets")).querySelector("button").click()')
+        b.eval('[...document.querySelectorAll(".delivery-table tr")].find((r) => r.innerText.includes("tickets")).querySelector("button").click()')
         b.sees('to tickets (slack)')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Change its settings").click()')
-        b.until('document.querySelector(".settings [name=channel]")?.value == "#old" && document.querySelector(".settings input[type=password]")', 10)
+        b.until('document.querySelector(".form-fields [name=channel]")?.value == "#old" && document.querySelector(".form-fields input[type=password]")', 10)
         self.shown('settings')
         for name, value in ('channel', '#new'), ('token', 'xoxb-1'):
-            b.click(f'.settings [name={name}]')
+            b.click(f'.form-fields [name={name}]')
             b.press('Control+a')
             b.type(value)
-        b.click('.settings button[type=submit]')
+        b.click('.form-fields button[type=submit]')
         b.sees('tickets is saved.')
         wait_for('another member knows it', lambda: self.b.get(f'{where}/tickets')['options'] == {'channel': '#new'})
         slack = wait_for('the token is set', lambda: self.a.get('/config/slack')['elements'][0]['options']['token'])
@@ -569,7 +569,7 @@ class Console(unittest.TestCase):
 
     def test_the_cluster(self):
         b = self.open('/cluster', 'All 3 members are online', 'serverB', 'delivers', 'What happened')
-        b.until('document.querySelectorAll(".curve polyline").length == 3', 5)
+        b.until('document.querySelectorAll(".throughput-chart polyline").length == 3', 5)
         events = {'member is listed', "this member delivers the cluster's alerts"}
         wait_for('joins and leaders', lambda: events <= {e['text'] for e in self.a.get('/cluster/log?events=true&limit=1000')['entries']})
         self.assertNotIn('cluster ID changed', b.text())
@@ -584,10 +584,10 @@ class Console(unittest.TestCase):
         b = self.open('/oncall', 'ann is on call', 'there is no person "carl"', 'Somebody else takes over', 'On call')
         b.eval('document.querySelector("[name=person]").value = "ben"')
         b.eval('document.querySelector("[name=to]").value = new Date(Date.now() + 864e5).toISOString().slice(0, 16)')
-        b.eval('document.querySelector("form .main").click()')
+        b.eval('document.querySelector("form .primary").click()')
         b.sees('ben is on call', 'ben takes over')
         time.sleep(1.1)  # a second tap within a second does nothing
-        b.until('document.querySelector(".weeks .on")?.innerText.startsWith("ben")', 10)
+        b.until('document.querySelector(".weeks .active")?.innerText.startsWith("ben")', 10)
         self.shown('oncall')
         b.screen(390, 844, True)
         self.shown('phone-oncall')
@@ -606,7 +606,7 @@ class Console(unittest.TestCase):
         b.press('/')
         b.type('db-01')  # it has never alerted
         b.sees('Tasks that watch it', 'disk_filling', '1 series, OK')
-        b.eval('[...document.querySelectorAll(".hit")].find((h) => h.innerText.includes("1 series, OK")).click()')
+        b.eval('[...document.querySelectorAll(".search-result")].find((h) => h.innerText.includes("1 series, OK")).click()')
         b.until('new URLSearchParams(location.search).get("why") == "db-01"', 10)
         b.until('!document.querySelector("dialog")', 10)
         b.press('?')
@@ -630,7 +630,7 @@ class Console(unittest.TestCase):
         b.eval('document.querySelector(".row a[href$=db-07]").click()')
         b.sees('Acknowledge', 'Critical for')
         b.until('document.querySelector("main").scrollTop == 0', 5)
-        b.click('.back')
+        b.click('.back-link')
         b.until('document.querySelector("main").scrollTop == 50', 5)
         b.screen(390, 844, True)
         b.eval('document.querySelector(".row a[href$=db-07]").click()')
@@ -762,7 +762,7 @@ class Login(unittest.TestCase):
         self.assertEqual((b.eval('document.title'), b.eval('document.querySelector("#why").value')), ('New silence · Kapacitor', 'a new disk'))
         b.press('Control+Enter')
         b.sees('is silenced.', 'a new disk')
-        b.click('.done button')
+        b.click('.toast button')
         b.sees('Nothing is silenced')
         b.open(member.url + '/tasks')
         b.sees('0 tasks')

@@ -23,7 +23,7 @@ SHOTS = os.environ.get('SHOTS')
 ZONE = datetime.timezone(datetime.timedelta(hours=9))  # Asia/Tokyo
 
 # The times below the alerts of a backtest that run into the next one.
-OVERLAPS = '''[...document.querySelectorAll(".times time:has(+ time)")]
+OVERLAPS = '''[...document.querySelectorAll(".time-axis time:has(+ time)")]
     .filter((t) => t.getBoundingClientRect().right > t.nextElementSibling.getBoundingClientRect().left).map((t) => t.innerText)'''
 
 TEMPLATE = '''// What is watched
@@ -75,7 +75,7 @@ class Page(unittest.TestCase):
 
     def open(self, path, *texts):
         self.b.open(self.member.url + path)
-        self.b.until('document.querySelector("header.top")', 10)
+        self.b.until('document.querySelector("header.navbar")', 10)
         self.b.sees(*texts)
 
     def click(self, target):
@@ -165,7 +165,7 @@ class FirstRule(Page):
             self.b.open(other.url + path)
             self.b.sees('No data have arrived at this member, but at serverA')
         self.b.until('location.hash', 10)
-        self.assertEqual(self.b.eval('document.querySelector(".say a").href'), f'http://servera:{self.member.http}/new?form=limit')
+        self.assertEqual(self.b.eval('document.querySelector(".banner a").href'), f'http://servera:{self.member.http}/new?form=limit')
 
     def type_range(self, *minutes_ago):
         """The order of keys in these fields depends on the locale, so their values are set."""
@@ -190,7 +190,7 @@ class FirstRule(Page):
         self.b.until('!document.body.innerText.includes("Several series") && !document.querySelector("[aria-busy=true]")', 10)
 
         self.b.until('document.querySelector(".chart canvas")', 10)
-        self.click('.marks .l-CRITICAL')
+        self.click('.alert-marks .colour-CRITICAL')
         self.b.sees('web-2: usage_user is 97.0', 'usage_user 40 to 97')
         self.shown('backtest-alert')
         self.click('Backtest only this time')
@@ -207,13 +207,13 @@ class FirstRule(Page):
         self.click('24 hours')
         self.b.sees('2 alerts in 3 h', 'There are values only since')
 
-        self.b.drag('.level.l-WARNING', -25)
+        self.b.drag('.limit-line.colour-WARNING', -25)
         self.b.sees('1 alert in 3 h')
         self.assertTrue(85 < float(self.b.eval('document.querySelector("#value-warn").value')) < 95)
         self.click('[id=value-crit]')
         self.b.type(',5')
         self.b.sees('This must be a number')
-        self.assertTrue(self.b.eval('document.querySelector(".verdict .main").disabled'))
+        self.assertTrue(self.b.eval('document.querySelector(".screen-header .primary").disabled'))
         self.b.press('Backspace', 'Backspace')
 
         self.choose('measurement', 'disk')
@@ -239,7 +239,7 @@ class FirstRule(Page):
         for name, text in ('measurement', 'disk'), ('crit', '"used_percent" > 30'), ('floor', '5'), ('groups', 'host, path'):
             self.fill(f'var-{name}', text)
         self.b.sees('2 alerts')
-        self.click('.name input')
+        self.click('.rule-name input')
         self.b.type('disks')
         given = {name: v['value'] for name, v in self.save('disks')['vars'].items()}
         given['groups'] = [item['value'] for item in given['groups']]
@@ -318,7 +318,7 @@ class Receivers(Page):
         self.assertEqual([self.member.get('/alerts/topics/ops/handlers/slack')[key] for key in ('acknowledgements', 'threads')], [True, True])
         self.click('slack')
         self.click('Delete')
-        self.click('.ask .main')
+        self.click('.prompt .primary')
         self.b.sees('slack is deleted', 'There are no handlers')
 
     @soak_only
@@ -408,10 +408,10 @@ class Receivers(Page):
             return all(holds(a, {t['handler'] for t in a.get('told', []) if t['result'] == 'sent'}) for a in alerts)
         wait_for('the first step', lambda: all_alerts(lambda _, told: told == {'ann/post'}))
         self.open('/', '3 of 3 alerts are open', 'step 2 of ops', 'step 3 of ops')
-        self.click('.row .both')
-        self.b.until('document.querySelectorAll("article .id").length === 3', 10)
+        self.click('.row .incident-name')
+        self.b.until('document.querySelectorAll("article .item-name").length === 3', 10)
         self.b.eval('localStorage.setItem("name", "ann")')
-        self.assertEqual(self.b.eval('[...document.querySelectorAll("article .id")].map((id) => id.scrollWidth > id.clientWidth)'), [False] * 3)
+        self.assertEqual(self.b.eval('[...document.querySelectorAll("article .item-name")].map((id) => id.scrollWidth > id.clientWidth)'), [False] * 3)
         self.shown('incident')
         self.click('Escalate now')
         self.b.sees('is escalated')
@@ -439,7 +439,7 @@ class Receivers(Page):
     def delete(self, name, button='Delete…'):
         time.sleep(1.1)  # The previous Delete was at the same place, and a second tap within a second does nothing.
         self.click(button)
-        self.submit(f'{name} is deleted', '.ask .main')
+        self.submit(f'{name} is deleted', '.prompt .primary')
 
     def assert_focus(self, selector):
         self.b.until(f'document.activeElement.matches({json.dumps(selector)})', 20)
@@ -507,14 +507,14 @@ class Receivers(Page):
     def remove_teams(self):
         self.open('/tasks/cpu_limit')
         self.click('Delete…')
-        self.assert_focus('.ask input')
+        self.assert_focus('.prompt input')
         self.b.type('cpu_limit\n')
         self.b.sees('cpu_limit is deleted', '0 tasks')
         self.click('On call')
         self.click('Change the schedule db')
         self.click('Delete…')
         self.b.sees('Then ops/db-page and a step of web will notify nobody')
-        self.submit('db is deleted', '.ask .main')
+        self.submit('db is deleted', '.prompt .primary')
         self.click('Change the schedule web')
         self.delete('web')
         self.b.sees('There is no schedule')
@@ -546,7 +546,7 @@ class Receivers(Page):
         self.open('/alerts/ops/cpu_limit:web-1', 'End…')
         self.shown('teams-alert')
         self.click('End…')
-        self.submit('You ended', '.ask .main')
+        self.submit('You ended', '.prompt .primary')
         for team, phone in ('db', phones['ann']), ('web', new_phone):
             wait_for('the recovery', lambda: phone.all()[-1].event['level'] == 'OK', 30)
             self.assertEqual({d.event['id'] for d in phone.all()}, {f'cpu_limit:{team}-1'})

@@ -173,10 +173,10 @@ class Button(Site):
         browser.open(self.member.url + '/alerts/ops/old:mnt')
         browser.sees('Retire…')
         browser.eval('[...document.querySelectorAll("button")].find(b => b.textContent == "Retire…").click()')
-        browser.until('document.activeElement.matches(".ask input")', 25)
+        browser.until('document.activeElement.matches(".prompt input")', 25)
         browser.type('ann\n')
         browser.sees('Retire old')
-        browser.eval('document.querySelector(".ask .main").click()')
+        browser.eval('document.querySelector(".prompt .primary").click()')
         browser.sees('You retired old')
         self.wait_levels('old:mnt', 'CRITICAL', 'OK')
 

@@ -82,7 +82,7 @@ class Incidents(unittest.TestCase):
         b = self.browser
         b.open(self.a.url)
         b.sees('200 critical alerts, not acknowledged', NAME, 'Within five minutes, 200 of 200 hosts with site=ams had an alert of the task silent.')
-        b.until('document.querySelectorAll(".row .id").length == 1 + 20', 10)
+        b.until('document.querySelectorAll(".row .item-name").length == 1 + 20', 10)
         self.assertEqual(b.axe(), [])
         b.eval('localStorage.setItem("name", "ann")')
         b.press('a')

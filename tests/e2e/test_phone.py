@@ -170,7 +170,7 @@ class Calls(WithTwilio):
         self.addCleanup(browser.end)
         browser.open(f'{self.server.url}/deliveries?event=db-1')
         browser.sees('Calls and SMS that reached nobody', 'Delivered')
-        browser.eval('document.querySelector("button.id").click()')
+        browser.eval('document.querySelector("button.item-name").click()')
         browser.sees('nobody answered the call')
 
     def test_a_storm_is_one_call_also_after_a_rate_limit(self):

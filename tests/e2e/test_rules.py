@@ -81,7 +81,7 @@ class Rules(unittest.TestCase):
     def open(self, path, *texts, member=None):
         b = self.browser
         b.open((member or self.a).url + path)
-        b.until('document.querySelector("header.top")', 10)
+        b.until('document.querySelector("header.navbar")', 10)
         b.sees(*texts)
         return b
 
@@ -189,7 +189,7 @@ class Rules(unittest.TestCase):
         b.press('Control+Enter')
         b.sees('tom saved another version', 'a link', 'different lines')
         self.shown('conflict')
-        b.click('.say .main')
+        b.click('.banner .primary')
         b.sees('What changes')
         b.eval('new Promise((done) => setTimeout(done, 1100))')  # a key press within a second of a click has no effect
         b.press('Control+Enter')
@@ -257,7 +257,7 @@ class Rules(unittest.TestCase):
         b.sees('Database and retention policy', '24 notifications')
         b.click('[aria-label="Warn above: more"]')
         b.sees('12 notifications')
-        b.click('.name input')
+        b.click('.rule-name input')
         b.type('cpu_busy')
         b.press('Control+s')
         b.sees('The script of cpu_busy')

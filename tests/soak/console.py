@@ -103,7 +103,7 @@ def look(members):
         for path in ('/', '/tasks', '/deliveries', '/silences/new?host=web-*', '/cluster'):
             def show(path=path):
                 browser.open(url + path)
-                browser.until('document.querySelector("main h1, main h2.big")', 20)
+                browser.until('document.querySelector("main h1, main h2.headline")', 20)
             longest = max(longest, pauses_of(browser, f'open {path}', show))
         browser.open(url + '/')
         browser.until('document.querySelector("main .row")', 20)

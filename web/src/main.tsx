@@ -50,7 +50,7 @@ function App() {
     <>
       <NavBar isWide={isWide} />
       <ConnectionBanner />
-      <div class={isDisconnected ? 'screen old' : 'screen'}>
+      <div class={isDisconnected ? 'screen stale' : 'screen'}>
         {showsLogin && <LoginForm isFirstScreen={!hasShownScreen.current} />}
         {hasShownScreen.current && (
           <div class="screen" hidden={showsLogin}>

@@ -34,7 +34,7 @@ function PasswordSection() {
     <section aria-label="Password">
       <Section title="Password" />
       <form
-        class="part settings"
+        class="section form-fields"
         style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
         onSubmit={(event) => {
           const form = event.currentTarget
@@ -50,7 +50,7 @@ function PasswordSection() {
         ))}
         <ErrorBanner error={error} title="Not changed:" />
         <div>
-          <button class="b" type="submit">
+          <button class="button" type="submit">
             Change password
           </button>
         </div>
@@ -65,7 +65,7 @@ export function AccountScreen() {
   if (!user?.['signed-in'])
     return (
       <main>
-        <div class="verdict">
+        <div class="screen-header">
           <h1>This server needs no login</h1>
         </div>
         <EmptyState icon="On call">
@@ -75,7 +75,7 @@ export function AccountScreen() {
     )
   return (
     <main>
-      <div class="part">
+      <div class="section">
         <h1>{user.name}</h1>
         <p class="muted">
           {user.admin ? 'Admin.' : `Permissions: ${user.rights?.join(', ')}.`}

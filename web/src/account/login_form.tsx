@@ -60,12 +60,12 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
           />
         </label>
         <ErrorBanner error={error} />
-        <div class="acts">
-          <button type="submit" class="b main">
+        <div class="actions">
+          <button type="submit" class="button primary">
             Sign in
           </button>
           {wasSignedIn && mayRead && (
-            <button type="button" class="b" onClick={() => loginRequired.set(false)}>
+            <button type="button" class="button" onClick={() => loginRequired.set(false)}>
               Cancel
             </button>
           )}

@@ -31,7 +31,7 @@ function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (toke
   }
   return (
     <form
-      class="part settings"
+      class="section form-fields"
       style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
       onSubmit={(event) => {
         const form = event.currentTarget
@@ -58,7 +58,7 @@ function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (toke
       </label>
       <ErrorBanner error={error} title="Not created:" />
       <div>
-        <button class="b main" type="submit">
+        <button class="button primary" type="submit">
           Create token
         </button>
       </div>
@@ -80,9 +80,9 @@ export function TokensSection({ user }: { user: CurrentUser }) {
       <Section title="Tokens" count={list.value?.tokens.length} />
       <ul>
         {list.value?.tokens.map((token) => (
-          <li key={`${token.user}/${token.name}/${token.created}`} class="part person">
+          <li key={`${token.user}/${token.name}/${token.created}`} class="section list-item">
             <b>{token.user === user.name ? token.name : `${token.name} of ${token.user}`}</b>
-            <span class={token.expired ? 'grow bad' : 'grow'}>
+            <span class={token.expired ? 'grow error-text' : 'grow'}>
               {token.admin ? 'admin' : token.permissions.join(', ')}; {token.expired ? 'expired' : 'expires'}{' '}
               {new Date(token.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
             </span>
@@ -93,7 +93,7 @@ export function TokensSection({ user }: { user: CurrentUser }) {
       <ErrorBanner error={error ?? list.error} />
       <div role="status">
         {created && (
-          <div class="part settings">
+          <div class="section form-fields">
             <p>
               <b>The token {created.name} is shown only now.</b> The clients read it from KAPACITOR_TOKEN.
             </p>

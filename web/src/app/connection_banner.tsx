@@ -39,7 +39,7 @@ export function ConnectionBanner() {
   }, [isDisconnected])
   if (!isDisconnected) return null
   return (
-    <div class="say bad-w" role="alert">
+    <div class="banner banner-error" role="alert">
       <LevelIcon level="CRITICAL" decorative />
       <span class="grow">
         <b>

@@ -33,8 +33,8 @@ function NavBadge({ screen }: { screen: string }) {
       )}
       {!!silenceCount && formatNumber(silenceCount)}
       {tasks !== false && tasks !== undefined && formatNumber(tasks)}
-      {failing ? <b class="bad">{failing} failing</b> : null}
-      {membersDown ? <b class="bad">{membersDown} down</b> : null}
+      {failing ? <b class="error-text">{failing} failing</b> : null}
+      {membersDown ? <b class="error-text">{membersDown} down</b> : null}
     </span>
   )
 }
@@ -72,8 +72,8 @@ export function NavBar({ isWide }: { isWide: boolean }) {
   useShortcuts({ '/': () => overlay.set('find'), '?': () => overlay.set('keys') })
   const name = user?.server?.name ?? location.host
   return (
-    <header class="top">
-      <a class="home" href="/">
+    <header class="navbar">
+      <a class="brand" href="/">
         Kapacitor
       </a>
       {isWide && (
@@ -86,17 +86,17 @@ export function NavBar({ isWide }: { isWide: boolean }) {
           ))}
         </nav>
       )}
-      <span class="find">
+      <span class="search-button">
         <Button label="Find" shortcut="/" onClick={() => overlay.set('find')} />
       </span>
-      <span class="conn">
+      <span class="connection">
         {user?.['may-read'] && !mayRespond() && <b>read only</b>}
         <span class={isDisconnected ? 'status is-CRITICAL' : 'status is-OK'}>
           {isDisconnected ? 'Disconnected from' : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
         </span>
         {isWide && user?.['signed-in'] && <a href="/account">Account</a>}
         {user?.['signed-in'] && user.login !== 'proxy' && (
-          <button type="button" class="text" onClick={signOut}>
+          <button type="button" class="link-button" onClick={signOut}>
             Sign out
           </button>
         )}
@@ -115,7 +115,7 @@ export function MobileTabs() {
   return (
     <nav class="tabs" aria-label="Screens, below">
       {isMenuOpen && (
-        <div class="rest">
+        <div class="more-menu">
           {menuScreens.map(([title, segment]) => (
             <a
               key={title}

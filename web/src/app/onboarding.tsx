@@ -39,7 +39,7 @@ export function OnboardingStep() {
   const handlers = useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
   if (!stats || !handlers || (stats.tasks && handlers.length)) return null
   return (
-    <div class="part next">
+    <div class="section onboarding">
       <h2>Next step</h2>
       {stats.tasks ? (
         <p>There is no handler, so an alert would notify nobody.</p>
@@ -50,8 +50,8 @@ export function OnboardingStep() {
           <NoDataHelp />
         </div>
       )}
-      <div class="acts">
-        <a class="b main" href={stats.tasks ? '/deliveries?new=ops' : '/new'}>
+      <div class="actions">
+        <a class="button primary" href={stats.tasks ? '/deliveries?new=ops' : '/new'}>
           {stats.tasks ? 'New handler' : 'New rule'}
         </a>
       </div>

@@ -179,7 +179,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
   let lastIndex = -1
   return (
     <Dialog label="Find" onClose={onClose} wide>
-      <div class="q">
+      <div class="search-box">
         <input
           autofocus
           role="combobox"
@@ -201,17 +201,17 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
             event.preventDefault()
           }}
         />
-        <button type="button" class="b" onClick={onClose}>
-          <span class="phone">Close</span>
+        <button type="button" class="button" onClick={onClose}>
+          <span class="phone-only">Close</span>
           <kbd>Esc</kbd>
         </button>
       </div>
       {foundNothing && (
-        <p class="pad" role="status">
+        <p class="padded" role="status">
           No results for <b>{term}</b>: no alert of the last 30 days, no task, and no data with that name.
         </p>
       )}
-      <div id="hits" role="listbox" aria-label="Found" class="hits">
+      <div id="hits" role="listbox" aria-label="Found" class="search-results">
         {groups.map(
           ([name, group]) =>
             group.length > 0 && (
@@ -228,7 +228,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
                       role="option"
                       tabIndex={-1}
                       aria-selected={index === selectedIndex}
-                      class={index === selectedIndex ? 'hit sel' : 'hit'}
+                      class={index === selectedIndex ? 'search-result selected' : 'search-result'}
                       onClick={() => open(result)}
                     >
                       <span>{result.level && <LevelIcon level={result.level} size={13} />}</span>
@@ -242,11 +242,11 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
             )
         )}
       </div>
-      <p class="foot">
+      <p class="footer">
         <span>
           <kbd>↑</kbd> <kbd>↓</kbd> choose <kbd>Enter</kbd> open
         </span>
-        <span class="keys">Also: task=disk*, host=db-*</span>
+        <span class="key-hints">Also: task=disk*, host=db-*</span>
       </p>
     </Dialog>
   )

@@ -28,8 +28,8 @@ export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
   const [isEnabled, setEnabled] = useState(singleKeysEnabled())
   return (
     <Dialog label="All keys" onClose={onClose}>
-      <div class="pad">
-        <h2 class="big">All keys</h2>
+      <div class="padded">
+        <h2 class="headline">All keys</h2>
         <dl>
           {SHORTCUTS.map(([key, description]) => (
             <div key={key}>
@@ -42,8 +42,8 @@ export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
           <input type="checkbox" checked={isEnabled} onChange={() => setEnabled(singleKeysEnabled(!isEnabled))} /> Enable single-key
           shortcuts
         </label>
-        <div class="acts">
-          <button type="button" class="b" onClick={onClose}>
+        <div class="actions">
+          <button type="button" class="button" onClick={onClose}>
             Close
           </button>
         </div>

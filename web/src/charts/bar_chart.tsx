@@ -21,7 +21,7 @@ export function BarChart({ values, label, wide, failures, level }: Props) {
       {values.map((value, i) => (
         <rect
           key={i}
-          class={level && value ? `f-${level}` : ''}
+          class={level && value ? `fill-${level}` : ''}
           x={i * step}
           width={step - 2}
           y={height - heightOf(value)}

@@ -113,13 +113,13 @@ export function Plot({
 
   // Each label is placed beside its line, and moved down if it would overlap the previous one.
   const labels = [
-    { text: input && !narrow ? `${field} ${labelValue(latest)}` : labelValue(latest), name: 'now', y: y(latest) },
+    { text: input && !narrow ? `${field} ${labelValue(latest)}` : labelValue(latest), name: 'current-label', y: y(latest) },
     ...(input && !narrow
-      ? [{ text: `${input.field} (input)`, name: 'as', y: y(inputValues.findLast((value) => value !== null) ?? latest) }]
+      ? [{ text: `${input.field} (input)`, name: 'input-label', y: y(inputValues.findLast((value) => value !== null) ?? latest) }]
       : []),
     ...limits.map((limit) => ({
       text: narrow ? labelValue(limit.value) : `${formatLevelLowercase(limit.level)} ${limit.op} ${labelValue(limit.value)}`,
-      name: `t-${limit.level}`,
+      name: `label-${limit.level}`,
       y: y(limit.value)
     }))
   ].sort((a, b) => a.y - b.y)
@@ -141,14 +141,14 @@ export function Plot({
           height={height}
           role="img"
           aria-label={description}
-          class={onPickTime && 'picks'}
+          class={onPickTime && 'clickable'}
           onPointerMove={trackPointer}
           onPointerLeave={() => setHoverIndex(undefined)}
           onClick={() => hoverIndex !== undefined && onPickTime?.(times[hoverIndex] ?? 0)}
         >
           {ticks(low, high, height / 45).map((value) => (
             <g key={value}>
-              <line class="grid" x1={LEFT_MARGIN} x2={right} y1={y(value)} y2={y(value)} />
+              <line class="grid-line" x1={LEFT_MARGIN} x2={right} y1={y(value)} y2={y(value)} />
               <text x={LEFT_MARGIN - 6} y={y(value) + 4} text-anchor="end">
                 {labelValue(value)}
               </text>
@@ -160,12 +160,12 @@ export function Plot({
             </text>
           ))}
           {known.length === values.length && (
-            <path class="fill" d={`${buildLinePath(times.map(x), known.map(y))}V${bottom - 4}H${LEFT_MARGIN}Z`} />
+            <path class="value-area" d={`${buildLinePath(times.map(x), known.map(y))}V${bottom - 4}H${LEFT_MARGIN}Z`} />
           )}
           {limits.map((limit) => (
             <line
               key={limit.level + limit.value}
-              class={`limit s-${limit.level}`}
+              class={`limit stroke-${limit.level}`}
               x1={LEFT_MARGIN}
               x2={right}
               y1={y(limit.value)}
@@ -176,7 +176,7 @@ export function Plot({
             <path class="band" d={buildBandPath(times.map(x), inputValues, lowest, y)} />
           ) : (
             <path
-              class="raw"
+              class="input-line"
               d={buildLinePath(
                 times.map(x),
                 inputValues.map((value) => (value === null ? null : y(value)))
@@ -184,7 +184,7 @@ export function Plot({
             />
           )}
           <path
-            class="val"
+            class="value-line"
             d={buildLinePath(
               times.map(x),
               values.map((value) => (value === null ? null : y(value)))
@@ -199,7 +199,7 @@ export function Plot({
           {listLevelRanges(times, levels).map(([a, b, level]) => (
             <rect
               key={a}
-              class={`strip f-${level}`}
+              class={`strip fill-${level}`}
               x={x(a)}
               width={Math.max(1, x(b) - x(a))}
               y={bottom + (level === 'CRITICAL' ? 0 : level === 'OK' ? 3 : 1.5)}
@@ -208,9 +208,9 @@ export function Plot({
           ))}
           {selectedTime >= from && selectedTime < to && (
             <>
-              <line class="ptr" x1={x(selectedTime)} x2={x(selectedTime)} y1={2} y2={bottom} />
+              <line class="time-marker" x1={x(selectedTime)} x2={x(selectedTime)} y1={2} y2={bottom} />
               <text
-                class="now"
+                class="current-label"
                 x={x(selectedTime) + (x(selectedTime) > right - 80 ? -6 : 6)}
                 y={13}
                 text-anchor={x(selectedTime) > right - 80 ? 'end' : 'start'}
@@ -222,7 +222,7 @@ export function Plot({
           {hoverIndex !== undefined && hoverValue !== undefined && hoverValue !== null && (
             <>
               <circle cx={x(times[hoverIndex] ?? 0)} cy={y(hoverValue)} r="3" />
-              <text class="now" x={LEFT_MARGIN + 6} y={28}>
+              <text class="current-label" x={LEFT_MARGIN + 6} y={28}>
                 {formatTime(times[hoverIndex], true)}: {formatNumber(hoverValue)}
               </text>
             </>

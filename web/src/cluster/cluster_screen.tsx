@@ -48,7 +48,7 @@ function ThroughputChart({ stats, member }: { stats: MemberStats; member: Member
   const start = Math.min(SLOTS - 1, Math.max(0, first)) // A member that started recently fills the width too.
   return (
     <svg
-      class="curve"
+      class="throughput-chart"
       viewBox={`${start} 0 ${SLOTS - start} 20`}
       preserveAspectRatio="none"
       role="img"
@@ -60,7 +60,7 @@ function ThroughputChart({ stats, member }: { stats: MemberStats; member: Member
           .map((value, i) => [first + i, first + i + 1].map((x) => `${x},${(18 - (16 * value) / max).toFixed(1)}`).join(' '))
           .join(' ')}
       />
-      {downSlots > 0 && <path class="gone" d={`M${SLOTS - downSlots} 19H${SLOTS}`} />}
+      {downSlots > 0 && <path class="downtime" d={`M${SLOTS - downSlots} 19H${SLOTS}`} />}
     </svg>
   )
 }
@@ -87,7 +87,7 @@ function MemberCard({ member, children }: { member: Member; children: ComponentC
   ]
   return (
     <li class={`card member is-${member.answers ? 'OK' : 'CRITICAL'}`}>
-      <div class="ends">
+      <div class="space-between">
         <h2>{getMemberName(member)}</h2>
         <span class="badge">
           {member.answers ? 'Online' : `Down${member['away-since'] ? ` for ${formatAge(member['away-since'])}` : ''}`}
@@ -95,7 +95,7 @@ function MemberCard({ member, children }: { member: Member; children: ComponentC
       </div>
       {member.figures && (
         <p class="muted">
-          <strong class="big">{formatRounded(member.figures['points-per-second'])}</strong> points per second
+          <strong class="headline">{formatRounded(member.figures['points-per-second'])}</strong> points per second
         </p>
       )}
       {latest && <ThroughputChart stats={latest} member={member} />}
@@ -163,15 +163,15 @@ export function ClusterScreen() {
     <main>
       <ResponseStatus response={{ ...response, value: undefined }} />
       {disagreement && <DisagreementBanner disagreement={disagreement} />}
-      <div class="verdict">
+      <div class="screen-header">
         {disagreement ? (
-          <h2 class="big grow">{formatHeadline(members)}</h2>
+          <h2 class="headline grow">{formatHeadline(members)}</h2>
         ) : (
           <h1>{members.length ? formatHeadline(members) : 'Cluster'}</h1>
         )}
         {isAdmin() && <Button label="Add a member…" onClick={() => runAction(addMember)} />}
         {members.length > 1 && (
-          <p class="muted under">
+          <p class="muted subtitle">
             {online < members.length && `${online} of ${members.length} members are online. `}
             {describeAgreement(members)}
           </p>
@@ -192,18 +192,18 @@ export function ClusterScreen() {
       </ul>
       <div class="columns">
         {problems.size > 0 && (
-          <section class="card part" aria-label="Problems">
+          <section class="card section" aria-label="Problems">
             <h2>Problems</h2>
             {[...problems].map(([key, { text, advice, reporters }]) => (
-              <p key={key} class="look">
+              <p key={key} class="problem">
                 <strong>{text}</strong>
-                <span class="line">{advice}</span>
+                <span class="block">{advice}</span>
                 <span class="muted">Reported by {formatList(reporters)}</span>
               </p>
             ))}
           </section>
         )}
-        <section class="card part" aria-label="What happened">
+        <section class="card section" aria-label="What happened">
           <h2>What happened</h2>
           <ErrorBanner error={log.error} />
           <div class="log events">

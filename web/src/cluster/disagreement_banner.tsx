@@ -21,9 +21,9 @@ export function DisagreementBanner({ disagreement: { own, other } }: { disagreem
     return names.length ? `reaches ${formatList(names)}` : 'reaches nobody else'
   }
   return (
-    <div class="pad" role="alert">
-      <h1 class="bad">{getMemberName(other)} does not agree</h1>
-      <dl class="views">
+    <div class="padded" role="alert">
+      <h1 class="error-text">{getMemberName(other)} does not agree</h1>
+      <dl class="member-views">
         {[own, other].map((member) => (
           <div key={member.id}>
             <dt>{getMemberName(member)}</dt>

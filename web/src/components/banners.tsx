@@ -14,7 +14,7 @@ import { LevelIcon } from './level_icon'
 /* Shows the server's message. The status is added where a proxy may have caused it. */
 export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
   error ? (
-    <p ref={scrollIntoView} class="say bad-w" role="alert">
+    <p ref={scrollIntoView} class="banner banner-error" role="alert">
       <LevelIcon level="CRITICAL" decorative />
       <span>
         {title && <b>{title} </b>}
@@ -49,7 +49,7 @@ export function ResponseStatus({ response }: { response: ResponseState<MissingMe
   return (
     <>
       {isStale && (
-        <p class="say" role="status">
+        <p class="banner" role="status">
           <span>
             <b>
               Showing data from {formatTime(toServerTime(response.receivedAt))}, {formatDuration(Date.now() - response.receivedAt)} ago.
@@ -60,7 +60,7 @@ export function ResponseStatus({ response }: { response: ResponseState<MissingMe
       )}
       <ErrorBanner error={response.error} />
       {missing?.map((failure) => (
-        <p class="say" role="status" key={failure.member} title={failure.error}>
+        <p class="banner" role="status" key={failure.member} title={failure.error}>
           <LevelIcon level="WARNING" decorative />
           <span>
             <b>{name(failure.member)} does not answer.</b> This list may be incomplete.

@@ -26,7 +26,7 @@ export function Button({
   return (
     <button
       type="button"
-      class={`b${primary ? ' main' : ''}${pressed ? ' on' : ''}`}
+      class={`button${primary ? ' primary' : ''}${pressed ? ' active' : ''}`}
       aria-pressed={pressed}
       disabled={disabled}
       onClick={onClick}

@@ -7,7 +7,7 @@ export function FilterInput({ value, hint = '' }: { value: string; hint?: string
   const field = useRef<HTMLInputElement>(null)
   useShortcuts({ f: () => field.current?.focus() })
   return (
-    <label class="field narrow">
+    <label class="field filter-input">
       <input
         ref={field}
         aria-label="Filter"

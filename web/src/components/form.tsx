@@ -60,16 +60,16 @@ export function FormDialog(props: {
     <Dialog label={props.title} onClose={props.onClose} wide ignoresBackdropClick>
       <form
         ref={form}
-        class="pad settings"
+        class="padded form-fields"
         onInput={(event) => (event.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
         onSubmit={(event) => {
           event.preventDefault()
           props.onSubmit()
         }}
       >
-        <h2 class="big">{props.title}</h2>
+        <h2 class="headline">{props.title}</h2>
         {props.isReady && (
-          <div class="settings" ref={focusFirstField}>
+          <div class="form-fields" ref={focusFirstField}>
             {props.children}
           </div>
         )}
@@ -101,7 +101,7 @@ export function LabelledControl({
       {children({ id, class: 'field', 'aria-describedby': `${id}-about`, ...(error ? { 'aria-invalid': true } : {}) })}
       <span id={`${id}-about`} class="muted">
         {error ? (
-          <span class="bad" role="alert">
+          <span class="error-text" role="alert">
             {error}
           </span>
         ) : (

@@ -5,7 +5,7 @@ import { formatLevelLowercase } from '../lib/format'
 export function LevelIcon({ level, size = 14, decorative }: { level: Level; size?: number; decorative?: boolean }) {
   return (
     <svg
-      class="mk"
+      class="level-icon"
       width={`${size / 16}rem`}
       height={`${size / 16}rem`}
       viewBox="0 0 16 16"
@@ -13,15 +13,15 @@ export function LevelIcon({ level, size = 14, decorative }: { level: Level; size
     >
       {level === 'CRITICAL' ? (
         <>
-          <rect class="f-CRITICAL" x="1" y="1" width="14" height="14" rx="1.5" />
-          <path class="on-c" d="M8 4v5M8 11v1.6" />
+          <rect class="fill-CRITICAL" x="1" y="1" width="14" height="14" rx="1.5" />
+          <path class="exclamation-mark" d="M8 4v5M8 11v1.6" />
         </>
       ) : level === 'WARNING' ? (
-        <path class="f-WARNING" d="M8 1.6 15 14.4H1z" />
+        <path class="fill-WARNING" d="M8 1.6 15 14.4H1z" />
       ) : level === 'INFO' ? (
-        <circle class="f-INFO" cx="8" cy="8" r="5.2" />
+        <circle class="fill-INFO" cx="8" cy="8" r="5.2" />
       ) : (
-        <circle class="f-OK" cx="8" cy="8" r="5" />
+        <circle class="fill-OK" cx="8" cy="8" r="5" />
       )}
     </svg>
   )

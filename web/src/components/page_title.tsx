@@ -17,7 +17,7 @@ export const useTitle = (text: string): void => {
 }
 
 export const ScreenReaderStatus = () => (
-  <p class="sr" role="status">
+  <p class="visually-hidden" role="status">
     {announcement.use()}
   </p>
 )

@@ -34,7 +34,7 @@ export function PromptDialog() {
   return (
     <Dialog label={prompt.title} onClose={() => finish()}>
       <form
-        class="pad ask"
+        class="padded prompt"
         onSubmit={(event) => {
           event.preventDefault()
           finish(text.trim())
@@ -49,15 +49,15 @@ export function PromptDialog() {
           </label>
         )}
         <p class="muted">{prompt.text}</p>
-        <div class="acts">
+        <div class="actions">
           <button
-            class="b main"
+            class="button primary"
             type="submit"
             disabled={!prompt.isYesOrNo && (prompt.requiredText ? text.trim() !== prompt.requiredText : !text.trim())}
           >
             {prompt.requiredText || prompt.isYesOrNo ? prompt.title : 'Continue'}
           </button>
-          <button class="b" type="button" onClick={() => finish()}>
+          <button class="button" type="button" onClick={() => finish()}>
             Cancel
           </button>
         </div>

@@ -17,7 +17,7 @@ export function Section({
 }) {
   return (
     <>
-      <div class={columns ? 'sec cols' : 'sec'}>
+      <div class={columns ? 'section-header with-columns' : 'section-header'}>
         <h2>
           {title} {count !== undefined && <span class="muted">{typeof count === 'number' ? formatNumber(count) : count}</span>}
           {note && <span class="muted"> {note}</span>}

@@ -18,14 +18,14 @@ export function showMessage(text: string, undo?: () => Promise<unknown>): void {
 export function Toast() {
   const message = toast.use()
   return (
-    <div class="done" role="status">
+    <div class="toast" role="status">
       {message && (
         <p>
           {message.text}{' '}
           {message.undo && (
             <button
               type="button"
-              class="text"
+              class="link-button"
               onClick={() => {
                 toast.set(undefined)
                 message.undo?.().catch((e) => showMessage(e.message))

@@ -36,7 +36,7 @@ export function useWarnings(proposal: object | undefined, stored?: unknown): Fin
 }
 
 export const Warning = ({ children }: { children: ComponentChildren }) => (
-  <div class="say" role="status">
+  <div class="banner" role="status">
     <LevelIcon level="WARNING" decorative />
     {children}
   </div>

@@ -112,7 +112,7 @@ export function DeliveriesScreen() {
   return (
     <main>
       <ResponseStatus response={{ ...handlers, value: failed.value }} />
-      <div class="verdict">
+      <div class="screen-header">
         <h1>{handlers.value ? formatHeadline(allHandlers, handlers.value['dead-letters']) : 'Deliveries'}</h1>
         {allHandlers.some((handler) => handler.topic && !getTaskOfTopic(handler.topic)) && (
           <Button label="Who would be notified?" onClick={() => navigate(withQuery({ route: 'yes' }), true)} />
@@ -136,7 +136,7 @@ export function DeliveriesScreen() {
       <div class={selected ? 'split' : ''}>
         <section class="pane" aria-label="Notifications">
           {event && (
-            <p class="pad muted">
+            <p class="padded muted">
               Showing the notifications of <bdi>{formatAlertId(event)}</bdi>. <a href="/deliveries">Show all</a>
             </p>
           )}
@@ -147,7 +147,7 @@ export function DeliveriesScreen() {
           )}
           {deadLetters.length > 0 && (
             <>
-              <div class="verdict">
+              <div class="screen-header">
                 <h2>Dead letters</h2>
                 {mayChange() && (
                   <>
@@ -164,7 +164,7 @@ export function DeliveriesScreen() {
               </div>
               <ErrorBanner error={error} title="Not sent." />
               {(handlers.value?.['dead-letters'] ?? 0) > deadLetters.length && (
-                <p class="pad muted">These are the latest {deadLetters.length}.</p>
+                <p class="padded muted">These are the latest {deadLetters.length}.</p>
               )}
               <DeliveryTable
                 rows={deadLetters}

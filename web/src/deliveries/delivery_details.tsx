@@ -45,7 +45,7 @@ function SentBody({ delivery }: { delivery: Delivery }) {
   if (withBody?.body === undefined) return null
   const short = formatBody(withBody.body)
   return (
-    <div class="part">
+    <div class="section">
       <h2>What was sent</h2>
       <p class="muted">{withBody.to}</p>
       <pre>{isExpanded ? withBody.body : short}</pre>
@@ -66,14 +66,14 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
   }
   return (
     <>
-      <div class="part">
+      <div class="section">
         <h2>
           <span>
             <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, true)}
           </span>{' '}
           <a href={buildPath('alerts', delivery.topic, delivery.event)}>Open the alert</a>
         </h2>
-        <div class="log two">
+        <div class="log two-columns">
           <div>
             <time>{formatTime(delivery.since, true)}</time>
             <span>
@@ -99,13 +99,13 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
         </div>
         <ErrorBanner error={error} />
         {delivery.handler.includes('/') ? (
-          <a class="go" href="/oncall">
+          <a class="block-link" href="/oncall">
             Test the contacts of {delivery.handler.split('/')[0]}
           </a>
         ) : (
           delivery.kind &&
           mayChange() && (
-            <div class="acts">
+            <div class="actions">
               {testable && <Button label={`Try ${delivery.handler} with a test message`} onClick={() => runAction(test)} />}
               <Button label="Change its settings" onClick={() => navigate(getHandlerSettingsUrl(delivery), true)} />
             </div>
@@ -113,7 +113,7 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
         )}
       </div>
       {delivery.error && delivery.answer && (
-        <div class="part">
+        <div class="section">
           <h2>What went wrong</h2>
           <p>{delivery.error}</p>
         </div>

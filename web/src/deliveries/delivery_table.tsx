@@ -33,12 +33,12 @@ export function DeliveryTable({
   onToggleMark?: (id: number) => void
 }) {
   return (
-    <table class="dels">
+    <table class="delivery-table">
       <tbody>
         {rows.map((delivery) => {
           const id = delivery['dead-letter']
           return (
-            <tr key={getDeliveryKey(delivery)} class={selected && getDeliveryKey(delivery) === getDeliveryKey(selected) ? 'on' : ''}>
+            <tr key={getDeliveryKey(delivery)} class={selected && getDeliveryKey(delivery) === getDeliveryKey(selected) ? 'active' : ''}>
               <td>
                 {id !== undefined && onToggleMark && (
                   <input
@@ -56,13 +56,15 @@ export function DeliveryTable({
                 <LevelIcon level={delivery.level} size={13} />
               </td>
               <td>
-                <button type="button" class="text id" onClick={() => onSelect(delivery)}>
+                <button type="button" class="link-button item-name" onClick={() => onSelect(delivery)}>
                   {formatAlertId(delivery.event)}
                 </button>
-                {!delivery.message?.startsWith(`${delivery.event} is `) && <small class="desk muted">{summarizeMessage(delivery)}</small>}
+                {!delivery.message?.startsWith(`${delivery.event} is `) && (
+                  <small class="desktop-only muted">{summarizeMessage(delivery)}</small>
+                )}
               </td>
               <td>{delivery.handler}</td>
-              <td class="r muted">{describeResult(delivery)}</td>
+              <td class="align-right muted">{describeResult(delivery)}</td>
             </tr>
           )
         })}

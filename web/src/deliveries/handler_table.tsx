@@ -8,7 +8,7 @@ import { formatLatency, formatNumber, formatTime } from '../lib/format'
 import { navigate, withQuery } from '../lib/router'
 
 const STATE_LABELS = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Nothing sent yet' }
-const STATE_CLASSES = { failing: 'is-CRITICAL bad', slow: 'is-WARNING', works: 'is-OK', idle: 'muted' }
+const STATE_CLASSES = { failing: 'is-CRITICAL error-text', slow: 'is-WARNING', works: 'is-OK', idle: 'muted' }
 
 function describeLastResponse(handler: Handler): string {
   if (!handler.last) return ''
@@ -59,7 +59,12 @@ export const getHandlerSettingsUrl = ({ topic, handler }: { topic: string; handl
 function HandlerName({ row }: { row: HandlerRow }) {
   const topics = mayChange() ? row.topics.filter((topic) => topic && !getTaskOfTopic(topic)) : []
   const link = (topic: string, text: string) => (
-    <button key={topic} type="button" class="text go" onClick={() => navigate(getHandlerSettingsUrl({ ...row, topic }), true)}>
+    <button
+      key={topic}
+      type="button"
+      class="link-button block-link"
+      onClick={() => navigate(getHandlerSettingsUrl({ ...row, topic }), true)}
+    >
       {text}
     </button>
   )
@@ -79,19 +84,19 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
   const receivers = useReceivers()
   return (
     <div>
-      <table class="wide-rows handlers" aria-label="Who gets what">
+      <table class="data-table handlers" aria-label="Who gets what">
         <thead>
           <tr>
             <th>Handler</th>
-            <th class="desk">Topics</th>
-            <th class="desk">Receives</th>
-            <th class="desk">Sends to</th>
+            <th class="desktop-only">Topics</th>
+            <th class="desktop-only">Receives</th>
+            <th class="desktop-only">Sends to</th>
             <th>State</th>
             <th>Last response</th>
-            <th class="desk">Waiting</th>
-            <th class="desk">Last 24 h</th>
-            <th class="r desk">Delivered</th>
-            <th class="r desk">Failed</th>
+            <th class="desktop-only">Waiting</th>
+            <th class="desktop-only">Last 24 h</th>
+            <th class="align-right desktop-only">Delivered</th>
+            <th class="align-right desktop-only">Failed</th>
           </tr>
         </thead>
         <tbody>
@@ -99,13 +104,13 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
             <tr key={`${handler.topic}/${handler.handler}`}>
               <td>
                 <HandlerName row={handler} />
-                <p class="phone muted">
+                <p class="phone-only muted">
                   {listTopics(handler)}: {handler.conditions} → {handler.destination}
                 </p>
               </td>
-              <td class="desk wraps">{listTopics(handler)}</td>
-              <td class="desk wraps">{handler.conditions}</td>
-              <td class="desk wraps">{handler.destination}</td>
+              <td class="desktop-only wraps">{listTopics(handler)}</td>
+              <td class="desktop-only wraps">{handler.conditions}</td>
+              <td class="desktop-only wraps">{handler.destination}</td>
               <td class={`status ${STATE_CLASSES[handler.state]}`}>
                 {handler.kind === 'oncall' && handler.state === 'idle' ? (
                   <a href="/oncall">notifies a schedule</a>
@@ -114,9 +119,9 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
                 )}{' '}
                 {handler.state === 'failing' && `since ${formatTime(handler['failing-since'])}`}
               </td>
-              <td class="msg">{describeLastResponse(handler)}</td>
-              <td class="desk">{handler.waiting ? formatNumber(handler.waiting) : ''}</td>
-              <td class="desk">
+              <td class="message">{describeLastResponse(handler)}</td>
+              <td class="desktop-only">{handler.waiting ? formatNumber(handler.waiting) : ''}</td>
+              <td class="desktop-only">
                 {handler.day?.hours?.length ? (
                   <BarChart
                     values={handler.day.hours.map(([a, b]) => a + b)}
@@ -125,8 +130,8 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
                   />
                 ) : null}
               </td>
-              <td class="r desk">{handler.kind !== 'oncall' && formatNumber(handler.day?.sent ?? 0)}</td>
-              <td class={handler.day?.['given-up'] ? 'r desk bad' : 'r desk'}>
+              <td class="align-right desktop-only">{handler.kind !== 'oncall' && formatNumber(handler.day?.sent ?? 0)}</td>
+              <td class={handler.day?.['given-up'] ? 'align-right desktop-only error-text' : 'align-right desktop-only'}>
                 {handler.kind !== 'oncall' && formatNumber(handler.day?.['given-up'] ?? 0)}
               </td>
             </tr>

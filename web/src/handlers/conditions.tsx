@@ -47,7 +47,7 @@ export function useConditions(stored: Options, owner: 'handler' | 'contact') {
       )}
       {owner === 'handler' && !!shown.match && renderCheckbox('always-end', 'Also send their recoveries')}
       {owner === 'handler' && renderCheckbox('fallback', 'Only alerts that no other handler of the topic matches')}
-      <div class="pair">
+      <div class="field-row">
         {renderTextField('hours', 'Hours', 'always', 'Such as mon-fri 08:00-18:00')}
         {!!shown.hours && renderTextField('zone', 'Time zone', 'UTC', '')}
         {owner === 'handler'

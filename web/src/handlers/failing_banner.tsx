@@ -8,7 +8,7 @@ export function FailingHandlersBanner() {
     (handler) => handler.state === 'failing'
   )
   return failing?.length ? (
-    <a class="say bad-w" href="/deliveries">
+    <a class="banner banner-error" href="/deliveries">
       <LevelIcon level="CRITICAL" decorative />
       <b>Failing handlers: {failing.map((handler) => handler.handler).join(', ')}</b>
     </a>

@@ -112,8 +112,8 @@ export function HandlerDialog({
       footer={
         <>
           <Warnings findings={warnings} />
-          <div class="acts">
-            <button class="b main" type="submit" disabled={!canSave}>
+          <div class="actions">
+            <button class="button primary" type="submit" disabled={!canSave}>
               {!existing && testable ? 'Save and send a test message' : 'Save'}
             </button>
             {testable && (
@@ -138,7 +138,7 @@ export function HandlerDialog({
       )}
       {destination.fields}
       {!savedHandler && (
-        <div class="pair">
+        <div class="field-row">
           <TextField name="id" label="Name" required value={shownName} onChange={(text) => setNames({ ...names, handler: text })} />
           <TextField
             name="topic"

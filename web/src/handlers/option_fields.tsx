@@ -102,6 +102,6 @@ export const OptionFields = ({ options, ...values }: OptionValues & { options: H
 export const Collapsible = ({ title, open = false, children }: { title: string; open?: boolean; children: ComponentChildren }) => (
   <details open={open}>
     <summary>{title}</summary>
-    <div class="settings">{children}</div>
+    <div class="form-fields">{children}</div>
   </details>
 )

@@ -23,9 +23,9 @@ export function RouteDialog({ onClose }: { onClose: () => void }) {
   )
   return (
     <Dialog label="Who would be notified?" onClose={onClose} wide>
-      <div class="pad settings">
-        <h2 class="big">Who would be notified?</h2>
-        <div class="pair">
+      <div class="padded form-fields">
+        <h2 class="headline">Who would be notified?</h2>
+        <div class="field-row">
           <SelectField name="topic" label="Topic" value={topic ?? ''} choices={topics.map((t) => [t, t])} onChange={setTopic} />
           <TextField
             name="labels"
@@ -44,7 +44,7 @@ export function RouteDialog({ onClose }: { onClose: () => void }) {
             {receiver.detail && `: ${receiver.detail}`}
           </p>
         ))}
-        <div class="acts">
+        <div class="actions">
           <Button label="Close" onClick={onClose} />
         </div>
       </div>

@@ -18,7 +18,7 @@ function ReceiverRow({ receiver }: { receiver: Receiver }) {
     setAccepted(true)
   }
   return (
-    <div class="person">
+    <div class="list-item">
       <div class="grow" role="status">
         <b>{getReceiverName(receiver)}</b> {describeDestination(receiver)}
         <p class="muted">{describeConditions(receiver)}</p>
@@ -34,12 +34,12 @@ export function TestDialog({ handlers, onClose }: { handlers: ReceiverId[]; onCl
   const rows = useReceivers().filter((receiver) => handlers.some((h) => isSameReceiver(receiver, h)))
   return (
     <Dialog label="Send a test message" onClose={onClose} wide>
-      <div class="pad settings">
-        <h2 class="big">Send a test message</h2>
+      <div class="padded form-fields">
+        <h2 class="headline">Send a test message</h2>
         {rows.map((receiver) => (
           <ReceiverRow key={getReceiverName(receiver)} receiver={receiver} />
         ))}
-        <div class="acts">
+        <div class="actions">
           <Button label="Close" onClick={onClose} />
         </div>
       </div>

@@ -8,7 +8,7 @@ export const wideScreenQuery = matchMedia('(min-width: 62.5em)')
 export const focusElement = (element?: HTMLElement | null): void => element?.focus()
 
 /* Moves the focus after the list has rendered, but before the next key press. */
-export const focusSelectedRow = (): void => queueMicrotask(() => focusElement(document.querySelector<HTMLElement>('.sel > a')))
+export const focusSelectedRow = (): void => queueMicrotask(() => focusElement(document.querySelector<HTMLElement>('.selected > a')))
 
 export const scrollIntoView = (element: Element | null): void => element?.scrollIntoView({ block: 'nearest' })
 

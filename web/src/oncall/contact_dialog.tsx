@@ -83,8 +83,8 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
       onClose={onClose}
       error={error ?? stored.error}
       footer={
-        <div class="acts">
-          <button class="b main" type="submit" disabled={!destination.isLoaded}>
+        <div class="actions">
+          <button class="button primary" type="submit" disabled={!destination.isLoaded}>
             Save
           </button>
           {existing && !!stored.value?.contacts[1] && (

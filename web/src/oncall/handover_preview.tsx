@@ -52,7 +52,7 @@ export function HandoverPreview({ draft }: { draft: ScheduleDraft }) {
   const handover = describeHandover(preview)
   const staying = preview.after?.['on-call'] ?? []
   return (
-    <p class={handover ? 'bad' : 'muted'} aria-live="polite">
+    <p class={handover ? 'error-text' : 'muted'} aria-live="polite">
       {handover || (staying.length > 0 && `${addVerb(staying, 'stay')} on call.`)} {describeNext(preview)}
     </p>
   )

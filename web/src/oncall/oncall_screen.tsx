@@ -48,7 +48,7 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
   return (
     <form
       ref={form}
-      class="part"
+      class="section"
       onSubmit={(event) => {
         event.preventDefault()
         runAction(save)
@@ -59,7 +59,7 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
           Somebody else takes over <span class="muted">times in {zone.name}</span>
         </span>
       </h2>
-      <div class="pair stacked">
+      <div class="field-row stacked">
         <label>
           Person{' '}
           <select class="field" name="person">
@@ -76,8 +76,8 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
         </label>
       </div>
       <ErrorBanner error={error} title="Not saved." />
-      <div class="acts">
-        <button class="b main" type="submit">
+      <div class="actions">
+        <button class="button primary" type="submit">
           Take over
         </button>
       </div>
@@ -108,7 +108,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
       <Section title={schedule.id} count={`times in ${zone.name}`} />
       <div class="split">
         <div class="pane">
-          <div class="part log two">
+          <div class="section log two-columns">
             <div>
               <span class="muted">Now</span>
               <span>
@@ -146,7 +146,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
           </div>
           <ErrorBanner error={error} />
           {listProblems(schedule).map((text) => (
-            <p class="say" key={text}>
+            <p class="banner" key={text}>
               <LevelIcon level="WARNING" decorative />
               <span>{text}</span>
             </p>
@@ -154,9 +154,9 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
           <ShiftCalendar schedule={schedule.id} zone={zone} />
         </div>
         <div class="pane">
-          <div class="part">
+          <div class="section">
             <h2>{pluralize(steps.length, 'step')}, until somebody acknowledges</h2>
-            <div class="log two">
+            <div class="log two-columns">
               {steps.map((step, i) => (
                 <div key={i}>
                   <span class="muted">{step['after-seconds'] ? `after ${formatDuration(step['after-seconds'] * 1000)}` : 'at once'}</span>
@@ -165,7 +165,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
               ))}
             </div>
             {mayChange() && (
-              <div class="acts">
+              <div class="actions">
                 <Button label={`Change the schedule ${schedule.id}…`} onClick={onEdit} />
               </div>
             )}
@@ -185,7 +185,7 @@ export function OnCallScreen() {
   return (
     <main>
       <ResponseStatus response={{ ...response, value: undefined }} />
-      <div class="verdict">
+      <div class="screen-header">
         <h1>{overview ? formatHeadline(overview) : 'On call'}</h1>
         {mayChange() && !!overview?.people.length && (
           <Button primary={!overview.schedules.length} label="New schedule…" onClick={() => setDialog({})} />

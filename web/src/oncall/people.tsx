@@ -28,7 +28,7 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
     showMessage(`${person.id} is deleted.`)
   }
   return (
-    <li class="part person" aria-label={person.id}>
+    <li class="section list-item" aria-label={person.id}>
       <b>
         <Avatar name={person.id} />
         {person.id}
@@ -39,11 +39,11 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
           const receiver = contacts.find((receiver) => receiver.handler === id)
           const name = id.slice(person.id.length + 1).replace(/^\w+/, (word) => (word === receiver?.kind ? getProductName(word) : word))
           return (
-            <p key={id} class={result?.success === false ? 'bad' : ''}>
+            <p key={id} class={result?.success === false ? 'error-text' : ''}>
               {mayChange() ? (
                 <button
                   type="button"
-                  class="text"
+                  class="link-button"
                   aria-label={`Change ${id}: ${name}`}
                   onClick={() => onEdit({ person: person.id, index, id })}
                 >
@@ -58,14 +58,14 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
           )
         })}
         {person.problems?.map((text) => (
-          <p key={text} class="bad">
+          <p key={text} class="error-text">
             {text}
           </p>
         ))}
         <ErrorBanner error={error} />
       </div>
       {mayChange() && (
-        <span class="g">
+        <span class="group">
           <Button label={`Test ${person.id}’s contacts`} onClick={() => runAction(test)} />
           <Button label={`Delete ${person.id}…`} onClick={() => runAction(remove)} />
         </span>
@@ -88,7 +88,7 @@ export function PeopleSection({ people }: { people: Person[] }) {
           ))}
       </ul>
       {mayChange() && (
-        <div class="part">
+        <div class="section">
           <Button primary={!people.length} label="New person or contact…" onClick={() => setDialog({})} />
         </div>
       )}

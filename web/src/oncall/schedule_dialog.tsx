@@ -46,11 +46,16 @@ function EditableRows(props: {
   return (
     <>
       {rows.map((row, i) => (
-        <fieldset key={i} class="settings">
+        <fieldset key={i} class="form-fields">
           <legend>
             {noun} {i + 1}{' '}
             {rows.length > props.minRows && (
-              <button type="button" class="text" aria-label={`Remove ${noun} ${i + 1}`} onClick={() => onChange(rows.toSpliced(i, 1))}>
+              <button
+                type="button"
+                class="link-button"
+                aria-label={`Remove ${noun} ${i + 1}`}
+                onClick={() => onChange(rows.toSpliced(i, 1))}
+              >
                 Remove
               </button>
             )}
@@ -67,11 +72,11 @@ function EditableRows(props: {
 
 const RotationFields = (props: RowProps) => (
   <>
-    <div class="pair">
+    <div class="field-row">
       <TextField {...bindKey(props, 'people')} label="People" help="In the order of their shifts, separated by commas." required />
       <TextField {...bindKey(props, 'change')} label="Handover" help='"mon 09:00" each week, "09:00" each day.' />
     </div>
-    <div class="pair">
+    <div class="field-row">
       <TextField {...bindKey(props, 'from')} label="First day" help="The first person begins on it." />
       <TextField
         {...bindKey(props, 'every')}
@@ -94,7 +99,7 @@ function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: s
     ...[...new Set(otherSchedules.concat(other ?? []))].map((id): Choice => [SCHEDULE_PREFIX + id, `Who is on call in ${id}`])
   ]
   return (
-    <div class="pair">
+    <div class="field-row">
       <SelectField
         name={`step-${props.position}`}
         label="Notify"
@@ -178,9 +183,9 @@ export function ScheduleDialog({
       onClose={onClose}
       error={error ?? stored.error}
       footer={
-        <div class="acts">
+        <div class="actions">
           {existing && isReady && <HandoverPreview draft={draft} />}
-          <button class="b main" type="submit" disabled={!isReady}>
+          <button class="button primary" type="submit" disabled={!isReady}>
             Save
           </button>
           {existing && <Button label="Delete…" disabled={!isReady} onClick={() => runAction(() => remove(existing))} />}
@@ -188,7 +193,7 @@ export function ScheduleDialog({
         </div>
       }
     >
-      <div class="pair">
+      <div class="field-row">
         {!existing && <TextField {...bindKey(topLevel, 'id')} label="Name" required />}
         <TextField {...bindKey(topLevel, 'zone')} label="Time zone" placeholder="UTC" />
       </div>

@@ -25,7 +25,7 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
   const range = new URLSearchParams({ from: toIsoTime(firstMonday), to: toIsoTime(firstMonday + WEEKS * WEEK) })
   const { value, error } = useResponse<Responses['listShifts']>(`/oncall${buildPath('schedules', schedule, 'shifts')}?${range}`)
   return (
-    <div class="part">
+    <div class="section">
       <ErrorBanner error={error} />
       <div class="weeks">
         <span />
@@ -40,14 +40,14 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
             {clipShiftsToWeek(value?.shifts ?? [], zone, monday).map(({ people, from, to }) => (
               <li
                 key={from}
-                class={!people.length ? 'gap' : from <= present && present < to ? 'on' : ''}
+                class={!people.length ? 'gap' : from <= present && present < to ? 'active' : ''}
                 style={{ left: toPercentOfWeek(from - monday), width: toPercentOfWeek(to - from), ...getPersonColour(people.join()) }}
                 title={`${formatPeople(people)}: ${formatWallTime(from)} to ${formatWallTime(to)}`}
               >
-                <span class={people.length ? 'shift' : 'sr'} data-initial={[...people.join()][0]}>
+                <span class={people.length ? 'shift' : 'visually-hidden'} data-initial={[...people.join()][0]}>
                   {formatPeople(people)}
                 </span>
-                <span class="sr">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
+                <span class="visually-hidden">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
               </li>
             ))}
             {getStartOfWeek(present) === monday && (
@@ -56,7 +56,7 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
           </ol>
         ])}
       </div>
-      <p class="acts">
+      <p class="actions">
         {[...new Set(value?.shifts.map((shift) => shift.people.join()))].filter(Boolean).map((people) => (
           <span key={people}>
             <Avatar name={people} />
@@ -64,10 +64,10 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
           </span>
         ))}
       </p>
-      <div class="acts">
+      <div class="actions">
         <Button label="Earlier" disabled={!page} onClick={() => setPage(page - 1)} />
         <Button label="Later" onClick={() => setPage(page + 1)} />
-        <a class="b" href={`${API_PATH}/oncall${buildPath('schedules', `${schedule}.ics`)}`}>
+        <a class="button" href={`${API_PATH}/oncall${buildPath('schedules', `${schedule}.ics`)}`}>
           iCal feed
         </a>
       </div>

@@ -75,11 +75,11 @@ export function EditRuleScreen(source: RuleSource) {
   )
   return (
     <main class="task rules edit">
-      <a class="back" href={backUrl}>
+      <a class="back-link" href={backUrl}>
         ‹ {id || 'New rule'}
       </a>
-      <div class="verdict">
-        <div class="name grow">
+      <div class="screen-header">
+        <div class="rule-name grow">
           <h1>{id || 'New rule'}</h1>
           {id ? (
             <span class="muted">
@@ -103,7 +103,7 @@ export function EditRuleScreen(source: RuleSource) {
       <ErrorBanner error={error} />
       <FileNotice id={id} />
       {rule && base && (
-        <div class="split flowing">
+        <div class="split scrolling-panes">
           <section class="pane" aria-label="Rule">
             <ValuesFields state={values} disabled={!!scriptError && !values.isFromTemplate} />
             {form && <RuleFormFields {...form} />}
@@ -111,7 +111,7 @@ export function EditRuleScreen(source: RuleSource) {
             <NotifySection checked={checked} {...(form ? { form } : {})} />
             {!isReviewing && <Warnings findings={warnings} />}
             {scriptError && !lacksVars && (
-              <p class="say bad-w" role="alert">
+              <p class="banner banner-error" role="alert">
                 {scriptError.line ? `Line ${scriptError.line}: ` : ''}
                 {formatScriptError(scriptError)}
               </p>
@@ -156,7 +156,7 @@ export function EditRuleScreen(source: RuleSource) {
         </div>
       )}
       {mayChange() && !isReviewing && (
-        <div class="acts do">
+        <div class="actions action-bar">
           {saveButton}
           <Button label="Cancel" onClick={cancel} />
         </div>

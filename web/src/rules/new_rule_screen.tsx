@@ -24,9 +24,9 @@ const SKETCHES: Record<string, [string, string]> = {
 
 const Sketch = ({ form }: { form: string }) => (
   <svg class="sketch" viewBox="-2 0 124 40" aria-hidden="true">
-    <path class="grid limit" d="M0 16h120" />
-    <path class="val" d={SKETCHES[form]?.[0]} />
-    <path class="val is-CRITICAL" d={SKETCHES[form]?.[1]} />
+    <path class="grid-line limit" d="M0 16h120" />
+    <path class="value-line" d={SKETCHES[form]?.[0]} />
+    <path class="value-line is-CRITICAL" d={SKETCHES[form]?.[1]} />
   </svg>
 )
 
@@ -35,7 +35,7 @@ function TemplateList() {
   if (!list?.length) return null
   return (
     <Section title="Templates" count={list.length}>
-      <ul class="forms">
+      <ul class="form-cards">
         {list.map(({ id }) => (
           <li key={id}>
             <a href={`/new?${new URLSearchParams({ template: id })}`}>
@@ -56,15 +56,15 @@ export function NewRuleScreen() {
   if (form || template) return <EditRuleScreen key={form + template} id="" form={form} template={template} />
   return (
     <main>
-      <div class="verdict">
+      <div class="screen-header">
         <h1>What should raise an alert?</h1>
         {wideScreenQuery.matches && (
-          <a class="b" href="/new?form=script">
+          <a class="button" href="/new?form=script">
             Write a script
           </a>
         )}
       </div>
-      <ul class="forms">
+      <ul class="form-cards">
         {FORMS.map((form) => (
           <li key={form.id}>
             <a href={`/new?form=${form.id}`}>

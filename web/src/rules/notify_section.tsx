@@ -91,7 +91,7 @@ export function NotifySection({
   if (!form && !topics.length) return unhandledTopic === undefined ? null : <NoHandlerWarning topic={unhandledTopic} />
   return (
     <>
-      <div class="part notify">
+      <div class="section notify">
         {form ? (
           <ComboField
             name="notify"
@@ -108,7 +108,7 @@ export function NotifySection({
           </p>
         )}
         {mayChange() && (
-          <div class="g">
+          <div class="group">
             <Button label="New handler…" onClick={() => setAdding(true)} />
             {testable.length > 0 && <Button label="Send a test message…" onClick={() => setTesting(true)} />}
             {form && !schedules.length && <a href="/oncall">New schedule</a>}

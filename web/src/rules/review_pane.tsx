@@ -106,7 +106,7 @@ export function ReviewPane({
   return (
     <section class="pane" aria-label="Review">
       {newer && (
-        <div class="say bad-w" role="alert">
+        <div class="banner banner-error" role="alert">
           <span>
             <b>
               {getVersionAuthor(newer)} saved another version {formatAge(newer.time)} ago
@@ -121,13 +121,13 @@ export function ReviewPane({
       )}
       {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
       <Warnings findings={warnings} />
-      <div class="part">
+      <div class="section">
         <h2>{newer ? `What ${getVersionAuthor(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
         {id ? <RuleDiff from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
       </div>
       {!newer && (
         <form
-          class="part"
+          class="section"
           onSubmit={(event) => {
             event.preventDefault()
             runAction(save)
@@ -136,7 +136,7 @@ export function ReviewPane({
           <ReasonField note={note} onChange={setNote} />
           {id && <p class="muted">The task is reloaded. Nodes that do not change keep their state.</p>}
           <ErrorBanner error={error} title="Not saved." />
-          <div class="acts">
+          <div class="actions">
             <Button
               primary
               shortcut="Ctrl Enter"

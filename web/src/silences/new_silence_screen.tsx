@@ -89,9 +89,9 @@ export function NewSilenceScreen() {
   const suppressed = preview?.['kept-back']
 
   return (
-    <main class="split even">
+    <main class="split">
       <section class="pane" aria-label="Matching alerts">
-        <div class="verdict" aria-live="polite">
+        <div class="screen-header" aria-live="polite">
           <h1>
             {!terms.length
               ? 'Choose the alerts to silence'
@@ -111,7 +111,7 @@ export function NewSilenceScreen() {
             <AlertRows withSparkline rows={preview['loud-events']} />
           </Section>
         )}
-        <div class="desk">
+        <div class="desktop-only">
           {suppressed && (
             <Section
               title="In the last 24 h it would have suppressed"
@@ -122,7 +122,7 @@ export function NewSilenceScreen() {
               }
             >
               {suppressed.count > 0 && (
-                <div class="pad">
+                <div class="padded">
                   <BarChart
                     values={suppressed['half-hours']}
                     label="Notifications in each half hour of the last day"
@@ -135,12 +135,12 @@ export function NewSilenceScreen() {
                     ))}
                     <span>now</span>
                   </p>
-                  <table class="plain">
+                  <table class="compact-table">
                     {suppressed.alerts.slice(0, 8).map((alert) => (
                       <tr key={alert.topic + alert.id}>
-                        <td class="msg">{formatAlertId(alert.id)}</td>
-                        <td class="msg">{alert.message}</td>
-                        <td class="r">{pluralize(alert.count, 'time')}</td>
+                        <td class="message">{formatAlertId(alert.id)}</td>
+                        <td class="message">{alert.message}</td>
+                        <td class="align-right">{pluralize(alert.count, 'time')}</td>
                       </tr>
                     ))}
                   </table>
@@ -152,8 +152,8 @@ export function NewSilenceScreen() {
         </div>
       </section>
       <section class="pane" aria-label="The silence">
-        <div class="pad">
-          <h2 class="big">New silence</h2>
+        <div class="padded">
+          <h2 class="headline">New silence</h2>
         </div>
         <TermsField
           terms={terms}
@@ -164,10 +164,10 @@ export function NewSilenceScreen() {
           isExpanded={isExpanded}
           onExpand={() => setExpanded(true)}
         />
-        <div class="fl" hidden={!isExpanded}>
+        <div class="form-row" hidden={!isExpanded}>
           <span id="levels">Levels</span>
           <div>
-            <div class="g" role="group" aria-labelledby="levels">
+            <div class="group" role="group" aria-labelledby="levels">
               {ASCENDING_LEVELS.map((level) => (
                 <Button
                   key={level}
@@ -184,10 +184,10 @@ export function NewSilenceScreen() {
             {!levels.includes('CRITICAL') && <p class="muted">Critical alerts are still sent.</p>}
           </div>
         </div>
-        <div class="fl">
+        <div class="form-row">
           <span id="for">Duration</span>
           <div>
-            <div class="g pick" role="group" aria-labelledby="for">
+            <div class="group choices" role="group" aria-labelledby="for">
               {DURATION_CHOICES.map((option) => (
                 <Button key={option.label} label={option.label} pressed={option === choice} onClick={() => setPeriod(option.label)} />
               ))}
@@ -196,7 +196,7 @@ export function NewSilenceScreen() {
             {choice ? <p class="muted">{choice.describe()}</p> : <CustomPeriodFields period={period} onChange={setPeriod} />}
           </div>
         </div>
-        <div class="fl">
+        <div class="form-row">
           <label for="why">Reason</label>
           <div>
             <input id="why" class="field" value={comment} onInput={(event) => setComment(event.currentTarget.value)} />
@@ -204,27 +204,27 @@ export function NewSilenceScreen() {
           </div>
         </div>
         <ErrorBanner error={error} title="Not silenced." />
-        <div class="fl">
+        <div class="form-row">
           <span />
-          <div class="acts do">
-            <button type="button" class="b main" disabled={!canSave || !mayRespond()} onClick={save}>
+          <div class="actions action-bar">
+            <button type="button" class="button primary" disabled={!canSave || !mayRespond()} onClick={save}>
               <span>
                 Silence {hits}{' '}
-                <span class="desk">{choice && (choice.label.startsWith('until') ? choice.label : `for ${choice.label}`)}</span>
+                <span class="desktop-only">{choice && (choice.label.startsWith('until') ? choice.label : `for ${choice.label}`)}</span>
               </span>
               <KeyHint name="Ctrl" />
               <KeyHint name="Enter" />
             </button>
-            <button type="button" class="b" onClick={goBack}>
+            <button type="button" class="button" onClick={goBack}>
               Cancel <KeyHint name="Esc" />
             </button>
           </div>
         </div>
         {command && (
-          <div class="part desk">
+          <div class="section desktop-only">
             <h2>
               The same as a command{' '}
-              <button type="button" class="text" onClick={() => copyToClipboard(command, 'The command')}>
+              <button type="button" class="link-button" onClick={() => copyToClipboard(command, 'The command')}>
                 Copy
               </button>
             </h2>
@@ -243,16 +243,16 @@ function ActiveSilences() {
     useResponse<SilenceList>(SILENCES_PATH, 'silences alerts').value?.silences.filter((silence) => silence.state === 'holds') ?? []
   if (!active.length) return null
   return (
-    <div class="part">
+    <div class="section">
       <h2>Active silences</h2>
-      <table class="hold">
+      <table class="silence-table">
         <tbody>
           {active.slice(0, 10).map((silence) => (
             <tr key={silence.id}>
               <td class="mono">{describeSilence(silence)}</td>
-              <td class="r">{formatNumber(silence.hits ?? 0)}</td>
+              <td class="align-right">{formatNumber(silence.hits ?? 0)}</td>
               <td>{describePeriod(silence)}</td>
-              <td class="muted msg">{silence.comment}</td>
+              <td class="muted message">{silence.comment}</td>
             </tr>
           ))}
         </tbody>

@@ -56,7 +56,7 @@ export function CustomPeriodFields({ period, onChange }: { period: string; onCha
   const [initial] = useState(period.split('/'))
   return (
     <form
-      class="g other"
+      class="group custom-period"
       onInput={(event) => onChange([...new FormData(event.currentTarget).values()].join('/'))}
       onSubmit={(event) => event.preventDefault()}
     >

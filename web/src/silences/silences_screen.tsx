@@ -38,7 +38,7 @@ export function SilencesScreen() {
   }
   return (
     <main>
-      <div class="verdict">
+      <div class="screen-header">
         <h1>
           {!lastList.current
             ? 'Silences'
@@ -51,7 +51,7 @@ export function SilencesScreen() {
         {(total > 10 || filter) && <FilterInput value={filter} />}
         {mayRespond() && <Button primary shortcut="n" label="New silence" onClick={() => navigate('/silences/new')} />}
         {acknowledged > 0 && !filter && (
-          <p class="muted under">The list of alerts shows {formatNumber(acknowledged)} of them as acknowledged.</p>
+          <p class="muted subtitle">The list of alerts shows {formatNumber(acknowledged)} of them as acknowledged.</p>
         )}
       </div>
       <ErrorBanner error={error ?? response.error} />
@@ -60,18 +60,18 @@ export function SilencesScreen() {
           A silence stops the notifications of matching alerts for a time, for example during maintenance.
         </EmptyState>
       )}
-      {total > all.length && <p class="pad muted">Showing the {formatNumber(all.length)} that end first.</p>}
+      {total > all.length && <p class="padded muted">Showing the {formatNumber(all.length)} that end first.</p>}
       {all.length > 0 && (
-        <table class="wide-rows look-at">
+        <table class="data-table stacks-on-phone">
           <thead>
             <tr>
               <th>Matches</th>
-              <th class="desk">Open alerts</th>
+              <th class="desktop-only">Open alerts</th>
               <th>Active</th>
-              <th class="desk">Reason</th>
-              <th class="desk">Created by</th>
+              <th class="desktop-only">Reason</th>
+              <th class="desktop-only">Created by</th>
               <th>
-                <span class="sr">Actions</span>
+                <span class="visually-hidden">Actions</span>
               </th>
             </tr>
           </thead>
@@ -82,23 +82,23 @@ export function SilencesScreen() {
                   {describeSilence(silence)}{' '}
                   {silence.levels && silence.levels.length < 3 && <span class="muted">{silence.levels.map(formatLevel).join(', ')}</span>}
                 </td>
-                <td class="desk">{formatNumber(silence.hits ?? 0)}</td>
+                <td class="desktop-only">{formatNumber(silence.hits ?? 0)}</td>
                 <td>
                   {describePeriod(silence)}
                   {silence.state === 'pending' && <span class="muted"> (not active now)</span>}
                   {silence.expires && Date.parse(silence.expires) - now() < HOUR / 4 && (
                     <b> ends in {formatDuration(Date.parse(silence.expires) - now())}</b>
                   )}
-                  <p class="phone muted">{[silence.author, silence.comment].filter(Boolean).join(': ')}</p>
+                  <p class="phone-only muted">{[silence.author, silence.comment].filter(Boolean).join(': ')}</p>
                 </td>
-                <td class="desk msg">{silence.comment}</td>
-                <td class="desk msg">
+                <td class="desktop-only message">{silence.comment}</td>
+                <td class="desktop-only message">
                   {silence.author && <Avatar name={silence.author} />}
                   {silence.author}
                 </td>
-                <td class="r">
+                <td class="align-right">
                   {mayRespond() && (
-                    <span class="g">
+                    <span class="group">
                       {silence.expires && !silence.until && (
                         <Button label="Extend by 2 h" onClick={() => runAction(() => extend(silence))} />
                       )}
@@ -112,7 +112,7 @@ export function SilencesScreen() {
         </table>
       )}
       {total > all.length && limit < 1000 && (
-        <p class="pad">
+        <p class="padded">
           <Button label="Show more" onClick={() => setLimit(1000)} />
         </p>
       )}

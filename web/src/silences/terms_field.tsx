@@ -31,17 +31,17 @@ export function TermsField({
   }
   const isSelected = (t: Term[]) => t.map(formatTerm).join() === terms.map(formatTerm).join()
   return (
-    <div class="fl">
+    <div class="form-row">
       <label for="where">Match</label>
       <div>
         {alertId && widerTerm && (
-          <div class="g pick">
+          <div class="group choices">
             <Button label={`only ${formatAlertId(alertId)}`} pressed={isSelected(alertTerms)} onClick={() => onChange(alertTerms)} />
             <Button label={`all with ${formatTerm(widerTerm)}`} pressed={isSelected([widerTerm])} onClick={() => onChange([widerTerm])} />
             {!isExpanded && <Button label="other…" onClick={onExpand} />}
           </div>
         )}
-        <div class="field many" hidden={!isExpanded}>
+        <div class="field chip-input" hidden={!isExpanded}>
           {terms.map((term) => (
             <button
               key={formatTerm(term)}

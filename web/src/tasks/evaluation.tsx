@@ -25,7 +25,7 @@ export const describeEvaluation = (evaluation: Evaluation): string =>
 function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
   const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), true)
   return (
-    <form class="ask" onSubmit={(event) => event.preventDefault()}>
+    <form class="prompt" onSubmit={(event) => event.preventDefault()}>
       <label>
         Why did{' '}
         <input
@@ -62,7 +62,7 @@ function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
 
 function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
   return (
-    <table class="wide-rows">
+    <table class="data-table">
       <thead>
         <tr>
           <th>Level</th>
@@ -103,7 +103,7 @@ function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
 export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluation; error?: string | undefined }) {
   if (!evaluation.at)
     return (
-      <div class="pad">
+      <div class="padded">
         <AlertAndTimeForm evaluation={evaluation} />
         <h1>No values are stored for that time</h1>
         <p class="muted">
@@ -113,11 +113,11 @@ export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluatio
     )
   return (
     <>
-      <div class="pad">
+      <div class="padded">
         <AlertAndTimeForm evaluation={evaluation} />
         <h1>{error ?? describeEvaluation(evaluation)}</h1>
       </div>
-      <div class="pad plotted">
+      <div class="padded">
         <Plot
           evaluation={evaluation}
           height={300}

@@ -28,11 +28,11 @@ export function LevelChanges({ task, field }: { task: string; field?: string | u
   const { value, error } = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ task, from, limit: '20' })}`, 'alerts')
   const deliveries = useResponse<{ deliveries: Delivery[] }>('/alerts/deliveries?done=true&limit=200', 'deliveries').value?.deliveries ?? []
   return (
-    <div class="part">
+    <div class="section">
       <h2>Level changes in the last 30 days</h2>
       <ErrorBanner error={error} />
       {value && !value.changes.length && <p class="muted">None.</p>}
-      <table class="chg">
+      <table class="change-table">
         <tbody>
           {value?.changes.map((change) => {
             const fieldValue = field === undefined ? undefined : change.fields?.[field]
@@ -45,15 +45,15 @@ export function LevelChanges({ task, field }: { task: string; field?: string | u
                   <LevelIcon level={change.level} size={13} />
                 </td>
                 <td>
-                  <a class="id" href={getAlertUrl(change as unknown as AlertRow)}>
+                  <a class="item-name" href={getAlertUrl(change as unknown as AlertRow)}>
                     {formatAlertId(change.id)}
                   </a>
                 </td>
                 <td>
                   {formatLevel(change.previous)} to {formatLevelLowercase(change.level)}
                 </td>
-                <td class="r">{fieldValue === undefined ? '' : formatValue(fieldValue)}</td>
-                <td class="muted desk">{describeDeliveries(change, deliveries)}</td>
+                <td class="align-right">{fieldValue === undefined ? '' : formatValue(fieldValue)}</td>
+                <td class="muted desktop-only">{describeDeliveries(change, deliveries)}</td>
               </tr>
             )
           })}

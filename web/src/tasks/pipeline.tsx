@@ -49,7 +49,7 @@ function NodeOutput({ node, evaluation }: { node: PipelineNode; evaluation: Eval
     texts.push(`${field} ${formatValue(low)}${low === high ? '' : ` to ${formatValue(high)}`}`)
   if (node.points) texts.unshift(pluralize(node.points, 'point'))
   if (evaluation?.at && node.node === evaluation.node) texts.push(describeLevel(evaluation))
-  return texts.length ? <div class="vl">{texts.join(', ')}</div> : null
+  return texts.length ? <div class="node-output">{texts.join(', ')}</div> : null
 }
 
 function NodeItem({ node, evaluation, script, isBranch, width, rate }: NodeItemProps) {
@@ -58,23 +58,23 @@ function NodeItem({ node, evaluation, script, isBranch, width, rate }: NodeItemP
     formatNumber(hasRate ? Math.round((rate(node.node, getCounter) ?? 0) * MINUTE) : getCounter(node))
   const text = describeNodeArguments(script, node.line, node.character, node.kind === 'alert' ? 'topic' : undefined)
   return (
-    <li class={isBranch ? 'sub' : ''} style={{ '--w': `${width}px` }}>
+    <li class={isBranch ? 'branch' : ''} style={{ '--edge-width': `${width}px` }}>
       <p>
         <b>{node.node}</b> <span class="mono muted">{text}</span>
       </p>
       <NodeOutput node={node} evaluation={evaluation} />
       {node.dropped.map((drop) => (
-        <div key={drop.why} class="dr">
+        <div key={drop.why} class="node-dropped">
           <b>{formatCounter((other) => other.dropped.find((x) => x.why === drop.why)?.count ?? 0)}</b> dropped: {drop.why}
         </div>
       ))}
       {node.errors.map((failure) => (
-        <div key={failure.error} class="dr bad">
+        <div key={failure.error} class="node-dropped error-text">
           <b>{formatNumber(failure.count)}</b> failed: {failure.error}
         </div>
       ))}
       {node.edges?.length ? (
-        <div class="eg">
+        <div class="node-rate">
           <b>
             {formatCounter((other) => other.out)}
             {node.emits === 'batches' && ' batches'}
@@ -108,7 +108,7 @@ export function Pipeline({
 }) {
   const maxOutput = Math.max(1, ...nodes.map((node) => node.out))
   return (
-    <ol class="flow">
+    <ol class="pipeline">
       {nodes.map((node, i) => (
         <NodeItem
           key={node.node}
@@ -129,7 +129,7 @@ export function ResourceUse({ nodes, rate }: { nodes: PipelineNode[]; rate: Node
   const groups = Math.max(...nodes.map((node) => node.groups))
   const cpu = nodes.map((node) => rate(node.node, (other) => other.cpu_ns)).reduce<number>((sum, item) => sum + (item ?? 0), 0) / 1e6
   return (
-    <div class="part last">
+    <div class="section at-bottom">
       <h2>Resource use</h2>
       <p class="muted">
         {formatPercent(cpu)} of one processor, {formatBytes(memoryBytes)}.{' '}

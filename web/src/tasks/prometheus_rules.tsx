@@ -114,7 +114,7 @@ function PendingAlerts({ rule }: { rule: PrometheusRule }) {
         {pending.length > MAX_LISTED && `, of which ${MAX_LISTED} are listed`}
       </p>
       {pending.length > 0 && (
-        <table class="wide-rows">
+        <table class="data-table">
           <thead>
             <tr>
               <th>Pending</th>
@@ -150,7 +150,7 @@ export function PrometheusRules({ task }: { task: string }) {
       {rules?.map((rule, i) => (
         <section
           key={rule.name}
-          class="part"
+          class="section"
           style={{ display: 'grid', gap: '0.5rem', gridTemplateColumns: '100%' }}
           aria-label={`Rule ${rule.name}`}
         >
@@ -158,7 +158,7 @@ export function PrometheusRules({ task }: { task: string }) {
             {rule.name} {rule.duration > 0 && <span class="muted">for {formatDuration(rule.duration * 1000)}</span>}
           </h2>
           <pre>{rule.query}</pre>
-          {rule.lastError && <p class="bad">The latest evaluation has failed: {rule.lastError}</p>}
+          {rule.lastError && <p class="error-text">The latest evaluation has failed: {rule.lastError}</p>}
           {i === 0 && <ExpressionPlot key={task + rule.query} task={task} />}
           <PendingAlerts rule={rule} />
         </section>

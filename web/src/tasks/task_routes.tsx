@@ -15,14 +15,14 @@ function LazyRuleScreen({ id, screen }: { id: string; screen: string }) {
     import('../rules').then(ruleScreens.set, () => setFailed(true))
   }, [])
   if (RuleRoutes) return <RuleRoutes id={id} screen={screen} />
-  return <main>{failed && <p class="say">This screen could not be loaded. Reload the page when the server answers.</p>}</main>
+  return <main>{failed && <p class="banner">This screen could not be loaded. Reload the page when the server answers.</p>}</main>
 }
 
 export function TaskRoutes() {
   const [first, id = '', screen = ''] = route.use().path
   if (first !== 'tasks' && first !== 'new')
     return (
-      <main class="pad">
+      <main class="padded">
         <h1>There is no page at this address</h1>
         <a href="/">All alerts</a>
       </main>

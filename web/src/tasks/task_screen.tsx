@@ -78,9 +78,11 @@ export function TaskScreen({ id }: { id: string }) {
   }
   return (
     <main class="task">
-      <div class="verdict">
-        {evaluation || isUnknown ? <h2 class="big">{id}</h2> : <h1>{id}</h1>}
-        <span class="muted grow">{task && (task.error ? <b class="bad">{task.error}</b> : isEnabled ? summary : 'is disabled')}</span>
+      <div class="screen-header">
+        {evaluation || isUnknown ? <h2 class="headline">{id}</h2> : <h1>{id}</h1>}
+        <span class="muted grow">
+          {task && (task.error ? <b class="error-text">{task.error}</b> : isEnabled ? summary : 'is disabled')}
+        </span>
         <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />
         {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
         {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggle)} />}
@@ -89,9 +91,9 @@ export function TaskScreen({ id }: { id: string }) {
       </div>
       <ErrorBanner error={error ?? taskResponse.error} />
       {task && mayChange() && <FileNotice id={id} />}
-      <div class={evaluation ? 'split flowing asked' : 'split flowing'}>
+      <div class={evaluation ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
         <section class="pane" aria-label="Pipeline">
-          <div class="pad">
+          <div class="padded">
             <h2>Pipeline</h2>
             <p class="muted">
               Counts are live.
@@ -110,7 +112,7 @@ export function TaskScreen({ id }: { id: string }) {
             <EvaluationDetails evaluation={evaluation} error={evaluation.sentence ? undefined : failing?.errors[0]?.error} />
           ) : (
             isUnknown && (
-              <div class="pad">
+              <div class="padded">
                 <h1>No data for {event || searchTerm}</h1>
                 <p class="muted">
                   {failing
@@ -123,7 +125,7 @@ export function TaskScreen({ id }: { id: string }) {
           {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} />}
           <LevelChanges task={id} field={evaluation?.series?.field} />
           {task && (
-            <details class="part" open={!evaluation}>
+            <details class="section" open={!evaluation}>
               <summary>Script</summary>
               <pre>{task.script}</pre>
             </details>

@@ -41,7 +41,7 @@ function NodeError({ task }: { task: TaskRow }) {
 
 const NameCell = ({ task }: { task: TaskRow }) => (
   <td>
-    <a class="id" href={buildPath('tasks', task.id)}>
+    <a class="item-name" href={buildPath('tasks', task.id)}>
       {task.id}
     </a>
   </td>
@@ -56,28 +56,28 @@ function TaskTableRow({ task, uptime }: { task: TaskRow; uptime: number }) {
       <NameCell task={task} />
       <td>
         {levels.map((level) => (
-          <span key={level} class="lv">
+          <span key={level} class="level-count">
             <LevelIcon level={level} size={13} /> {formatNumber(task.open[level])}{' '}
           </span>
         ))}
         {!levels.length && <span class="muted">none</span>}
       </td>
-      <td class="r desk">{week.alerts > 0 && <BarChart values={week.days} label="Alerts a day" />}</td>
-      <td class="r few">{week.alerts > 0 && formatNumber(week.alerts)}</td>
-      <td class="r">{week.messages > 0 && formatNumber(week.messages)}</td>
-      <td class="r desk">{week.ended > 0 && formatPercent(week.brief / week.ended)}</td>
+      <td class="align-right desktop-only">{week.alerts > 0 && <BarChart values={week.days} label="Alerts a day" />}</td>
+      <td class="align-right shrink">{week.alerts > 0 && formatNumber(week.alerts)}</td>
+      <td class="align-right">{week.messages > 0 && formatNumber(week.messages)}</td>
+      <td class="align-right desktop-only">{week.ended > 0 && formatPercent(week.brief / week.ended)}</td>
       {activity ? (
         <>
-          <td class="r desk">{formatNumber(activity.series)}</td>
-          <td class="r desk">{formatNumber(Math.round(activity['points-per-second'] * 60))}</td>
-          <td class="r desk">{formatPercent(activity['cpu-ns'] / 1e6 / runningMs)}</td>
+          <td class="align-right desktop-only">{formatNumber(activity.series)}</td>
+          <td class="align-right desktop-only">{formatNumber(Math.round(activity['points-per-second'] * 60))}</td>
+          <td class="align-right desktop-only">{formatPercent(activity['cpu-ns'] / 1e6 / runningMs)}</td>
         </>
       ) : (
-        <td class={task.error ? 'desk bad r' : 'desk muted r'} colSpan={3}>
+        <td class={task.error ? 'desktop-only error-text align-right' : 'desktop-only muted align-right'} colSpan={3}>
           {task.error ? 'does not run' : task.status === 'enabled' ? 'is about to start' : 'is disabled'}
         </td>
       )}
-      <td class="r desk muted">{formatTime(task.modified)}</td>
+      <td class="align-right desktop-only muted">{formatTime(task.modified)}</td>
     </tr>
   )
 }
@@ -98,7 +98,7 @@ export function TasksScreen() {
   useTitle('Tasks')
   return (
     <main>
-      <div class="verdict">
+      <div class="screen-header">
         <h1>
           {!list ? 'Tasks' : pluralize(list.all, 'task') + (cannotAlert ? `, ${formatNumber(cannotAlert)} of them cannot alert` : '')}
         </h1>
@@ -109,19 +109,19 @@ export function TasksScreen() {
       {list?.all === 0 && mayChange() && <OnboardingStep />}
       {troubled && troubled.total > 0 && !filter && (
         <Section title="Need attention" count={troubled.total}>
-          <table class="wide-rows look-at">
+          <table class="data-table stacks-on-phone">
             <tbody>
               {troubled.tasks.map((task) => (
                 <tr key={task.id}>
                   <NameCell task={task} />
-                  <td class={task.trouble?.['cannot-alert'] ? 'bad' : ''}>{task.trouble && TROUBLE_LABELS[task.trouble.kind]}</td>
-                  <td class="msg">{task.trouble?.text || <NodeError task={task} />}</td>
+                  <td class={task.trouble?.['cannot-alert'] ? 'error-text' : ''}>{task.trouble && TROUBLE_LABELS[task.trouble.kind]}</td>
+                  <td class="message">{task.trouble?.text || <NodeError task={task} />}</td>
                 </tr>
               ))}
             </tbody>
           </table>
           {troubled.total > troubled.tasks.length && (
-            <p class="pad">
+            <p class="padded">
               <Button label={`All ${formatNumber(troubled.total)}`} onClick={() => setTroubledLimit(1000)} />
             </p>
           )}
@@ -130,23 +130,23 @@ export function TasksScreen() {
       {!!list?.all && (
         <Section title={filter ? 'Found' : 'All'} count={`${formatNumber(list.total)}, the noisiest first`}>
           <div>
-            <table class="wide-rows">
+            <table class="data-table">
               <thead>
                 <tr>
                   <th>Task</th>
                   <th>Open</th>
-                  <th class="r desk" colSpan={2}>
+                  <th class="align-right desktop-only" colSpan={2}>
                     Alerts, 7 d
                   </th>
-                  <th class="r phone">Alerts, 7 d</th>
-                  <th class="r">Notifications</th>
-                  <th class="r desk" title="The share of alerts that ended within 5 minutes">
+                  <th class="align-right phone-only">Alerts, 7 d</th>
+                  <th class="align-right">Notifications</th>
+                  <th class="align-right desktop-only" title="The share of alerts that ended within 5 minutes">
                     Short alerts
                   </th>
-                  <th class="r desk">Series</th>
-                  <th class="r desk">Points/min</th>
-                  <th class="r desk">CPU</th>
-                  <th class="r desk">Changed</th>
+                  <th class="align-right desktop-only">Series</th>
+                  <th class="align-right desktop-only">Points/min</th>
+                  <th class="align-right desktop-only">CPU</th>
+                  <th class="align-right desktop-only">Changed</th>
                 </tr>
               </thead>
               <tbody>
@@ -159,7 +159,7 @@ export function TasksScreen() {
         </Section>
       )}
       {list && list.total > PAGE_SIZE && (
-        <p class="verdict">
+        <p class="screen-header">
           <span class="muted">
             {formatNumber(page * PAGE_SIZE + 1)} to {formatNumber(page * PAGE_SIZE + list.tasks.length)} of {formatNumber(list.total)}
           </span>

@@ -70,19 +70,19 @@ function PeriodBar({ incident, report, from }: { incident: Incident; report: Inc
   return (
     <svg class="bars wide" viewBox="0 0 200 10" preserveAspectRatio="none" height="10" aria-hidden="true">
       <rect class="track" width="200" height="10" />
-      <rect class={`f-${getLevel(incident)}`} x={Math.min(x(incident.begun), 200 - width)} width={width} height="10" />
+      <rect class={`fill-${getLevel(incident)}`} x={Math.min(x(incident.begun), 200 - width)} width={width} height="10" />
     </svg>
   )
 }
 
 const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; report: IncidentReport; from: number }) => (
-  <table class="wide-rows timeline">
-    <thead class="desk">
+  <table class="data-table timeline">
+    <thead class="desktop-only">
       <tr>
         <th>Incident</th>
         <th>Time</th>
         <th>
-          <span class="ends">
+          <span class="space-between">
             <span>{formatTime(from)}</span> now
           </span>
         </th>
@@ -95,12 +95,12 @@ const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; rep
         <tr key={incident.id}>
           <td>
             <LevelIcon level={getLevel(incident)} />{' '}
-            <a class="id" href={`/?fold=${incident.id}`}>
+            <a class="item-name" href={`/?fold=${incident.id}`}>
               <bdi>{formatName(incident)}</bdi>
             </a>
           </td>
           <td class="muted">{formatPeriod(incident)}</td>
-          <td class="desk">
+          <td class="desktop-only">
             <PeriodBar incident={incident} report={report} from={from} />
           </td>
           <td>
@@ -112,7 +112,7 @@ const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; rep
             ))}
             {!incident.by.length && <span class="muted">{incident.state === 'silenced' ? 'silenced' : 'not acknowledged'}</span>}
           </td>
-          <td class={incident.failed ? 'desk bad' : 'desk muted'}>{describeSent(incident)}</td>
+          <td class={incident.failed ? 'desktop-only error-text' : 'desktop-only muted'}>{describeSent(incident)}</td>
         </tr>
       ))}
     </tbody>
@@ -152,7 +152,7 @@ export function TimelineScreen() {
   return (
     <main>
       <ResponseStatus response={response} />
-      <div class="verdict">
+      <div class="screen-header">
         <h1>{report ? formatHeadline(report) : 'Timeline'}</h1>
         <span class="segments">
           {PERIODS.map((period) => (
@@ -176,7 +176,7 @@ export function TimelineScreen() {
               <IncidentTable incidents={report.ended} report={report} from={findAxisStart(report)} />
             </Section>
           )}
-          <p class="pad muted">
+          <p class="padded muted">
             In the last {last}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
             {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
             {pluralize(report['silences-ending'], 'silence')} end{report['silences-ending'] === 1 ? 's' : ''} in the next {last}.

@@ -14,17 +14,17 @@ enum { MESSAGE_BYTES = 160 };
 static void write_level_icon(struct kap_buf *out, enum kap_level level)
 {
     static const char *const shapes[] = {
-        [KAP_LEVEL_OK] = "OK\"><circle class=\"f-OK\" cx=\"8\" cy=\"8\" r=\"5\"/>",
-        [KAP_LEVEL_INFO] = "info\"><circle class=\"f-INFO\" cx=\"8\" cy=\"8\" r=\"5.2\"/>",
-        [KAP_LEVEL_WARNING] = "warning\"><path class=\"f-WARNING\" d=\"M8 1.6 15 14.4H1z\"/>",
+        [KAP_LEVEL_OK] = "OK\"><circle class=\"fill-OK\" cx=\"8\" cy=\"8\" r=\"5\"/>",
+        [KAP_LEVEL_INFO] = "info\"><circle class=\"fill-INFO\" cx=\"8\" cy=\"8\" r=\"5.2\"/>",
+        [KAP_LEVEL_WARNING] = "warning\"><path class=\"fill-WARNING\" d=\"M8 1.6 15 14.4H1z\"/>",
         [KAP_LEVEL_CRITICAL] =
-            ("critical\"><rect class=\"f-CRITICAL\" x=\"1\" y=\"1\" width=\".9rem\" height=\".9rem\" rx=\"1.5\"/>"
-             "<path class=\"on-c\" d=\"M8 4v5M8 11v1.6\"/>"),
+            ("critical\"><rect class=\"fill-CRITICAL\" x=\"1\" y=\"1\" width=\".9rem\" height=\".9rem\" rx=\"1.5\"/>"
+             "<path class=\"exclamation-mark\" d=\"M8 4v5M8 11v1.6\"/>"),
     };
-    kap_buf_addf(
-        out,
-        "<svg class=\"mk\" width=\".9rem\" height=\".9rem\" viewBox=\"0 0 16 16\" role=\"img\" aria-label=\"%s</svg>",
-        shapes[level]);
+    kap_buf_addf(out,
+                 "<svg class=\"level-icon\" width=\".9rem\" height=\".9rem\" viewBox=\"0 0 16 16\" role=\"img\" "
+                 "aria-label=\"%s</svg>",
+                 shapes[level]);
 }
 
 /* Appends the last column of a row. It has the highest level and the duration of an alert that has ended, else who
@@ -53,7 +53,7 @@ static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const 
 {
     kap_buf_adds(out, "<li class=\"row\">");
     write_level_icon(out, r->level);
-    kap_buf_addf(out, "<a class=\"id%s\" href=\"", r->incident.n ? " both" : "");
+    kap_buf_addf(out, "<a class=\"item-name%s\" href=\"", r->incident.n ? " incident-name" : "");
     if (r->incident.n) {
         kap_buf_addf(out, "%s?fold=", root);
         kap_url_escape_part(out, r->incident);
@@ -67,13 +67,13 @@ static void write_row(struct kap_buf *out, const struct kap_alert_row *r, const 
     kap_html_text(out, r->incident.n ? r->incident_name : kap_utf8_cut(r->title, MESSAGE_BYTES));
     kap_buf_adds(out, "</a>");
     if (!r->incident.n) {
-        kap_buf_adds(out, "<span class=\"msg\">");
+        kap_buf_adds(out, "<span class=\"message\">");
         kap_html_text(out, kap_utf8_cut(r->summary, MESSAGE_BYTES));
         kap_buf_adds(out, "</span>");
     }
-    kap_buf_adds(out, "<span class=\"spark\"></span><span class=\"num\">");
+    kap_buf_adds(out, "<span class=\"sparkline\"></span><span class=\"row-age\">");
     kap_html_duration(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->open_ns));
-    kap_buf_adds(out, "</span><span class=\"who\">");
+    kap_buf_adds(out, "</span><span class=\"row-status\">");
     write_status(out, r, now_ns);
     kap_buf_adds(out, "</span></li>");
 }
@@ -108,18 +108,18 @@ void kap_console_write_list(struct kap_buf *out, const struct kap_alert_list *li
                                             [KAP_ALERT_ACKNOWLEDGED] = "Acknowledged",
                                             [KAP_ALERT_ENDED] = "Resolved",
                                             [KAP_ALERT_SILENCED] = "Silenced" };
-    kap_buf_adds(out, "<main><div class=\"verdict\"><h1>");
+    kap_buf_adds(out, "<main><div class=\"screen-header\"><h1>");
     write_headline(out, list, empty_text);
     kap_buf_adds(out, "</h1></div>");
     for (size_t i = 0; i < list->n; i++) {
         const struct kap_alert_row *r = &list->rows[i];
         if (i == 0 || r->state != list->rows[i - 1].state)
-            kap_buf_addf(out, "%s<div class=\"sec\"><h2>%s</h2></div><ul class=\"rows\">", i ? "</ul>" : "",
+            kap_buf_addf(out, "%s<div class=\"section-header\"><h2>%s</h2></div><ul class=\"rows\">", i ? "</ul>" : "",
                          sections[r->state]);
         write_row(out, r, root, now_ns);
     }
     kap_buf_addf(out, "%s", list->n ? "</ul>" : "");
     if (list->total > list->n)
-        kap_buf_addf(out, "<p class=\"pad\">%zu more</p>", list->total - list->n);
+        kap_buf_addf(out, "<p class=\"padded\">%zu more</p>", list->total - list->n);
     kap_buf_adds(out, "</main>");
 }

@@ -29,7 +29,7 @@ export const AlertTitle = ({ text }: { text: string }) => (
 /* If the user came from the list, the link goes back in the history, which restores the scroll position. */
 export const BackToAlerts = () => (
   <a
-    class="back"
+    class="back-link"
     href={withQuery({ fold: '' }, '/')}
     onClick={(event) => {
       if (!/^\/(\?(?!.*fold=)|$)/.test(getPreviousUrl() ?? '')) return
@@ -49,8 +49,8 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
   const status = alert.by ? `acknowledged by ${alert.by.name}` : alert['silenced-by']?.length ? 'silenced' : 'not acknowledged'
   const from = isOpen ? alert['level-since'] : alert.ended
   return (
-    <div class={`pad head is-${alert.level}`}>
-      <p class="state">
+    <div class={`padded alert-header is-${alert.level}`}>
+      <p class="alert-state">
         <LevelIcon level={alert.level} size={16} />
         <span>
           {formatLevel(alert.level)} {from && `for ${formatAge(from)}`}
@@ -64,7 +64,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
       </p>
       <ResponderNotes alert={alert} />
       {isOpen && mayRespond() && (
-        <div class="acts do">
+        <div class="actions action-bar">
           {alert.by?.name === getUserName() ? (
             <Button primary label="Unacknowledge" onClick={() => runAction(() => unacknowledge(alert))} />
           ) : (
@@ -86,7 +86,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
       )}
       {alert.by && alert.by.name === getUserName() && mayRespond() && (
         <form
-          class="note"
+          class="note-form"
           onSubmit={(event) => {
             event.preventDefault()
             runAction(() => acknowledge([alert], note).then(() => setNote('')))
@@ -100,7 +100,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
             value={note}
             onInput={(event) => setNote(event.currentTarget.value)}
           />
-          <button class="b" type="submit" disabled={!note.trim()}>
+          <button class="button" type="submit" disabled={!note.trim()}>
             Save
           </button>
         </form>
@@ -120,7 +120,7 @@ export function AlertPane({ topic, id, row }: { topic: string; id: string; row: 
       <BackToAlerts />
       <ResponseStatus response={{ ...response, value: undefined, error: response.error?.status === 404 ? undefined : response.error }} />
       {isUnknown && (
-        <div class="pad">
+        <div class="padded">
           <AlertTitle text={id} />
           <p>It is not open, and nothing more is known of it.</p>
         </div>

@@ -28,14 +28,14 @@ function RelatedAlerts({ alert }: { alert: AlertRow }) {
   const others = response.value?.events.filter((other) => other.id !== alert.id || other.topic !== alert.topic)
   if (!others?.length) return null
   return (
-    <div class="part">
+    <div class="section">
       <h2>
         <span>
           Also open on <bdi>{value}</bdi>
         </span>
       </h2>
       {others.map((other) => (
-        <a key={getAlertUrl(other)} class="go also" href={getAlertUrl(other)}>
+        <a key={getAlertUrl(other)} class="block-link related-alert" href={getAlertUrl(other)}>
           <LevelIcon level={other.level} /> <b>{getAlertName(other)}</b> {getAlertSummary(other)}{' '}
           <span class="muted">{formatAge(other['level-since'])}</span>
         </a>
@@ -68,7 +68,7 @@ function OriginSection({ alert }: { alert: AlertRow }) {
   const deliverer = useResponse<TopicOwners>(`/cluster/topics?topic=${encodeURIComponent(topic)}`, 'members').value?.topics[0]?.owners[0]
   const members = useMembers()
   return (
-    <div class="part">
+    <div class="section">
       <h2>Comes from</h2>
       <TagChips tags={alert.tags} />
       <p>

@@ -14,7 +14,7 @@ function renderAsText(node: Node): ComponentChildren {
   const children = [...node.childNodes].map(renderAsText)
   const href = (node as Element).getAttribute?.('href') ?? ''
   if (/^https?:/.test(href)) return <ExternalLink href={href}>{node.textContent}</ExternalLink>
-  return /^(P|DIV|H\d|[OU]L|LI|T[RABLE]+|BR|PRE)$/.test(node.nodeName) ? <span class="line">{children}</span> : children
+  return /^(P|DIV|H\d|[OU]L|LI|T[RABLE]+|BR|PRE)$/.test(node.nodeName) ? <span class="block">{children}</span> : children
 }
 
 const isRunbook = (name: string) => /^runbook(_url)?$/i.test(name)
@@ -36,7 +36,7 @@ export function RunbookLink({ alert }: { alert: AlertRow }) {
 export const ResponderNotes = ({ alert }: { alert: AlertRow }) => (
   <>
     {alert.by?.note && (
-      <p class="remark">
+      <p class="responder-note">
         <Avatar name={alert.by.name} />
         {alert.by.name}: {quoteNote(alert.by.note)}
       </p>
@@ -55,7 +55,7 @@ export function PlainDescription({ alert }: { alert: AlertRow }) {
   const others = Object.entries(alert.fields ?? {}).filter(([name, value]) => typeof value === 'string' && !isShownElsewhere(name, value))
   if (!text && !others.length) return null
   return (
-    <div class="part">
+    <div class="section">
       <h2>{alert.advice ? 'What to do' : 'Description'}</h2>
       <p class="details">{linkify(text ?? '')}</p>
       {others.map(([name, value]) => (
@@ -76,7 +76,7 @@ export function HtmlDetails({ text = '' }: { text?: string | undefined }) {
   const plain = body.textContent?.trim()
   if (!plain || plain.startsWith('{')) return null
   return (
-    <div class="part">
+    <div class="section">
       <p class="details">{renderAsText(body)}</p>
     </div>
   )

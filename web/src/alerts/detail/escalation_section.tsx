@@ -20,7 +20,7 @@ function NextSteps({ escalation }: { escalation: Escalation }) {
   if (escalation.paused) return <p>The escalation of {escalation.schedule} is paused.</p>
   if (!escalation.next.length) return <p>{`The escalation of ${escalation.schedule} has no further steps.`}</p>
   return (
-    <div class="log two">
+    <div class="log two-columns">
       {escalation.next.map(({ step, people, time }) => (
         <div key={`${step} ${time}`}>
           <time dateTime={time}>{formatTime(time)}</time>
@@ -51,21 +51,21 @@ export function EscalationSection({ alert }: { alert: AlertRow }) {
       showMessage(`${getAlertName(alert)} is ${outcome}.`)
     })
   return (
-    <div class="part escalation">
+    <div class="section escalation">
       <h2>Who is next?</h2>
       {escalations.map((escalation) => (
         <NextSteps key={escalation.schedule} escalation={escalation} />
       ))}
       <ErrorBanner error={error} title="The action failed." />
       {mayRespond() && (
-        <div class="acts">
+        <div class="actions">
           <Button
             label="Escalate now"
             disabled={!escalations.some((escalation) => !escalation.paused && escalation.next.length)}
             onClick={() => send('/alerts/escalate', {}, 'escalated')}
           />
           {recipient && (
-            <span class="g">
+            <span class="group">
               <Button label="Hand over to" onClick={() => send('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
               <select
                 name="to"

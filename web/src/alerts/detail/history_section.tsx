@@ -71,7 +71,7 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
     (delivery, i) => delivery.state !== 'sent' && !isReceipt(delivery) && all.findIndex((other) => other.handler === delivery.handler) === i
   )
   return (
-    <div class="part">
+    <div class="section">
       <h2>
         What happened <a href={deliveriesUrl}>What was sent?</a>
       </h2>
@@ -87,7 +87,7 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
       </div>
       {changes?.length === 0 && <p class="muted">Nothing in the last 30 days.</p>}
       {undelivered && mayChange() && (
-        <a class="go" href={deliveriesUrl}>
+        <a class="block-link" href={deliveriesUrl}>
           Send it again, or change the settings of {undelivered.handler}
         </a>
       )}

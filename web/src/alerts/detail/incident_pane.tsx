@@ -67,7 +67,7 @@ function IncidentHistory({ incident }: { incident: IncidentDetails }) {
     ])
   ]
   return (
-    <div class="part">
+    <div class="section">
       <h2>
         What happened <a href="/timeline">Timeline</a>
       </h2>
@@ -92,7 +92,7 @@ function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetail
   const step = (Date.parse(to) - start) / (counts.length - 1)
   const times = counts.map((_, i) => start + i * step)
   return (
-    <div class="part">
+    <div class="section">
       <h2>Open alerts</h2>
       <Plot evaluation={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={130} />
     </div>
@@ -105,7 +105,7 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
   const isMine = !!alert.by && alert.by.name === getUserName()
   return (
     <>
-      <div class="acts do">
+      <div class="actions action-bar">
         {isMine ? (
           <Button primary label="Unacknowledge" onClick={() => runAction(() => unacknowledge(alert))} />
         ) : (
@@ -126,7 +126,7 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
       </div>
       {isMine && (
         <form
-          class="note"
+          class="note-form"
           onSubmit={(event) => {
             event.preventDefault()
             runAction(() => acknowledge([alert], note).then(() => setNote('')))
@@ -140,7 +140,7 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
             value={note}
             onInput={(event) => setNote(event.currentTarget.value)}
           />
-          <button class="b" type="submit" disabled={!note.trim()}>
+          <button class="button" type="submit" disabled={!note.trim()}>
             Save
           </button>
         </form>
@@ -172,8 +172,8 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
       <ResponseStatus response={{ ...response, value: incident }} />
       {incident && (
         <>
-          <div class={`pad head is-${worst}`}>
-            <p class="state">
+          <div class={`padded alert-header is-${worst}`}>
+            <p class="alert-state">
               <LevelIcon level={worst} size={16} />
               <span>
                 {incident.ended
@@ -199,7 +199,7 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
         <Section title="Alerts" count={rows.value?.total} columns={['Open for', 'Status']}>
           <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} neighbours={alerts} />
           {!showsAll && alerts.length > INITIAL_ALERTS && (
-            <p class="pad">
+            <p class="padded">
               <Button label={`Show ${pluralize(alerts.length, 'alert')}`} onClick={() => setShowsAll(true)} />
             </p>
           )}

@@ -15,7 +15,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
   if (!value) return null
   const skipped = value.receivers.filter((receiver) => !receiver.time)
   return (
-    <div class="part">
+    <div class="section">
       <h2>Who was notified?</h2>
       {value['held-by'] && <p>Further notifications are held back by {shortenIds(value['held-by'])}.</p>}
       {!value.receivers.length && (
@@ -30,9 +30,9 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
         {value.receivers
           .filter((receiver) => receiver.time)
           .map((receiver) => (
-            <li key={`${receiver.topic}/${receiver.handler}`} class="ends">
+            <li key={`${receiver.topic}/${receiver.handler}`} class="space-between">
               <span>
-                <b class="id">{receiver.handler}</b> <span class="muted">{getProductName(receiver.kind)}</span>
+                <b class="item-name">{receiver.handler}</b> <span class="muted">{getProductName(receiver.kind)}</span>
               </span>
               <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
                 {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, true)}
@@ -45,7 +45,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
               .filter((receiver) => receiver.reason === reason)
               .map((receiver) => receiver.handler)
               .join(', ')}
-            <small class="line muted">
+            <small class="block muted">
               Not sent: {shortenIds(reason?.replace(/^(?=(acknowledgement|silence) )/, 'held back by ') ?? '')}.
             </small>
           </li>

@@ -25,7 +25,7 @@ export function CurrentValue({ alert }: { alert: AlertRow }) {
   const { series, 'last-data': lastData } = useExplanation(alert).value?.why ?? {}
   if (isDeadman(alert))
     return lastData ? (
-      <strong class="line">
+      <strong class="block">
         Last data at {formatTime(lastData, true)}, {formatAge(lastData)} ago
       </strong>
     ) : null
@@ -45,7 +45,7 @@ export function ValuesSection({ alert }: { alert: AlertRow }) {
   useShortcuts(task ? { w: () => navigate(explanationUrl) } : {})
   if (!evaluation?.series && !error) return null
   return (
-    <div class="part">
+    <div class="section">
       <h2>
         {isDeadman(alert) ? 'Points received' : (evaluation?.series?.field ?? 'Values')} <a href={explanationUrl}>Why did it fire?</a>
       </h2>

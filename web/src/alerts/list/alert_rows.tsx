@@ -13,15 +13,16 @@ import { describeAcknowledgedShare } from './headline'
 import { Sparkline } from './sparkline'
 
 function describeNotification(alert: AlertRow): ComponentChildren {
-  if (!alert.told?.length) return alert.level === 'CRITICAL' && alert.state === 'free' ? <b class="bad">not notified</b> : 'not notified'
+  if (!alert.told?.length)
+    return alert.level === 'CRITICAL' && alert.state === 'free' ? <b class="error-text">not notified</b> : 'not notified'
   const last = alert.told.findLast((notification) => notification.result === 'sent')
   if (last)
     return (
-      <span class="told">
-        {last.handler} <time class="line">{formatTime(last.time)}</time>
+      <span class="row-detail">
+        {last.handler} <time class="block">{formatTime(last.time)}</time>
       </span>
     )
-  return alert.told.some((notification) => notification.result === 'given-up') ? <b class="bad">not delivered</b> : 'sending'
+  return alert.told.some((notification) => notification.result === 'given-up') ? <b class="error-text">not delivered</b> : 'sending'
 }
 
 function describeStatus(alert: AlertRow): ComponentChildren {
@@ -31,7 +32,7 @@ function describeStatus(alert: AlertRow): ComponentChildren {
     return (
       <>
         <Avatar name={alert.by.name} />
-        {alert.by.name} <time class="line told">{formatAge(alert.by.since)} ago</time>
+        {alert.by.name} <time class="block row-detail">{formatAge(alert.by.since)} ago</time>
       </>
     )
   return alert.state === 'silenced' ? (alert.inhibited ? 'inhibited' : 'silenced') : describeNotification(alert)
@@ -56,9 +57,9 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
     if (document.activeElement?.matches('body, main')) focusElement(ref.current?.querySelector('a'))
   }, [isSelected])
   return (
-    <li ref={ref} class={`row is-${level}${isSelected ? ' sel' : ''}${isMarked ? ' marked' : ''}`}>
+    <li ref={ref} class={`row is-${level}${isSelected ? ' selected' : ''}${isMarked ? ' marked' : ''}`}>
       <LevelIcon level={level} size={16} decorative />
-      <a class={incident ? 'id both' : 'id'} href={getAlertUrl(alert, search)} aria-current={isSelected}>
+      <a class={incident ? 'item-name incident-name' : 'item-name'} href={getAlertUrl(alert, search)} aria-current={isSelected}>
         <bdi>{getRowTitle(alert)}</bdi>
         {values.map((value, i) => [
           ' ',
@@ -66,14 +67,14 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
             {value}
           </bdi>
         ])}
-        {times > 1 && <span class="n"> {pluralize(times, 'time')}</span>}
-        <span class="sr">
+        {times > 1 && <span class="repeat-count"> {pluralize(times, 'time')}</span>}
+        <span class="visually-hidden">
           {' '}
           {formatLevelLowercase(level)}
           {isMarked && ', marked'}
         </span>
       </a>
-      <span class="msg">
+      <span class="message">
         {incident ? (
           <>
             <span class="badge">Incident</span> {describeAcknowledgedShare(incident) || pluralize(incident.open || alert.count, 'alert')}
@@ -83,9 +84,9 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
           getAlertSummary(alert)
         )}
       </span>
-      <span class="spark">{hasSparkline && <Sparkline alert={alert} />}</span>
-      <span class="num">{alert.state === 'ended' ? formatTime(alert.ended) : formatAge(begun)}</span>
-      <span class="who">{describeStatus(alert)}</span>
+      <span class="sparkline">{hasSparkline && <Sparkline alert={alert} />}</span>
+      <span class="row-age">{alert.state === 'ended' ? formatTime(alert.ended) : formatAge(begun)}</span>
+      <span class="row-status">{describeStatus(alert)}</span>
     </li>
   )
 }

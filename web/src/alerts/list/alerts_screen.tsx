@@ -132,28 +132,28 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
   ) : selected ? (
     <AlertPane key={getRowKey(selected)} topic={selected.topic} id={selected.id} row={selected} />
   ) : null
-  if (!isWide && keyInUrl && detail) return <main class="one">{detail}</main>
+  if (!isWide && keyInUrl && detail) return <main class="detail-only">{detail}</main>
 
   return (
-    <main class={detail || rows.length ? 'split' : 'split alone'}>
-      <section class={`pane${response.isStale || response.error ? ' old' : ''}`} aria-label="Alerts">
+    <main class={detail || rows.length ? 'split' : 'split single-pane'}>
+      <section class={`pane${response.isStale || response.error ? ' stale' : ''}`} aria-label="Alerts">
         <ResponseStatus response={response} />
         {!isWide && <FailingHandlersBanner />}
         {disagreement && <DisagreementBanner disagreement={disagreement} />}
-        <div class="verdict">
+        <div class="screen-header">
           {disagreement ? (
-            <h2 class="big">{headline}</h2>
+            <h2 class="headline">{headline}</h2>
           ) : (
-            <h1 class={outage && 'bad'}>{isWide ? headline : headline.replace(/critical alerts?/, 'critical')}</h1>
+            <h1 class={outage && 'error-text'}>{isWide ? headline : headline.replace(/critical alerts?/, 'critical')}</h1>
           )}
           {newRowCount > 0 && <Button label={`${newRowCount} new`} onClick={showLatest} />}
         </div>
-        <div class={filter || levelFilter ? 'filters' : 'filters idle'}>
+        <div class={filter || levelFilter ? 'filters' : 'filters unfiltered'}>
           {LEVELS.map((level) => (
             <button
               key={level}
               type="button"
-              class={`b is-${countOpen(counts, level) ? level : 'empty'}${levelFilter === level ? ' on' : ''}`}
+              class={`button is-${countOpen(counts, level) ? level : 'empty'}${levelFilter === level ? ' active' : ''}`}
               aria-pressed={levelFilter === level}
               onClick={() => navigate(withQuery({ level: levelFilter === level ? '' : level }), true)}
             >
@@ -176,7 +176,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
           const note = isHidden ? (
             <>
               <SilencesSummary />{' '}
-              <button type="button" class="text" onClick={() => navigate(withQuery({ state }, '/'), true)}>
+              <button type="button" class="link-button" onClick={() => navigate(withQuery({ state }, '/'), true)}>
                 Show them
               </button>
             </>
@@ -200,12 +200,12 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
           )
         })}
         {list && list.total > rows.length && (
-          <p class="pad muted">
+          <p class="padded muted">
             {formatNumber(list.total - rows.length)} more rows.{' '}
             {limit < MAX_ROWS ? <Button label="Show more" onClick={() => setLimit(limit + PAGE_SIZE)} /> : 'Use the filter to find them.'}
           </p>
         )}
-        <footer class="foot">
+        <footer class="footer">
           {marked.size ? (
             <span>
               <b>{pluralize(marked.size, 'row')} marked:</b> <kbd>a</kbd> acknowledge <kbd>s</kbd> silence <kbd>Esc</kbd> clear
@@ -213,7 +213,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
           ) : (
             list && <span>{pluralize(countState('free') + countState('taken'), 'open alert')}</span>
           )}
-          <span class="keys">
+          <span class="key-hints">
             <kbd>j</kbd> <kbd>k</kbd> move <kbd>x</kbd> mark <kbd>?</kbd> shortcuts
           </span>
         </footer>

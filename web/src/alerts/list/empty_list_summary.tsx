@@ -10,7 +10,7 @@ export function EmptyListSummary({ filter }: { filter: string }) {
   const silences = useResponse<SilenceList>(filter ? '' : SILENCES_PATH, 'silences').value?.total
   if (filter)
     return (
-      <p class="pad">
+      <p class="padded">
         <a href="/">Show all alerts</a>
       </p>
     )
@@ -45,7 +45,7 @@ export function EmptyListSummary({ filter }: { filter: string }) {
           {!handlers?.length ? (
             'no handlers'
           ) : failing.length ? (
-            <b class="bad">{failing.map((handler) => handler.handler).join(', ')} fails</b>
+            <b class="error-text">{failing.map((handler) => handler.handler).join(', ')} fails</b>
           ) : (
             'all handlers work'
           )}

@@ -41,12 +41,12 @@ export function BacktestAlertDialog({
   }
   return (
     <Dialog label={alert.id} onClose={() => onOpenAlert()} wide>
-      <div class="pad tried" aria-busy={isRunning}>
-        <p class="state">
+      <div class="padded backtest-alert" aria-busy={isRunning}>
+        <p class="alert-state">
           <LevelIcon level={alert.level} size={16} />
           <span>{`${formatLevel(alert.level)} at ${formatTime(begin, true)}, ${alert.open ? 'still open after' : 'for'} ${formatDuration(durationMs)}`}</span>
         </p>
-        <h2 class="big">
+        <h2 class="headline">
           <bdi>{alert.id}</bdi>
         </h2>
         <p>{alert.message}</p>
@@ -56,7 +56,7 @@ export function BacktestAlertDialog({
           <BacktestChart curve={result.curve} limits={limits} alerts={[alert]} onOpenAlert={onOpenAlert} setRange={zoomTo} />
         )}
         {isRunning && <progress aria-label="Progress" />}
-        <div class="acts">
+        <div class="actions">
           <Button primary label="Close" onClick={() => onOpenAlert()} />
           <Button label="Earlier alert" disabled={!before} onClick={() => onOpenAlert(before)} />
           <Button label="Later alert" disabled={!after} onClick={() => onOpenAlert(after)} />

@@ -40,7 +40,7 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
     alerts.map((alert, i) => (
       <rect
         key={i}
-        class={lost ? 'lost' : `f-${alert.level}`}
+        class={lost ? 'lost' : `fill-${alert.level}`}
         x={x(Date.parse(alert.begin))}
         width={Math.max(3, x(from + parseDuration(alert.duration)))}
         y={y}
@@ -54,7 +54,7 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
   const lost = result.lost ?? 0
   if (!all.length) return null
   return (
-    <section class="part">
+    <section class="section">
       <h2>
         <span>
           {lost ? `${pluralize(lost, 'alert')} would not be raised, or at a lower level` : pluralize(result.rules[0].alerts, 'alert')}{' '}
@@ -72,18 +72,18 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
           {all.slice(0, shown).map((row) => (
             <tr key={row.id}>
               <th scope="row">
-                <button type="button" class="text" onClick={() => onOpenAlert(findLongest(row.lost.length ? row.lost : row.raised))}>
+                <button type="button" class="link-button" onClick={() => onOpenAlert(findLongest(row.lost.length ? row.lost : row.raised))}>
                   {row.id}
                 </button>
               </th>
               <td aria-hidden="true">
                 <svg viewBox={`0 0 ${STRIP_WIDTH} 20`} height="20" preserveAspectRatio="none">
-                  <line class="grid" x2={STRIP_WIDTH} y1="10" y2="10" />
+                  <line class="grid-line" x2={STRIP_WIDTH} y1="10" y2="10" />
                   {renderMarks(row.raised, 1, false)}
                   {renderMarks(row.lost, 11, true)}
                 </svg>
               </td>
-              <td class="r">
+              <td class="align-right">
                 {row.lost.length
                   ? `${formatNumber(row.lost.length)} lost, ${formatLongest(row.lost)} at most`
                   : `${pluralize(row.raised.length, 'alert')}, ${formatLongest(row.raised)} at most`}
@@ -92,7 +92,7 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
           ))}
           <tr>
             <td />
-            <td class="times">
+            <td class="time-axis">
               {ticks.map((tick) => (
                 <time key={+tick} style={{ left: `${x(+tick) / (STRIP_WIDTH / 100)}%` }}>
                   {formatTime(+tick).replace(' 00:00', '')}

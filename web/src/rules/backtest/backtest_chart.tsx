@@ -64,7 +64,7 @@ function LimitLine({
   const text = <b style={{ right: `${shift * 4}rem` }}>{dragged === undefined ? formatNumber(value) : trimFloat(dragged)}</b>
   if (!source || !onChange)
     return (
-      <div class={`level l-${level}`} style={style}>
+      <div class={`limit-line colour-${level}`} style={style}>
         {text}
       </div>
     )
@@ -75,7 +75,7 @@ function LimitLine({
   }
   return (
     <div
-      class={`level l-${level}`}
+      class={`limit-line colour-${level}`}
       style={style}
       role="slider"
       tabIndex={0}
@@ -119,13 +119,13 @@ function AlertMarks({
   const longest = alerts.toSorted((a, b) => parseDuration(b.duration) - parseDuration(a.duration)).slice(0, MAX_MARKS)
   // The table below has the same alerts for keyboards and screen readers.
   return (
-    <div class="marks" aria-hidden="true">
+    <div class="alert-marks" aria-hidden="true">
       {longest.map((alert, i) => (
         <button
           key={i}
           type="button"
           tabIndex={-1}
-          class={`l-${alert.level}`}
+          class={`colour-${alert.level}`}
           title={`${alert.id}, ${formatTime(alert.begin)}`}
           style={{
             left: `${Math.max(0, toPercent(Date.parse(alert.begin) / 1000 - from))}%`,
@@ -212,7 +212,7 @@ export function BacktestChart({
           role="img"
           aria-label={`The highest, mean and lowest value of ${curve.field}`}
         />
-        <div class="over" style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}>
+        <div class="chart-overlay" style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}>
           {lines.map((limit, i) => (
             <LimitLine key={limit.key} limit={limit} y={y} shift={i} onChange={limits?.onChange} />
           ))}

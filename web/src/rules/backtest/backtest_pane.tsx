@@ -56,22 +56,22 @@ function AlternativeValues({ result, texts, saved, label, onSelect }: VariedValu
   const max = Math.max(1, ...values.map((alternative) => alternative[metric]))
   if (values.length < 2) return null
   return (
-    <section class="part">
+    <section class="section">
       <h2>
         <span>
           {label} <span class="muted">{metric} at other values. “Lost” counts missed alerts of 5 min or longer.</span>
         </span>
       </h2>
-      <ul class="tries scroll">
+      <ul class="alternatives scroll">
         {values.map((alternative, i) => {
           const text = texts[i] ?? ''
           return (
             <li key={text}>
               <button type="button" aria-pressed={!!alternative.present} onClick={() => onSelect(text)}>
-                <span class="sr">{trimFloat(text)}: </span>
+                <span class="visually-hidden">{trimFloat(text)}: </span>
                 <span>
                   {formatNumber(alternative[metric])}
-                  <span class="sr"> {metric}</span>
+                  <span class="visually-hidden"> {metric}</span>
                 </span>
                 <i class={text === saved ? 'saved' : ''} style={{ height: `${Math.max(1, (alternative[metric] / max) * 96)}px` }} />
                 <b aria-hidden="true">{trimFloat(text)}</b>
@@ -91,7 +91,7 @@ function NotifiedHandlers({ result }: { result: BacktestResult }) {
   const [rule, savedRule] = result.rules
   const names = [...new Set([...Object.keys(savedRule?.handlers ?? {}), ...Object.keys(rule.handlers)])]
   return (
-    <section class="part">
+    <section class="section">
       <h2>Who is notified</h2>
       {names.length ? (
         <dl>
@@ -116,7 +116,7 @@ function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: (
   const [found = 0, all = 0] = result['found-again'] ?? []
   const failed = result.rules[0]
   return (
-    <section class="part">
+    <section class="section">
       <h2>How exact is this?</h2>
       {all > 0 && (
         <p>
@@ -128,7 +128,7 @@ function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: (
         {pluralize(result.points, 'point')} from {result.source}. Nothing is sent or written.
       </p>
       {failed.errors > 0 && (
-        <p class="bad">
+        <p class="error-text">
           {pluralize(failed.errors, 'error')}, the first one: {failed.error}
         </p>
       )}
@@ -177,15 +177,15 @@ export function BacktestPane({
           : 'Backtesting…'
   const [name, texts = ''] = backtest.parameters?.values.split('=') ?? []
   return (
-    <section class="pane effect" aria-label="Backtest" aria-busy={backtest.isRunning}>
+    <section class="pane backtest" aria-label="Backtest" aria-busy={backtest.isRunning}>
       {staleReason && result && (
-        <p class="say">
+        <p class="banner">
           From {formatDuration(Date.now() - backtest.receivedAt)} ago, before {staleReason}
         </p>
       )}
-      <div class="pad">
+      <div class="padded">
         <div role="status">
-          <h2 class="big">{result ? formatBacktestHeadline(result, backtest.range) : withoutResult}</h2>
+          <h2 class="headline">{result ? formatBacktestHeadline(result, backtest.range) : withoutResult}</h2>
         </div>
         {result ? (
           <p class="muted">
@@ -199,11 +199,11 @@ export function BacktestPane({
         {backtest.isRunning && <progress aria-label="Progress" {...(backtest.progress ? { value: backtest.progress } : {})} />}
       </div>
       {!isEmpty && <ErrorBanner error={backtest.error} />}
-      {backtest.error && !fails && <p class="pad muted">The rule can be saved without a backtest.</p>}
+      {backtest.error && !fails && <p class="padded muted">The rule can be saved without a backtest.</p>}
       {result && (
         <>
           {result.curve && (
-            <section class="part">
+            <section class="section">
               <BacktestChart
                 curve={result.curve}
                 limits={limits}

@@ -33,7 +33,7 @@ export function RangePicker({ range, onChange }: { range: TimeRange; onChange: (
   }, [`${range}`, isOpen])
   return (
     <>
-      <div class="acts" role="group" aria-label="Range">
+      <div class="actions" role="group" aria-label="Range">
         {RANGES.map(([days, text]) => (
           <Button key={days} label={text} pressed={days === range} onClick={() => onChange(days)} />
         ))}
@@ -42,7 +42,7 @@ export function RangePicker({ range, onChange }: { range: TimeRange; onChange: (
       {isOpen && (
         <form
           ref={form}
-          class="acts range"
+          class="actions range"
           onSubmit={(event) => {
             event.preventDefault()
             const typed = new FormData(event.currentTarget)
@@ -58,11 +58,11 @@ export function RangePicker({ range, onChange }: { range: TimeRange; onChange: (
           <label>
             To <input class="field" type="datetime-local" name="to" required defaultValue={to} />
           </label>
-          <button class="b" type="submit">
+          <button class="button" type="submit">
             Backtest
           </button>
           {isInvalid && (
-            <b class="bad" role="alert">
+            <b class="error-text" role="alert">
               The range must begin in the past, and before its end.
             </b>
           )}

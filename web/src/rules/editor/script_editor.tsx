@@ -74,7 +74,7 @@ export function ScriptEditor({
   if (!wideScreenQuery.matches) return null
   return (
     <div class="script" ref={ref}>
-      {!editor && <pre class="pad">{text}</pre>}
+      {!editor && <pre class="padded">{text}</pre>}
     </div>
   )
 }

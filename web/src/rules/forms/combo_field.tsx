@@ -42,7 +42,7 @@ export function ComboField({
   }
   return (
     <div class="labelled">
-      <label for={id} class={hidesLabel ? 'sr' : ''}>
+      <label for={id} class={hidesLabel ? 'visually-hidden' : ''}>
         {label}
       </label>
       {isText ? (
@@ -76,7 +76,7 @@ export function ComboField({
           {validate && <option value={OTHER}>Another one…</option>}
         </select>
       )}
-      <span id={`${id}-wrong`} class="bad" hidden={!error}>
+      <span id={`${id}-wrong`} class="error-text" hidden={!error}>
         {error}
       </span>
     </div>

@@ -56,7 +56,7 @@ function FilterFields({
   const createFilter = (tag: string): TagFilter => ({ tag, op: '==', value: listTagValues(measurement, tag)[0] ?? '' })
   const change = (i: number, to: TagFilter) => onChange(filters.with(i, to))
   return (
-    <fieldset class="whole">
+    <fieldset class="full-width">
       <legend>Only where</legend>
       {filters.map((filter, i) => (
         <div key={i} class="filter">
@@ -89,7 +89,7 @@ function FilterFields({
             validate={validateTagValue}
             onChange={(value) => change(i, { ...filter, value })}
           />
-          <button type="button" class="b" aria-label={`Remove filter ${i + 1}`} onClick={() => onChange(filters.toSpliced(i, 1))}>
+          <button type="button" class="button" aria-label={`Remove filter ${i + 1}`} onClick={() => onChange(filters.toSpliced(i, 1))}>
             ×
           </button>
         </div>
@@ -116,7 +116,7 @@ function GroupByField({
   onChange: (tags: string[]) => void
 }) {
   return (
-    <fieldset class="whole tags">
+    <fieldset class="full-width tags">
       <legend>{label}</legend>
       {[...new Set([...measurement.tags.map((t) => t.name), ...chosen])].map((tag) => (
         <label key={tag}>
@@ -237,7 +237,7 @@ export function RuleFormFields({ form, entries, onChange }: Props) {
   }
   return (
     <>
-      <div class="pad entries">
+      <div class="padded rule-fields">
         <h2>{form.title}</h2>
         {form.fields.map(renderField)}
       </div>

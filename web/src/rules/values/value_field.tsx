@@ -38,7 +38,7 @@ export function ValueField({
   useReportInvalid(isInvalid)
   const id = `value-${value.name ?? `${value.line}-${value.column}`}`
   return (
-    <div class={isSelected ? 'value on' : 'value'}>
+    <div class={isSelected ? 'value active' : 'value'}>
       <label for={id}>{name}</label>
       <span class="stepper">
         <button type="button" aria-label={`${name}: less`} disabled={disabled} onClick={() => step(-1)}>
@@ -66,7 +66,7 @@ export function ValueField({
           +
         </button>
       </span>
-      <span id={`${id}-more`} class={isInvalid ? 'bad' : 'muted'}>
+      <span id={`${id}-more`} class={isInvalid ? 'error-text' : 'muted'}>
         {isInvalid
           ? `This must be ${TYPE_DESCRIPTIONS[value.type]}.`
           : `${unit}${saved !== undefined && saved !== value.text ? ` saved: ${trimFloat(saved)}` : ''}`}

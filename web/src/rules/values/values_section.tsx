@@ -109,7 +109,7 @@ export function useRuleValues(
 export function ValuesFields({ state, disabled }: { state: ReturnType<typeof useRuleValues>; disabled: boolean }) {
   if (state.isFromTemplate && !state.values.length) return null
   return (
-    <div class="pad values">
+    <div class="padded values">
       <h2>Values</h2>
       {state.values.map((value) => (
         <ValueField

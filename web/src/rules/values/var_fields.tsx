@@ -42,7 +42,7 @@ export function VarFields({
   if (!template && !vars.length) return null
   return (
     <>
-      <div class="pad entries">
+      <div class="padded rule-fields">
         <h2>{template ? `Template ${template}` : 'Vars'}</h2>
         {vars.map(([name, variable]) => (
           <div key={name}>

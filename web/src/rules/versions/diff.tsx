@@ -58,14 +58,14 @@ export function RuleDiff({ from, to }: { from: Rule; to: Rule }) {
     <ol class="diff mono">
       {buildDiff(ruleToLines(from), ruleToLines(to)).map((line, i) =>
         typeof line === 'number' ? (
-          <li key={i} class="muted same">
+          <li key={i} class="muted unchanged">
             {pluralize(line, 'line')} without a change
           </li>
         ) : (
           <li key={i} class={line.sign === '+' ? 'added' : line.sign ? 'removed' : ''}>
             <i aria-hidden="true">{line.lineNumber}</i>
             <b aria-hidden="true">{line.sign}</b>
-            <span class="sr">{SIGN_LABELS[line.sign]}</span>
+            <span class="visually-hidden">{SIGN_LABELS[line.sign]}</span>
             <span>{line.text || ' '}</span>
           </li>
         )

@@ -50,13 +50,13 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
   }
   return (
     <section class="pane" aria-label={`Version ${target.version}`}>
-      <div class="part">
+      <div class="section">
         <h2>{isUnchanged ? 'The present rule is the same' : `What changes when version ${target.version} is used again`}</h2>
         <RuleDiff from={latest} to={target} />
       </div>
       {!isUnchanged && mayChange() && (
         <form
-          class="part"
+          class="section"
           onSubmit={(event) => {
             event.preventDefault()
             runAction(restore)
@@ -64,7 +64,7 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
         >
           <ReasonField note={note} onChange={setNote} />
           <ErrorBanner error={error} title="Nothing was changed." />
-          <div class="acts">
+          <div class="actions">
             <Button primary shortcut="Ctrl Enter" label={`Use version ${target.version} again`} onClick={() => runAction(restore)} />
           </div>
         </form>
@@ -105,22 +105,22 @@ export function VersionsScreen({ id }: { id: string }) {
   useShortcuts({ j: down, ArrowDown: down, k: up, ArrowUp: up, Escape: () => navigate(buildPath('tasks', id)) })
   return (
     <main class="task rules">
-      <a class="back" href={buildPath('tasks', id)}>
+      <a class="back-link" href={buildPath('tasks', id)}>
         ‹ {id}
       </a>
-      <div class="verdict">
-        <div class="name grow">
+      <div class="screen-header">
+        <div class="rule-name grow">
           <h1>{id}</h1>
           <span class="muted">{versions.length > 0 && pluralize(versions.length, 'version')}</span>
         </div>
         {mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
       </div>
       <ErrorBanner error={response.error ?? selected.error} />
-      <div class={selected.value ? 'split flowing asked' : 'split flowing'}>
+      <div class={selected.value ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
         <section class="pane" aria-label="Versions">
           <ol class="versions">
             {versions.map((version, i) => (
-              <li key={version.version} class={version.version === selectedNumber ? 'sel' : ''}>
+              <li key={version.version} class={version.version === selectedNumber ? 'selected' : ''}>
                 <a href={withQuery({ version: `${version.version}` })} aria-current={version.version === selectedNumber}>
                   {version.note ? <b>{version.note}</b> : <span>no reason given</span>}
                   <time dateTime={version.time}>{formatTime(version.time)}</time>
@@ -134,7 +134,7 @@ export function VersionsScreen({ id }: { id: string }) {
               </li>
             ))}
           </ol>
-          <p class="foot">The latest 50 versions are stored, on each member.</p>
+          <p class="footer">The latest 50 versions are stored, on each member.</p>
         </section>
         {selected.value && latest ? (
           <RestorePane key={selected.value.version} id={id} target={selected.value} latest={latest} />
