@@ -710,6 +710,8 @@ paths:
                         kind: {type: string}
                         id: {type: string}
                         severity: {type: string, enum: [warning, error]}
+                        field: {type: string, description: 'The invalid field as a JSON pointer, such as /rotations/1/hours, if it is known.'}
+                        reason: {type: string, description: The part of the message that says what is wrong with that field.}
                         check:
                           type: string
                           enum: [script, invalid, match, no-recovery, dropped-tag, shared-id, no-handler, unknown-name, disabled, in-use]
@@ -3699,6 +3701,10 @@ paths:
                         member: {type: string}
                         name: {type: string}
                         level: {type: string, enum: [info, warn, error]}
+                        kind:
+                          type: string
+                          description: 'The event, if the line is one. It is about the member in `fields`, or else about the one that has logged it.'
+                          enum: [started, added, joined, removed, alive, suspected, failed, stopped, leading, problem]
                         text: {type: string}
                         fields: {type: object}
                   missing: {$ref: '#/components/schemas/Missing'}

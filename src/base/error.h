@@ -10,6 +10,7 @@
 #define KAP_BASE_ERROR_H
 
 #include <stdarg.h>
+#include <stddef.h>
 
 enum kap_status {
     KAP_OK = 0,
@@ -29,6 +30,11 @@ enum kap_status {
 struct kap_error {
     enum kap_status status;
     char msg[KAP_ERROR_BYTES]; /* Always NUL-terminated. A longer message is truncated and ends with "...". */
+    /* The field of a definition that is invalid, as a JSON pointer such as "/rotations/1/hours", or "" if none is
+     * known. */
+    char field[64];
+    /* If `field` is set, this many bytes at the end of `msg` are the reason, without the context that callers added. */
+    unsigned reason_bytes;
 };
 
 /* Stores `status` and the formatted message in *err, and returns `status`. Use it as in `return kap_fail(err,
@@ -43,10 +49,23 @@ enum kap_status kap_vfail(struct kap_error *err, enum kap_status status, const c
  * `err` is NULL. */
 enum kap_status kap_wrap(struct kap_error *err, const char *fmt, ...) __attribute__((format(printf, 2, 3), cold));
 
+/* Records that the error in *err is about the member `key` of a JSON object. Callers add their own keys on the way out,
+ * which builds the path in `field`. The message does not change. Returns what kap_wrap() does. */
+enum kap_status kap_error_add_key(struct kap_error *err, const char *key);
+/* Like kap_error_add_key(), but for the element `index` of the array in the member `key`. */
+void kap_error_add_element(struct kap_error *err, const char *key, size_t index);
+/* Returns the message of an error that has a field, as it was before callers added context. */
+const char *kap_error_get_reason(const struct kap_error *err);
+/* Fails with KAP_EINVAL and a formatted message about the member `key`. */
+#define KAP_FAIL_AT_KEY(err, key, ...) (kap_fail((err), KAP_EINVAL, __VA_ARGS__), kap_error_add_key((err), (key)))
+/* Adds `key` to the path of the field, and puts it in quotes in front of the message. */
+#define KAP_WRAP_KEY(err, key) (kap_error_add_key((err), (key)), kap_wrap((err), "\"%s\"", (key)))
+
 /* The static analyser examines one file at a time and needs this hint that these functions never return KAP_OK. */
 #ifdef __clang_analyzer__
 #define kap_fail(err, status, ...) (kap_fail((err), (status), __VA_ARGS__), (status))
 #define kap_vfail(err, status, fmt, ap) (kap_vfail((err), (status), (fmt), (ap)), (status))
+#define kap_error_add_key(err, key) (kap_error_add_key((err), (key)), KAP_EINTERNAL)
 #define kap_wrap(err, ...) (kap_wrap((err), __VA_ARGS__), KAP_EINTERNAL)
 #endif
 

@@ -131,7 +131,8 @@ static enum kap_status read_names(struct person *p, const json_t *names, struct 
     for (size_t i = 0; i < n; i++) {
         const struct kap_str name = kap_str_trim(kap_on_call_get_text(is_list ? json_array_get(names, i) : names));
         if (name.n == 0 || i == MOST)
-            return kap_fail(err, KAP_EINVAL, "\"names\" must be a list of at most %d names or mail addresses", MOST);
+            return KAP_FAIL_AT_KEY(err, "names", "\"names\" must be a list of at most %d names or mail addresses",
+                                   MOST);
         add_name(&p->names, name, p->arena);
     }
     return KAP_OK;
@@ -157,13 +158,15 @@ static enum kap_status fill_person(const struct kap_oncall *o, struct person *p,
     const json_t *id = json_object_get(json, "person"), *list = json_object_get(json, "contacts");
     KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), p->arena, &p->id, err) != KAP_OK)
-        return kap_wrap(err, "\"id\"");
+        return KAP_WRAP_KEY(err, "id");
     if (json_array_size(list) == 0 || json_array_size(list) > MOST)
-        return kap_fail(err, KAP_EINVAL, "\"contacts\" must be a list of 1 to %d contacts", MOST);
+        return KAP_FAIL_AT_KEY(err, "contacts", "\"contacts\" must be a list of 1 to %d contacts", MOST);
     p->contacts = KAP_ARENA_ARRAY(p->arena, struct contact, json_array_size(list));
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (read_contact(o, p, json_array_get(list, i), err) != KAP_OK)
+        if (read_contact(o, p, json_array_get(list, i), err) != KAP_OK) {
+            kap_error_add_element(err, "contacts", i);
             return kap_wrap(err, "contact %zu", i + 1);
+        }
         read_addresses(p, &p->contacts[i], json_array_get(list, i));
     }
     return read_names(p, json_object_get(json, "names"), err);

@@ -85,7 +85,7 @@ enum kap_status kap_on_call_read_after(const json_t *v, int64_t *ret_ns, struct 
 {
     *ret_ns = 0;
     if (v && (kap_parse_typed_duration(kap_on_call_get_text(v), ret_ns, err) != KAP_OK || *ret_ns < 0))
-        return kap_fail(err, KAP_EINVAL, "\"after\" must be a duration like \"5m\"");
+        return KAP_FAIL_AT_KEY(err, "after", "\"after\" must be a duration like \"5m\"");
     return KAP_OK;
 }
 

@@ -67,19 +67,20 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
     *ret = (struct kap_rotation){ .every = 1, .from_day = FIRST_MONDAY };
     KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (read_people(json_object_get(json, "people"), arena, KAP_ROTATION_PEOPLE, &ret->people, err) != KAP_OK)
-        return kap_wrap(err, "\"people\"");
+        return KAP_WRAP_KEY(err, "people");
     if (change && read_changes(change, ret, err) != KAP_OK)
-        return kap_wrap(err, "\"change\"");
+        return KAP_WRAP_KEY(err, "change");
     if (ret->people.n > 1 && ret->nchanges == 0)
-        return kap_fail(err, KAP_EINVAL, "\"change\" is missing: when the next person begins, like \"mon 09:00\"");
+        return KAP_FAIL_AT_KEY(err, "change", "\"change\" is missing: when the next person begins, like \"mon 09:00\"");
     if (hours && kap_windows_read(hours, KAP_TIMES_OPEN_RANGES, ret->hours, &ret->nhours, err) != KAP_OK)
-        return kap_wrap(err, "\"hours\"");
+        return KAP_WRAP_KEY(err, "hours");
     if (hours && ret->nhours == 0)
-        return kap_fail(err, KAP_EINVAL, "\"hours\" must not be an empty list");
+        return KAP_FAIL_AT_KEY(err, "hours", "\"hours\" must not be an empty list");
     if (from && read_day(from, &ret->from_day, err) != KAP_OK)
-        return kap_wrap(err, "\"from\"");
+        return KAP_WRAP_KEY(err, "from");
     if (every && (json_integer_value(every) < 1 || json_integer_value(every) > 1000))
-        return kap_fail(err, KAP_EINVAL, "\"every\" must be a number from 1 to 1000: of changes that a person stays");
+        return KAP_FAIL_AT_KEY(err, "every",
+                               "\"every\" must be a number from 1 to 1000: of changes that a person stays");
     ret->every = every ? (unsigned)json_integer_value(every) : 1;
     return KAP_OK;
 }
@@ -115,7 +116,7 @@ static enum kap_status read_step(const json_t *json, struct kap_arena *arena, st
     const enum kap_status st = json_is_object(notify)
                                    ? read_other_schedule(notify, arena, ret, err)
                                    : read_people(notify, arena, KAP_ON_CALL_PEOPLE, &ret->people, err);
-    return st == KAP_OK ? KAP_OK : kap_wrap(err, "\"notify\"");
+    return st == KAP_OK ? KAP_OK : KAP_WRAP_KEY(err, "notify");
 }
 
 /* Sets the steps of a schedule that defines none. */
@@ -137,12 +138,14 @@ static enum kap_status read_steps(struct kap_schedule *s, const json_t *list, st
         return KAP_OK;
     }
     if (n == 0 || n > KAP_SCHEDULE_STEPS)
-        return kap_fail(err, KAP_EINVAL, "\"steps\" must be a list of 1 to %d steps", KAP_SCHEDULE_STEPS);
+        return KAP_FAIL_AT_KEY(err, "steps", "\"steps\" must be a list of 1 to %d steps", KAP_SCHEDULE_STEPS);
     s->steps = KAP_ARENA_ARRAY(s->arena, struct kap_step, n);
     for (; s->nsteps < n; s->nsteps++) {
         struct kap_step *step = &s->steps[s->nsteps];
-        if (read_step(json_array_get(list, s->nsteps), s->arena, step, err) != KAP_OK)
+        if (read_step(json_array_get(list, s->nsteps), s->arena, step, err) != KAP_OK) {
+            kap_error_add_element(err, "steps", s->nsteps);
             return kap_wrap(err, "step %zu", s->nsteps + 1);
+        }
         if (s->nsteps && step->after_ns < step[-1].after_ns)
             return kap_fail(err, KAP_EINVAL, "step %zu is before the previous one: \"after\" counts from the beginning",
                             s->nsteps + 1);
@@ -156,20 +159,23 @@ static enum kap_status read_rotations(struct kap_schedule *s, const json_t *list
 {
     const size_t n = json_array_size(list);
     if (list && (n == 0 || n > KAP_SCHEDULE_ROTATIONS))
-        return kap_fail(err, KAP_EINVAL, "\"rotations\" must be a list of 1 to %d rotations", KAP_SCHEDULE_ROTATIONS);
+        return KAP_FAIL_AT_KEY(err, "rotations", "\"rotations\" must be a list of 1 to %d rotations",
+                               KAP_SCHEDULE_ROTATIONS);
     if (n == 0 && s->calendar.n == 0)
         return kap_fail(err, KAP_EINVAL, "\"rotations\" or \"calendar\" must say who is on call");
     s->rotations = KAP_ARENA_ARRAY(s->arena, struct kap_rotation, n + 1);
     for (; s->nrotations < n; s->nrotations++)
-        if (read_rotation(json_array_get(list, s->nrotations), s->arena, &s->rotations[s->nrotations], err) != KAP_OK)
+        if (read_rotation(json_array_get(list, s->nrotations), s->arena, &s->rotations[s->nrotations], err) != KAP_OK) {
+            kap_error_add_element(err, "rotations", s->nrotations);
             return kap_wrap(err, "rotation %zu", s->nrotations + 1);
+        }
     return KAP_OK;
 }
 
 static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, struct kap_error *err)
 {
     if (v && (kap_on_call_read_after(v, &s->repeat_ns, err) != KAP_OK || s->repeat_ns < KAP_S))
-        return kap_fail(err, KAP_EINVAL, "\"repeat\" must be a duration like \"30m\", of one second at least");
+        return KAP_FAIL_AT_KEY(err, "repeat", "\"repeat\" must be a duration like \"30m\", of one second at least");
     return KAP_OK;
 }
 
@@ -180,12 +186,12 @@ static enum kap_status read_schedule_keys(struct kap_schedule *s, const json_t *
     const json_t *id = json_object_get(json, "schedule");
     KAP_TRY(kap_on_call_check_keys(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
-        return kap_wrap(err, "\"id\"");
+        return KAP_WRAP_KEY(err, "id");
     KAP_TRY(kap_on_call_read_text(json, "zone", s->arena, &s->zone, err));
     KAP_TRY(kap_on_call_read_text(json, "calendar", s->arena, &s->calendar, err));
     KAP_TRY(kap_on_call_read_text(json, "user-agent", s->arena, &s->user_agent, err));
     if (kap_tz_new(s->zone, &s->tz, err) != KAP_OK)
-        return kap_wrap(err, "\"zone\"");
+        return KAP_WRAP_KEY(err, "zone");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));
     KAP_TRY(read_repeat(s, json_object_get(json, "repeat"), err));
     return read_steps(s, json_object_get(json, "steps"), err);

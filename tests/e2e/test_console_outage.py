@@ -71,6 +71,19 @@ class Outage(Page):
         last, opened = (datetime.datetime.fromisoformat(t).timestamp() for t in (why['last-data'], alert['open-since']))
         self.assertTrue(before - 1 <= last <= opened + 1, (before, last, opened))
 
+    def test_findings_name_their_field_and_log_entries_their_kind(self):
+        post = {'kind': 'post', 'options': {'url': self.sink.url}}
+        rotations = [{'people': ['ann']}, {'people': ['ann'], 'from': 'soon'}]
+        findings = self.member.post('/definitions/check', {
+            'handlers': {'ops/a': {'topic': 'ops', 'id': 'a', 'kind': 'post', 'options': {'url': self.sink.url, 'format': 'xml'}}},
+            'people': {'ann': {'id': 'ann', 'contacts': [post, {**post, 'match': 'team db'}]}},
+            'schedules': {'db': {'id': 'db', 'rotations': rotations}}})['findings']
+        errors = [f for f in findings if f['severity'] == 'error']
+        self.assertEqual([f.get('field') for f in errors], ['/options/format', '/contacts/1/match', '/rotations/1/from'])
+        self.assertEqual(errors[2]['reason'], 'must be a day like "2027-01-04"')
+        self.assertEqual(errors[2]['message'], 'schedule: rotation 2: "from": must be a day like "2027-01-04"')
+        wait_for('the start is an event', lambda: 'started' in [e.get('kind') for e in self.member.get('/cluster/log')['entries']])
+
     def test_a_form_takes_a_filter_and_shows_mistakes_at_their_fields(self):
         self.open('/deliveries?new=ops', 'Webhook URL')
         self.assertEqual(self.read_texts('.tiles button'), ['Slack', 'Email', 'PagerDuty', 'Microsoft Teams', 'On-call schedule', 'Webhook'])

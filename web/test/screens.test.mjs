@@ -22,7 +22,7 @@ const {
   labelTimes,
   listDistinguishingValues,
   listClusterEvents,
-  locateError,
+  findingToError,
   formatAlertId,
   getRowTitle,
   rememberMembers,
@@ -82,16 +82,20 @@ test('a quoted value of a filter matches only itself', () => {
 })
 
 test('an error finds its field', () => {
-  const locate = (message) => locateError(message, ['url', 'from', 'from-2'])
-  assert.deepEqual(locate('url is missing.'), { field: 'url', text: 'Fill in this field.' })
-  assert.deepEqual(locate('schedule: rotation 2: "from": must be a day'), { field: 'from-2', text: 'This must be a day.' })
-  assert.equal(locate('chat did not accept the test message: url is wrong'), undefined)
-  assert.equal(locate('no answer from: the server'), undefined)
+  const locate = (field) => {
+    const error = findingToError({ field, reason: 'must be a day', message: 'the whole message' })
+    return [error.field, error.message]
+  }
+  assert.deepEqual(locate('/options/from'), ['from', 'Must be a day.'])
+  assert.deepEqual(locate('/rotations/0/from'), ['from', 'Must be a day.'])
+  assert.deepEqual(locate('/rotations/1/from'), ['from-2', 'Must be a day.'])
+  assert.deepEqual(locate('/rotations/1'), [undefined, 'the whole message'])
+  assert.deepEqual(locate(undefined), [undefined, 'the whole message'])
 })
 
 test('what several members have logged is one event', () => {
-  const entry = (name, text) => ({ time: '2027-01-01T10:00:00Z', name, text, level: 'warn', fields: { member: 'id-3' } })
-  const entries = ['member has failed', 'member is alive', 'member has failed'].flatMap((text) => [entry('a', text), entry('b', text)])
+  const entry = (name, kind) => ({ time: '2027-01-01T10:00:00Z', name, kind, text: '', level: 'warn', fields: { member: 'id-3' } })
+  const entries = ['failed', 'alive', 'failed'].flatMap((kind) => [entry('a', kind), entry('b', kind)])
   assert.deepEqual(
     listClusterEvents(entries, [{ id: 'id-3', name: 'c' }]).map((e) => e.text),
     ['c went down', 'c came online', 'c went down']

@@ -26,8 +26,10 @@ static enum kap_status read_deliver(struct kap_handler_rules *r, const json_t *v
 
 static enum kap_status read_hours(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
-    if (kap_windows_read(v, KAP_TIMES_RANGES, r->hours, &r->nhours, err) != KAP_OK)
+    if (kap_windows_read(v, KAP_TIMES_RANGES, r->hours, &r->nhours, err) != KAP_OK) {
+        kap_error_add_key(err, "hours");
         return kap_wrap(err, "handler spec: \"hours\"");
+    }
     return KAP_OK;
 }
 
@@ -35,10 +37,12 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
 {
     struct kap_tz *zone;
     if (!json_is_string(v) || json_string_length(v) >= sizeof r->zone)
-        return kap_fail(err, KAP_EINVAL,
-                        "handler spec: \"zone\" must be the name of a time zone, like \"Europe/Berlin\"");
-    if (kap_tz_new(kap_strn(json_string_value(v), json_string_length(v)), &zone, err) != KAP_OK)
+        return KAP_FAIL_AT_KEY(err, "zone",
+                               "handler spec: \"zone\" must be the name of a time zone, like \"Europe/Berlin\"");
+    if (kap_tz_new(kap_strn(json_string_value(v), json_string_length(v)), &zone, err) != KAP_OK) {
+        kap_error_add_key(err, "zone");
         return kap_wrap(err, "handler spec: \"zone\"");
+    }
     kap_tz_free(zone);
     snprintf(r->zone, sizeof r->zone, "%s", json_string_value(v));
     return KAP_OK;
@@ -49,11 +53,13 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
 static enum kap_status read_repeat(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
     r->repeat_ns = json_integer_value(v);
-    if (json_is_string(v) && kap_parse_typed_duration(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK)
+    if (json_is_string(v) && kap_parse_typed_duration(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK) {
+        kap_error_add_key(err, "repeat");
         return kap_wrap(err, "handler spec: \"repeat\"");
+    }
     if (!(json_is_string(v) || json_is_integer(v)) || r->repeat_ns < 0 || (r->repeat_ns && r->repeat_ns < KAP_S))
-        return kap_fail(err, KAP_EINVAL,
-                        "handler spec: \"repeat\" must be a duration of at least a minute, like \"4h\"");
+        return KAP_FAIL_AT_KEY(err, "repeat",
+                               "handler spec: \"repeat\" must be a duration of at least a minute, like \"4h\"");
     return KAP_OK;
 }
 

@@ -80,7 +80,7 @@ static enum kap_status replace_constant(struct kap_expr *e, struct kap_error *er
         };
         return KAP_OK;
     }
-    return kap_fail(err, KAP_EINVAL, "unknown identifier \"%.*s\"", KAP_STR_ARG(e->name));
+    return KAP_FAIL_AT_KEY(err, "match", "unknown identifier \"%.*s\"", KAP_STR_ARG(e->name));
 }
 
 static void add_name(struct kap_match *m, const struct name *name)
@@ -151,8 +151,10 @@ static enum kap_status compile(struct kap_match *m, struct kap_str text, struct 
     struct kap_error why;
     if (kap_tick_lambda_parse(text, &parsed, &why) != KAP_OK) {
         const bool is_filter = strstr(why.msg, "unexpected = ") != NULL;
-        return kap_fail(err, why.status, "invalid match expression: %s%s", why.msg,
-                        is_filter ? "; compare a tag like this: \"team\" == 'db'" : "");
+        kap_fail(err, why.status, "invalid match expression: %s%s", why.msg,
+                 is_filter ? "; compare a tag like this: \"team\" == 'db'" : "");
+        kap_error_add_key(err, "match");
+        return why.status;
     }
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_expr *e = kap_expr_copy(arena, kap_tick_lambda_expr(parsed));

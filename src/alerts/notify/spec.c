@@ -115,8 +115,8 @@ enum kap_status kap_handler_spec_read(const json_t *json, const char *topic, str
     }
     if (s.rules.repeat_ns && s.rules.repeat_ns < KAP_MINUTE && !s.rules.group.interval_ns) {
         kap_handler_spec_done(&s);
-        return kap_fail(err, KAP_EINVAL,
-                        "handler spec: \"repeat\" must be at least a minute, unless the handler has a group");
+        return KAP_FAIL_AT_KEY(err, "repeat",
+                               "handler spec: \"repeat\" must be at least a minute, unless the handler has a group");
     }
     if (topic) {
         kap_free(s.topic);
@@ -150,15 +150,15 @@ static bool is_valid_id(const char *s)
 enum kap_status kap_handler_spec_check(const struct kap_handler_spec *s, struct kap_error *err)
 {
     if (!is_valid_id(s->topic))
-        return kap_fail(err, KAP_EINVAL,
-                        "invalid handler spec: handler topic must contain only letters, numbers, "
-                        "'-', '.' and '_'. \"%s\"",
-                        s->topic);
+        return KAP_FAIL_AT_KEY(err, "topic",
+                               "invalid handler spec: handler topic must contain only letters, numbers, "
+                               "'-', '.' and '_'. \"%s\"",
+                               s->topic);
     if (!is_valid_id(s->id))
-        return kap_fail(err, KAP_EINVAL,
-                        "invalid handler spec: handler ID must contain only letters, numbers, "
-                        "'-', '.' and '_'. \"%s\"",
-                        s->id);
+        return KAP_FAIL_AT_KEY(err, "id",
+                               "invalid handler spec: handler ID must contain only letters, numbers, "
+                               "'-', '.' and '_'. \"%s\"",
+                               s->id);
     if (!*s->kind)
         return kap_fail(err, KAP_EINVAL, "invalid handler spec: handler Kind must not be empty");
     return KAP_OK;

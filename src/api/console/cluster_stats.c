@@ -350,18 +350,54 @@ struct log_page {
     bool only_events;
 };
 
+/* A log message that is an event in the life of the cluster. */
+struct event_kind {
+    const char *kind, *text;
+    bool is_prefix; /* The message continues after `text`. */
+    bool is_minor;  /* Its log level decides whether it matters to an operator. */
+};
+
+/* Returns NULL if the message is not one of the known events. */
+static const struct event_kind *find_event_kind(struct kap_str text)
+{
+    static const struct event_kind kinds[] = {
+        { "started", "started" },
+        { "added", "this member was added to a cluster", .is_prefix = true, .is_minor = true },
+        { "joined", "member is listed" },
+        { "removed", "member is not listed any more" },
+        { "alive", "member is alive" },
+        { "alive", "suspected member answers again", .is_minor = true },
+        { "suspected", "member is suspected", .is_minor = true },
+        { "failed", "member has failed" },
+        { "stopped", "member has left" },
+        { "leading", "this member delivers the cluster's alerts" },
+        { "problem", "a problem has begun" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
+        const size_t n = kinds[i].is_prefix ? KAP_MIN(text.n, strlen(kinds[i].text)) : text.n;
+        if (kap_str_is(kap_strn(text.p, n), kinds[i].text))
+            return &kinds[i];
+    }
+    return NULL;
+}
+
+/* Adds "kind" to the merged entries, so that those from members of an earlier release get it too. */
+static void add_event_kinds(const json_t *entries)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *entry = json_array_get(entries, i);
+        const struct event_kind *event = find_event_kind(kap_json_get_str(entry, "text"));
+        if (event)
+            json_object_set_new(entry, "kind", json_string(event->kind));
+    }
+}
+
 /* Returns whether a log line matters to an operator: it is a warning, an error, or about the life of a member rather
  * than a detail of the protocols. */
 static bool is_operator_event(const struct kap_history_note *n)
 {
-    static const char *const texts[] = {
-        "started",         "member is listed", "member is not listed any more",
-        "member is alive", "member has left",  "this member delivers the cluster's alerts"
-    };
-    for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        if (kap_str_is(n->text, texts[i]))
-            return true;
-    return kap_str_is(n->level, "warn") || kap_str_is(n->level, "error");
+    const struct event_kind *event = find_event_kind(n->text);
+    return (event && !event->is_minor) || kap_str_is(n->level, "warn") || kap_str_is(n->level, "error");
 }
 
 static bool add_log_line(void *ctx, const struct kap_history_note *n)
@@ -404,6 +440,7 @@ static void show_log(void *ctx, struct kap_request *rq)
     json_auto_t *response = kap_json_tree_done(&l.j);
     kap_merged_list_merge_page(api, rq, &merge, response);
     json_object_del(response, "total");
+    add_event_kinds(json_object_get(response, "entries"));
     kap_reply_tree(rq, response);
 }
 

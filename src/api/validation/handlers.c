@@ -31,8 +31,13 @@ const char *kap_suggest_handler_kind(const char *kind)
 /* Fails with the message of `why`, followed by a suggestion if `meant` is not NULL. */
 static enum kap_status fail_with_suggestion(const struct kap_error *why, const char *meant, struct kap_error *err)
 {
-    return meant ? kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why->msg, meant)
-                 : kap_fail(err, KAP_EINVAL, "%s", why->msg);
+    if (meant)
+        return kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why->msg, meant);
+    if (err) {
+        *err = *why; /* This keeps the field. */
+        err->status = KAP_EINVAL;
+    }
+    return KAP_EINVAL;
 }
 
 enum kap_status kap_validate_handler(const struct kap_handler_spec *spec, struct kap_handler **ret,
@@ -143,7 +148,7 @@ static void check_texts_and_grouping(struct validation *v, const struct kap_hand
 {
     struct kap_error err;
     if (kap_handler_try_texts(h, &err) != KAP_OK)
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
     if (h->rules.repeat_ns && h->rules.repeat_ns < h->rules.group.interval_ns)
         validation_warn(v, "invalid", "repeat: it is shorter than the group's interval, which counts instead");
 }
@@ -155,7 +160,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
     struct kap_error err;
     if (kap_handler_spec_read(body, NULL, &spec, &err) != KAP_OK || kap_validate_handler(&spec, &h, &err) != KAP_OK ||
         !h) {
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
     } else {
         check_options(v, h);
         check_texts_and_grouping(v, h);
@@ -165,7 +170,7 @@ void validation_check_handler(struct validation *v, const json_t *body)
             validation_require_handler(v, kap_json_get_str(spec.options, "topic"));
         if (v->site->topics && validation_is_section_known(v, h->type->section) && !is_disabled(v, spec.kind) &&
             kap_topics_check_handler(v->site->topics, &spec, false, &err) != KAP_OK)
-            validation_refuse(v, "invalid", err.msg);
+            validation_refuse_invalid(v, &err);
     }
     kap_handler_unref(h);
     kap_handler_spec_done(&spec);

@@ -78,6 +78,8 @@ struct validation {
 json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *validation_refuse(struct validation *v, const char *check, const char *message);
+/* Adds the error of a definition that cannot be read, with its "field" and "reason" if `err` names a field. */
+void validation_refuse_invalid(struct validation *v, const struct kap_error *err);
 /* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
 bool validation_is_listed(const struct validation *v, const char *list, const char *name);
 /* Returns true if the proposal neither replaces nor removes the stored definition `id`. `kinds` is the plural of its

@@ -79,7 +79,7 @@ void validation_check_person(struct validation *v, const json_t *body)
     if (stored)
         (void)kap_oncall_check_person(stored, check_stored_contact, v, &err);
     else if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
     json_decref(stored);
 }
 
@@ -96,7 +96,7 @@ void validation_check_schedule(struct validation *v, const json_t *body)
     struct kap_schedule *s;
     struct kap_error err;
     if (kap_schedule_read(body, &s, &err) != KAP_OK) {
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
         return;
     }
     struct kap_map *seen = kap_map_new();

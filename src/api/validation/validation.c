@@ -36,6 +36,15 @@ json_t *validation_refuse(struct validation *v, const char *check, const char *m
     return add_finding(v, "error", check, message);
 }
 
+void validation_refuse_invalid(struct validation *v, const struct kap_error *err)
+{
+    json_t *finding = validation_refuse(v, "invalid", err->msg);
+    if (!err->field[0])
+        return;
+    json_object_set_new(finding, "field", json_string(err->field));
+    json_object_set_new(finding, "reason", kap_json_tree_str(kap_str(kap_error_get_reason(err))));
+}
+
 bool validation_is_listed(const struct validation *v, const char *list, const char *name)
 {
     const json_t *names = json_object_get(v->proposal, list);

@@ -236,6 +236,7 @@ static void append_line_error(struct kap_line_failures *f, struct kap_str line, 
         return;
     snprintf(f->err->msg + used, sizeof f->err->msg - used, "%s%s", f->nquoted ? "\n" : "", line_err.msg);
     f->err->status = f->st;
+    f->err->field[0] = '\0';
     f->nquoted++;
 }
 

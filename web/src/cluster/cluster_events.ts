@@ -7,17 +7,18 @@ import { getMemberName } from './member_names'
 const SAME_EVENT_MS = 30_000
 const SUBJECT_FIELDS = ['problem', 'member', 'task', 'topic', 'handler', 'template', 'id']
 
-/* The log messages about a member, each with its level and the words that follow the member's name. */
-const MEMBER_EVENTS: [RegExp, Level, string][] = [
-  [/^started$/, 'INFO', 'started'],
-  [/^member is listed$/, 'INFO', 'joined the cluster'],
-  [/^member is not listed any more$/, 'INFO', 'left the cluster'],
-  [/^member is alive$|^suspected member answers again$/, 'OK', 'came online'],
-  [/^member is suspected$/, 'WARNING', 'stopped responding'],
-  [/^member has failed$/, 'CRITICAL', 'went down'],
-  [/^member has left$/, 'INFO', 'shut down'],
-  [/^this member delivers the cluster's alerts$/, 'INFO', 'took over sending notifications']
-]
+/* The kinds of events about a member, each with its level and the words that follow the member's name. */
+const MEMBER_EVENTS: Partial<Record<NonNullable<LogEntry['kind']>, [Level, string]>> = {
+  started: ['INFO', 'started'],
+  added: ['INFO', 'joined the cluster'],
+  joined: ['INFO', 'joined the cluster'],
+  removed: ['INFO', 'left the cluster'],
+  alive: ['OK', 'came online'],
+  suspected: ['WARNING', 'stopped responding'],
+  failed: ['CRITICAL', 'went down'],
+  stopped: ['INFO', 'shut down'],
+  leading: ['INFO', 'took over sending notifications']
+}
 
 export interface ClusterEvent {
   time: string
@@ -30,14 +31,13 @@ export interface ClusterEvent {
 export const replaceMemberIds = (text: string, members: Member[]): string =>
   members.reduce((t, member) => t.replaceAll(member.id, getMemberName(member)), text)
 
-function describeEntry({ text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
+function describeEntry({ kind, text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
   const read = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
-  if (text.startsWith('this member was added to a cluster')) return { level: 'INFO' as Level, subject: name, words: 'joined the cluster' }
-  const known = MEMBER_EVENTS.find(([pattern]) => pattern.test(text))
+  const known = kind && MEMBER_EVENTS[kind]
   const subject = read('member').replace(/^([\da-f]{8})-[\da-f-]{27}$/, 'Former member $1') || name
-  if (known) return { level: known[1], subject, words: known[2] }
+  if (known) return { level: known[0], subject: kind === 'added' ? name : subject, words: known[1] }
   const about = SUBJECT_FIELDS.map(read).filter(Boolean).join(', ')
-  const words = text === 'a problem has begun' ? `Problem: ${read('text') || about}` : capitalize(text) + (about && `: ${about}`)
+  const words = kind === 'problem' ? `Problem: ${read('text') || about}` : capitalize(text) + (about && `: ${about}`)
   return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', words }
 }
 

@@ -1,31 +1,30 @@
-/* Finds the field of a form that an error is about. The server names the key of a definition, which is also the name of its field. */
-import { capitalize } from '../lib/format'
+/* Errors that a form shows at one of its fields. */
 
-export interface FieldError {
-  field: string
-  text: string
+import { capitalize } from '../lib/format'
+import type { Finding } from './validation'
+/* `field` is the name of an input, which is the key in the definition. From the second row of a list on, it has a suffix, as in "hours-2". */
+export class FieldError extends Error {
+  constructor(
+    readonly field: string,
+    message: string
+  ) {
+    super(message)
+  }
 }
 
 const MATCH_HELP = `This is not a valid condition. Write tags such as team=db level=critical, or an expression such as "team" == 'db' OR "team" == 'web'.`
 
-function reword(reason: string): string {
-  if (/^(is missing|is required|must be set|must not be empty|cannot be empty)\.?$/.test(reason)) return 'Fill in this field.'
-  const text = capitalize(reason.replace(/^(?=(must|is|has|needs|contains) )/, 'This ')).replace(/(?<![.?])$/, '.')
-  return reason.startsWith('unknown time zone') ? `${text} Use a name such as Europe/Berlin.` : text
+/* Converts an error of the server's validation. Its `field` is a JSON pointer such as "/rotations/1/hours". */
+export function findingToError({ field, reason, message }: Finding): Error {
+  const segments = field?.split('/') ?? []
+  const isIndex = (segment: string) => /^\d+$/.test(segment)
+  const key = segments.at(-1)
+  if (!key || isIndex(key) || !reason) return new Error(message)
+  if (key === 'match') return new FieldError(key, MATCH_HELP)
+  const row = 1 + Number(segments.find(isIndex) ?? 0)
+  const sentence = capitalize(reason).replace(/(?<![.?])$/, '.')
+  return new FieldError(getFieldName(key, row), key === 'zone' ? `${sentence} Use a name such as Europe/Berlin.` : sentence)
 }
 
-/* Returns undefined if the message names none of the fields. Those of the second rotation or step have names such as "hours-2". */
-export function locateError(message: string, fields: string[]): FieldError | undefined {
-  if (message.includes('did not accept the test message')) return undefined // The rest is the text of another service.
-  if (message.includes('invalid match expression') && fields.includes('match'))
-    return {
-      field: 'match',
-      text: /parser:|unknown identifier/.test(message) ? MATCH_HELP : reword(message.replace(/.*match expression: /, ''))
-    }
-  const row = Number(/\b(?:rotation|step) (\d+)/.exec(message)?.[1] ?? 1)
-  for (const found of message.matchAll(/(?<=^|: )(?:option )?"?([\w-]+)"?(?:: | (?=(?:must|is|has|needs|cannot|contains) ))/g)) {
-    const field = found[1] + (row > 1 ? `-${row}` : '')
-    if (fields.includes(field)) return { field, text: reword(message.slice(found.index + found[0].length)) }
-  }
-  return undefined
-}
+/* `row` counts from 1. */
+export const getFieldName = (key: string, row: number): string => (row > 1 ? `${key}-${row}` : key)

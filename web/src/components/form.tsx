@@ -2,11 +2,11 @@
 
 import type { ComponentChildren } from 'preact'
 import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { type ApiError, request } from '../api/client'
+import { ApiError, request } from '../api/client'
 import { createStore } from '../lib/store'
 import { ErrorBanner } from './banners'
 import { Dialog } from './dialog'
-import { type FieldError, locateError } from './field_errors'
+import { FieldError } from './field_errors'
 /* Fetches a definition without the cache, because a form must not begin with an old copy and the browser must not store secrets. An
  * empty path fetches nothing. */
 export function useFetchOnce<T>(path: string): { value?: T; error?: ApiError } {
@@ -43,17 +43,13 @@ export function FormDialog(props: {
   const [generalError, setGeneralError] = useState<ApiError>()
   useLayoutEffect(() => {
     const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
-    const located =
-      props.error &&
-      locateError(
-        props.error.message,
-        controls.map((input) => input.name)
-      )
+    const { error } = props
+    const located = error instanceof FieldError ? error : undefined
     const control = controls.find((input) => input.name === located?.field)
     for (let details = control?.closest('details'); details; details = details.parentElement?.closest('details')) details.open = true
     control?.focus()
-    fieldError.set(located)
-    setGeneralError(located ? undefined : props.error)
+    fieldError.set(control && located)
+    setGeneralError(control ? undefined : located ? new ApiError(400, `${located.field}: ${located.message}`) : error)
     return () => fieldError.set(undefined)
   }, [props.error])
   return (
@@ -94,7 +90,7 @@ export function LabelledControl({
 }) {
   const id = useId()
   const located = fieldError.use()
-  const error = located?.field === name && located?.text
+  const error = located?.field === name && located?.message
   return (
     <div class="labelled">
       <label for={id}>{label}</label>

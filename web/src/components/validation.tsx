@@ -5,14 +5,21 @@ import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
 import type { Responses } from '../api/types'
 import { capitalize } from '../lib/format'
+import { findingToError } from './field_errors'
 import { LevelIcon } from './level_icon'
 
 const DEBOUNCE_MS = 300
 
 export type Finding = Responses['checkDefinitions']['findings'][number]
 
-export const validateDefinitions = async (proposal: object): Promise<Finding[]> =>
+const validateDefinitions = async (proposal: object): Promise<Finding[]> =>
   (await request<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)).findings
+
+/* Throws if the server would refuse the proposal. Unlike the refusal itself, the error names the invalid field. */
+export async function assertValid(proposal: object): Promise<void> {
+  const error = (await validateDefinitions(proposal)).find((finding) => finding.severity === 'error')
+  if (error) throw findingToError(error)
+}
 
 /* Returns the warnings about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
  * on. */

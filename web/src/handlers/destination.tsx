@@ -1,6 +1,8 @@
 /* The fields that say where a handler or a contact sends to: its kind, its options and its service. */
+
 import { useRef, useState } from 'preact/hooks'
 import type { HandlerKind } from '../api/types'
+import { FieldError } from '../components/field_errors'
 import { TextField } from '../components/form'
 import { Collapsible, KindField, OptionFields } from './option_fields'
 import { type FieldInputs, type Options, parseChangedOptions } from './options'
@@ -14,7 +16,7 @@ function readJson(text: string): Options {
   } catch {
     // The message below says what is expected.
   }
-  throw new Error('more: must be a JSON object.')
+  throw new FieldError('more', 'This must be a JSON object.')
 }
 
 /* Returns the rendered fields, and functions that read and save them. `stored` has the saved options, and is undefined for a handler

@@ -9,7 +9,7 @@ import { Button } from '../components/button'
 import { FormDialog, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
-import { useWarnings, validateDefinitions, Warnings } from '../components/validation'
+import { assertValid, useWarnings, Warnings } from '../components/validation'
 import { buildPath } from '../lib/router'
 import { useChatSettings } from './chat_settings'
 import { useConditions } from './conditions'
@@ -89,8 +89,7 @@ export function HandlerDialog({
     return setCreated({ topic, handler })
   }
   const save = async (test: boolean) => {
-    const refusal = !task && (await validateDefinitions(buildProposal())).find((finding) => finding.severity === 'error')
-    if (refusal) throw new Error(refusal.message)
+    if (!task) await assertValid(buildProposal())
     await destination.save(handler, saveHandler)
     if (test) await sendTest({ topic, handler })
     showMessage(`${handler} is saved${test ? ', and accepted a test message' : ''}.`)

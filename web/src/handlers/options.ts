@@ -1,8 +1,8 @@
 /* Converts the options of handlers and of their services between JSON and the text of form fields. */
 
 import type { HandlerOption } from '../api/types'
+import { FieldError } from '../components/field_errors'
 import { parseDuration } from '../lib/format'
-
 export type Options = Record<string, unknown>
 /* This maps the name of an option to what the user has entered. Untouched fields are absent. */
 export type FieldInputs = Record<string, string | boolean>
@@ -33,7 +33,7 @@ export function formatOption(option: HandlerOption, value: unknown): string {
 
 function parsePair(option: HandlerOption, line: string): [string, string] {
   const [, name, text] = /^([^:]+?)\s*:\s*(.*)$/.exec(line) ?? []
-  if (name === undefined || text === undefined) throw new Error(`${option.name}: write each line as "name: value".`)
+  if (name === undefined || text === undefined) throw new FieldError(option.name, 'Write each line as "name: value".')
   return [name, text]
 }
 
@@ -43,10 +43,10 @@ function parseOption(option: HandlerOption, text: string, isForService: boolean)
   if (option.type === 'map') return Object.fromEntries(splitLines(text).map((line) => parsePair(option, line)))
   if (option.type === 'string') return text
   if (option.type === 'number') {
-    if (!/^-?\d+(\.\d+)?$/.test(text)) throw new Error(`${option.name} must be a number.`)
+    if (!/^-?\d+(\.\d+)?$/.test(text)) throw new FieldError(option.name, 'This must be a number.')
     return Number(text)
   }
-  if (!/^(\d+(\.\d+)?(ms|[hms]))+$/.test(text)) throw new Error(`${option.name} must be a duration such as 30s.`)
+  if (!/^(\d+(\.\d+)?(ms|[hms]))+$/.test(text)) throw new FieldError(option.name, 'This must be a duration such as 30s.')
   return isForService ? text : Math.round(parseDuration(text) * 1e6)
 }
 

@@ -5,6 +5,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { API_PATH, type ApiError, request } from '../api/client'
 import type { HandlerKind, HandlerOption, Responses, Schemas } from '../api/types'
+import { FieldError } from '../components/field_errors'
 import { CheckboxField, type Choice, SelectField, useFetchOnce } from '../components/form'
 import { formatShortList } from '../lib/format'
 import { buildPath } from '../lib/router'
@@ -96,7 +97,7 @@ export function useServiceSettings(
       ...parseChangedOptions(settings, typed, true)
     }
     const missing = typed.enabled && settings.find((option) => option.needed && !changes[option.name] && !stored[option.name])
-    if (missing) throw new Error(`${missing.name} is missing.`)
+    if (missing) throw new FieldError(missing.name, 'Fill in this field.')
     return changes
   }
   /* Saves the service, and then calls `saveHandler` with options that name its element. A new element is named after `owner`. */

@@ -8,7 +8,7 @@ import { Button } from '../components/button'
 import { FormDialog, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
-import { describeWarnings } from '../components/validation'
+import { assertValid, describeWarnings } from '../components/validation'
 import { useConditions } from '../handlers/conditions'
 import { useDestination } from '../handlers/destination'
 import { useHandlerKinds } from '../handlers/option_fields'
@@ -61,10 +61,10 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
     })
   const save = async () => {
     const latest = await loadPerson()
-    await destination.save(person, (options) =>
-      putContact(latest, { ...savedContact, kind: destination.kind?.kind ?? '', ...changes, options })
-    )
     const id = latest.id ?? person
+    const contact = { ...savedContact, kind: destination.kind?.kind ?? '', ...changes }
+    await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
+    await destination.save(person, (options) => putContact(latest, { ...contact, options }))
     const saved = await request<PersonDefinition>('GET', buildPath('oncall', 'people', id))
     showMessage(`${person} is saved.${await describeWarnings({ people: { [id]: saved } })}`)
     onClose()

@@ -6,9 +6,11 @@ import { deleteResource, request } from '../api/client'
 import type { OnCallOverview, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
+import { FieldError, getFieldName } from '../components/field_errors'
 import { type Choice, FormDialog, SelectField, TextField, useFetchOnce } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
+import { assertValid } from '../components/validation'
 import { Collapsible } from '../handlers/option_fields'
 import { joinTexts, type Options } from '../handlers/options'
 import { getReceiverName, loadReceivers } from '../handlers/receivers'
@@ -28,7 +30,7 @@ interface RowProps {
 }
 
 const bindKey = ({ row, position, change }: RowProps, key: string) => ({
-  name: position > 1 ? `${key}-${position}` : key,
+  name: getFieldName(key, position),
   value: joinTexts(row[key]),
   onChange: (text: string) => change({ [key]: text })
 })
@@ -160,11 +162,15 @@ export function ScheduleDialog({
   const save = async () => {
     // The page's lists may be some seconds old, and the server would replace a schedule of the same name.
     const latest = await request<OnCallOverview>('GET', '/oncall')
-    if (!existing && latest.schedules.some((schedule) => schedule.id === id)) throw new Error(`id: There is a schedule ${id} already.`)
+    if (!existing && latest.schedules.some((schedule) => schedule.id === id))
+      throw new FieldError('id', `There is a schedule ${id} already.`)
     const unknown = listPeople(draft).filter((name) => !latest.people.some((person) => person.id.toLowerCase() === name.toLowerCase()))
     const row = 1 + (draft.rotations ?? []).findIndex((r) => listPeople({ rotations: [r] }).some((name) => unknown.includes(name)))
-    if (unknown.length)
-      throw new Error(`${row ? `rotation ${row}: people: ` : ''}There is no person ${formatList(unknown)}. Add the people first.`)
+    if (unknown.length) {
+      const message = `There is no person ${formatList(unknown)}. Add the people first.`
+      throw row ? new FieldError(getFieldName('people', row), message) : new Error(message)
+    }
+    await assertValid({ schedules: { [id]: serializeSchedule(draft) } })
     const effect = existing ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
     await request('POST', '/oncall/schedules', serializeSchedule(draft))
     showMessage(`${id} is saved. ${effect}`.trim())

@@ -72,11 +72,12 @@ static enum kap_status check_options(const void *options, const struct kap_handl
 {
     const struct options *o = options;
     if (o->format.n && !uses_alertmanager_format(o) && !kap_str_is_nocase(o->format, "kapacitor"))
-        return kap_fail(err, KAP_EINVAL, "format must be \"kapacitor\" or \"alertmanager\"");
+        return KAP_FAIL_AT_KEY(err, "options/format", "format must be \"kapacitor\" or \"alertmanager\"");
     if (o->max_alerts < 0 || (o->max_alerts && !uses_alertmanager_format(o)))
-        return kap_fail(err, KAP_EINVAL, "max-alerts needs the format \"alertmanager\", and must not be negative");
+        return KAP_FAIL_AT_KEY(err, "options/max-alerts",
+                               "max-alerts needs the format \"alertmanager\", and must not be negative");
     if (o->body.n && uses_alertmanager_format(o))
-        return kap_fail(err, KAP_EINVAL, "body cannot be combined with the format \"alertmanager\"");
+        return KAP_FAIL_AT_KEY(err, "options/body", "body cannot be combined with the format \"alertmanager\"");
     if (o->body.n)
         KAP_TRY(kap_event_render_check("body", o->body, err));
     if (find_endpoint(o, env))

@@ -61,8 +61,9 @@ static enum kap_status read_option(void *options, struct kap_arena *arena, const
 {
     static const char *const names[] = { "href", "text", NULL };
     if (strcasecmp(key, "details") == 0)
-        return json_is_object(value) ? kap_pairs_add_object(&((struct options *)options)->details, arena, value)
-                                     : kap_fail(err, KAP_EINVAL, "details must be a map of names and texts");
+        return json_is_object(value)
+                   ? kap_pairs_add_object(&((struct options *)options)->details, arena, value)
+                   : KAP_FAIL_AT_KEY(err, "options/details", "details must be a map of names and texts");
     if (strcasecmp(key, "links") != 0)
         return KAP_ENOTFOUND;
     if (!json_is_array(value))

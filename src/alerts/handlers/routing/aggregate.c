@@ -94,7 +94,7 @@ static enum kap_status check_options(const void *options, const struct kap_handl
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str message;
     if (o->interval_ns <= 0)
-        return kap_fail(err, KAP_EINVAL, "interval must be greater than 0");
+        return KAP_FAIL_AT_KEY(err, "options/interval", "interval must be greater than 0");
     KAP_TRY(kap_event_render_check("message", o->message, err));
     if (render_message(o, 0, "", arena, &message, err) != KAP_OK)
         return kap_wrap(err, "failed to evaluate message template with aggregate message data");
