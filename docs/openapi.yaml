@@ -2778,6 +2778,16 @@ paths:
               schema: {$ref: '#/components/schemas/Me'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+  /kapacitor/v1/login/renew:
+    post:
+      operationId: renewLogin
+      tags: [server]
+      summary: Make the login of the request's cookie valid for 7 days from now.
+      description: It has no effect on a login that has ended, or that began or was renewed less than a day ago.
+      security: [{}]
+      responses:
+        '204': {description: A renewed login gets its cookie again.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
   /kapacitor/v1/logout:
     post:
       operationId: logout

@@ -2,9 +2,9 @@
 
 import { render } from 'preact'
 import { useRef } from 'preact/hooks'
-import { LoginForm } from './account/login_form'
+import { LoginDialog, LoginForm, SignedOutBanner } from './account/login_form'
 import { AlertsScreen, getAlertListPath } from './alerts/list/alerts_screen'
-import { disconnected, loadCurrentUser } from './api/client'
+import { loadCurrentUser, useOfflineReason } from './api/client'
 import { startLiveUpdates } from './api/live_updates'
 import { currentUser, loginError, loginRequired, mayRespond } from './api/session'
 import { prefetch } from './api/use_response'
@@ -38,22 +38,29 @@ function CurrentScreen({ isWide }: { isWide: boolean }) {
 
 function App() {
   const user = currentUser.use()
-  const showsLogin = loginRequired.use() || (!!user?.['signed-in'] && !user['may-read'])
+  const needsLogin = loginRequired.use()
+  const lacksPermission = !!user?.['signed-in'] && !user['may-read']
   const openOverlay = overlay.use()
   const hasShownScreen = useRef(false) // The screen stays mounted during a login, so that typed text is kept.
   const isWide = useIsWideScreen()
-  if (!showsLogin) hasShownScreen.current = true
+  const showsLoginPage = lacksPermission || (needsLogin && !hasShownScreen.current)
+  if (!showsLoginPage) hasShownScreen.current = true
   const close = () => overlay.set('')
-  const isDisconnected = disconnected.use()
+  const offlineReason = useOfflineReason()
   const { SearchDialog, ShortcutsDialog } = lazyScreens.use() ?? {}
   return (
     <>
       <NavBar isWide={isWide} />
       <ConnectionBanner />
-      <div class={isDisconnected ? 'screen stale' : 'screen'}>
-        {showsLogin && <LoginForm isFirstScreen={!hasShownScreen.current} />}
+      {offlineReason === 'Signed out' && !showsLoginPage && <SignedOutBanner />}
+      <div class={offlineReason && !showsLoginPage ? 'screen stale' : 'screen'}>
+        {showsLoginPage && (
+          <main class="login">
+            <LoginForm isFirstScreen={!hasShownScreen.current} />
+          </main>
+        )}
         {hasShownScreen.current && (
-          <div class="screen" hidden={showsLogin}>
+          <div class="screen" hidden={showsLoginPage}>
             <CurrentScreen isWide={isWide} />
           </div>
         )}
@@ -64,6 +71,7 @@ function App() {
       {openOverlay === 'find' && SearchDialog && <SearchDialog onClose={close} />}
       {openOverlay === 'keys' && ShortcutsDialog && <ShortcutsDialog onClose={close} />}
       <PromptDialog />
+      {needsLogin && !showsLoginPage && <LoginDialog />}
     </>
   )
 }

@@ -1,6 +1,7 @@
 /* The routes for logging in to the console, and for the user's own account:
  *
  * - POST /login checks a name and a password, and sets a session cookie (config/definitions/sessions.h).
+ * - POST /login/renew extends the session, which the console does while it is in use.
  * - POST /logout ends the session.
  * - GET /me shows who is logged in, and with which permissions.
  * - POST /me/password changes the user's password.
@@ -23,7 +24,7 @@
 
 #include <jansson.h>
 
-/* How long a session and its cookie are valid. */
+/* How long a session and its cookie are valid after the login or a renewal. */
 #define SESSION_LIFETIME_NS (7 * 24 * KAP_HOUR)
 
 static const struct kap_config_http *get_http_config(const struct kap_api *api)
@@ -171,6 +172,17 @@ static void login(void *ctx, struct kap_request *rq)
     }
 }
 
+/* Handles POST /login/renew. A request without a session has no effect. */
+static void renew_login(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str token = kap_session_token(rq);
+    const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
+    if (kap_session_extend(api->users, token, now_s, now_s + SESSION_LIFETIME_NS / KAP_S))
+        set_cookie(api, rq, kap_arena_str(kap_request_arena(rq), token).p, SESSION_LIFETIME_NS);
+    kap_reply(rq, 204);
+}
+
 static void logout(void *ctx, struct kap_request *rq)
 {
     kap_session_end(((const struct kap_api *)ctx)->users, kap_session_token(rq));
@@ -237,6 +249,7 @@ const struct kap_route kap_routes_session[] = {
     { "POST", "/me/password", change_password, KAP_FOR_ACCOUNTS | KAP_ROUTE_INLINE | KAP_ROUTE_STRICT, 65536, NULL,
       "password current-password" },
     { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL, "name password" },
+    { "POST", "/login/renew", renew_login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_AUDIT, 65536 },
     { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
     { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },
     { 0 },

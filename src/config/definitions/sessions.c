@@ -9,7 +9,7 @@
 
 #define SESSION_PREFIX "_ses:" /* No valid user name begins with this prefix. */
 
-enum { MAX_SESSIONS_PER_USER = 100 };
+enum { MAX_SESSIONS_PER_USER = 100, MIN_EXTENSION_S = 24 * 3600 };
 
 static char *make_session_id(struct kap_str token)
 {
@@ -108,7 +108,19 @@ static void begin_session(struct kap_users *u, struct entry *e)
     kap_unlock(&u->change_lock);
 }
 
-/* Allocates the entry of a session. Returns NULL if there is no such user. */
+static struct entry *allocate_session(struct kap_str token, struct kap_str name, const char *password_digest,
+                                      int64_t until_s)
+{
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = make_session_id(token);
+    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
+    e->user = kap_strndup(name.p, name.n);
+    e->password_digest = kap_strdup(password_digest);
+    e->until_s = until_s;
+    return e;
+}
+
+/* Allocates a session for the user's current password. Returns NULL if there is no such user. */
 static struct entry *new_session(struct kap_users *u, struct kap_str name, int64_t until_s, struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
@@ -117,15 +129,7 @@ static struct entry *new_session(struct kap_users *u, struct kap_str name, int64
     if (user)
         users_hash_text(kap_str(user->hash), digest);
     kap_unlock(&u->lock);
-    if (!user)
-        return NULL;
-    struct entry *e = KAP_NEW(struct entry);
-    e->name = make_session_id(token);
-    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
-    e->user = kap_strndup(name.p, name.n);
-    e->password_digest = kap_strdup(digest);
-    e->until_s = until_s;
-    return e;
+    return user ? allocate_session(token, name, digest, until_s) : NULL;
 }
 
 enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int64_t now_s, int64_t until_s,
@@ -142,6 +146,25 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
         return kap_fail(err, KAP_ENOTFOUND, "no user exists");
     begin_session(u, e);
     return KAP_OK;
+}
+
+bool kap_session_extend(struct kap_users *u, struct kap_str token, int64_t now_s, int64_t until_s)
+{
+    KAP_AUTO_FREE char *id = make_session_id(token);
+    struct kap_error err;
+    /* This lock keeps a logout from coming between the check and the write, which would bring the session back. */
+    kap_lock(&u->change_lock);
+    kap_lock(&u->lock);
+    const struct entry *old = kap_map_get(u->entries, kap_str(id));
+    const bool is_due = old && old->user && is_session_valid(u, old, now_s) &&
+                        until_s - old->until_s >= MIN_EXTENSION_S;
+    struct entry *e = is_due ? allocate_session(token, kap_str(old->user), old->password_digest, until_s) : NULL;
+    kap_unlock(&u->lock);
+    const bool is_extended = e && users_store(u, e, &err) == KAP_OK;
+    kap_unlock(&u->change_lock);
+    if (e)
+        users_entry_free(e);
+    return is_extended;
 }
 
 void kap_session_end(struct kap_users *u, struct kap_str token)

@@ -5,7 +5,7 @@
  * A session ends when it expires, at logout, when its user's password changes, or when the user is deleted. While the
  * store refuses changes, as with a full disk, sessions begin and end only in the memory of this member.
  *
- * All functions are thread-safe. kap_session_begin() and kap_session_end() block on the store. */
+ * All functions are thread-safe. All but kap_session_find() block on the store. */
 #ifndef KAP_CONFIG_DEFINITIONS_SESSIONS_H
 #define KAP_CONFIG_DEFINITIONS_SESSIONS_H
 
@@ -22,6 +22,9 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
  * session. */
 bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, struct kap_arena *arena,
                       struct kap_str *ret_name);
+/* Makes a valid session last until `until_s`. To save writes to the store, it does nothing unless that adds at least a
+ * day. Returns whether the session was extended. */
+bool kap_session_extend(struct kap_users *u, struct kap_str token, int64_t now_s, int64_t until_s);
 void kap_session_end(struct kap_users *u, struct kap_str token); /* Ends the session of a token, if there is one. */
 
 #endif

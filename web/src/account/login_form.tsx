@@ -1,12 +1,17 @@
-/* The form in which a user signs in with a name and a password. */
+/* The form in which a user signs in with a name and a password, and the banner that says when the login has ended. */
 
 import { useState } from 'preact/hooks'
-import { loadCurrentUser, request } from '../api/client'
+import { getLastContact, loadCurrentUser, request } from '../api/client'
 import { currentUser, loginError, loginRequired } from '../api/session'
 import { useAction } from '../api/use_action'
 import { refetch } from '../api/use_response'
 import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { Dialog } from '../components/dialog'
+import { LevelIcon } from '../components/level_icon'
+import { ExternalLink } from '../components/links'
 import { useTitle } from '../components/page_title'
+import { formatTime, toServerTime } from '../lib/format'
 import { focusElement } from '../lib/viewport'
 /* `isFirstScreen` is true if the console has shown nothing else yet, so that reloading the page loses nothing. */
 export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
@@ -24,53 +29,74 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
     refetch()
   }
   return (
-    <main class="login">
-      <form
-        onSubmit={(event) => {
-          event.preventDefault()
-          runAction(signIn)
-        }}
-      >
-        <h1>Sign in</h1>
-        <p class="muted">
-          {mayRead
-            ? loginError.value || 'With your name and password for Kapacitor.'
-            : `${currentUser.value?.name} is not allowed to see this: the permission “read_api” is missing.`}
-        </p>
-        <label>
-          Name
-          <input
-            ref={focusElement}
-            class="field"
-            autocomplete="username"
-            required
-            value={name}
-            onInput={(event) => setName(event.currentTarget.value)}
-          />
-        </label>
-        <label>
-          Password
-          <input
-            class="field"
-            type="password"
-            autocomplete="current-password"
-            required
-            value={password}
-            onInput={(event) => setPassword(event.currentTarget.value)}
-          />
-        </label>
-        <ErrorBanner error={error} />
-        <div class="actions">
-          <button type="submit" class="button primary">
-            Sign in
+    <form
+      class="login-form"
+      onSubmit={(event) => {
+        event.preventDefault()
+        runAction(signIn)
+      }}
+    >
+      <h1>Sign in</h1>
+      <p class="muted">
+        {mayRead
+          ? loginError.value || 'With your name and password for Kapacitor.'
+          : `${currentUser.value?.name} is not allowed to see this: the permission “read_api” is missing.`}
+      </p>
+      <label>
+        Name
+        <input
+          ref={focusElement}
+          class="field"
+          autocomplete="username"
+          required
+          value={name}
+          onInput={(event) => setName(event.currentTarget.value)}
+        />
+      </label>
+      <label>
+        Password
+        <input
+          class="field"
+          type="password"
+          autocomplete="current-password"
+          required
+          value={password}
+          onInput={(event) => setPassword(event.currentTarget.value)}
+        />
+      </label>
+      <ErrorBanner error={error} />
+      <div class="actions">
+        <button type="submit" class="button primary">
+          Sign in
+        </button>
+        {wasSignedIn && mayRead && (
+          <button type="button" class="button" onClick={() => loginRequired.set(false)}>
+            Cancel
           </button>
-          {wasSignedIn && mayRead && (
-            <button type="button" class="button" onClick={() => loginRequired.set(false)}>
-              Cancel
-            </button>
-          )}
-        </div>
-      </form>
-    </main>
+        )}
+      </div>
+    </form>
   )
 }
+
+/* Shows the form above the current screen and its dialogs, which keep what the user has typed. */
+export const LoginDialog = () => (
+  <Dialog label="Sign in" onClose={() => loginRequired.set(false)} ignoresBackdropClick>
+    <LoginForm isFirstScreen={false} />
+  </Dialog>
+)
+
+export const SignedOutBanner = () => (
+  <div class="banner banner-error" role="alert">
+    <LevelIcon level="CRITICAL" decorative />
+    <span class="grow">
+      <b>Your login has ended, so new alerts do not appear.</b> This page shows the state at{' '}
+      {formatTime(toServerTime(getLastContact()), true)}.
+    </span>
+    {currentUser.value?.login === 'proxy' ? (
+      <ExternalLink href="/">Sign in in a new tab</ExternalLink>
+    ) : (
+      <Button primary label="Sign in" onClick={() => loginRequired.set(true)} />
+    )}
+  </div>
+)

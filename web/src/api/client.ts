@@ -1,9 +1,9 @@
 /* Sends requests to the API of the server that serves this page, and records whether that server responds. */
 
-import { setServerTime } from '../lib/format'
+import { HOUR, setServerTime } from '../lib/format'
 import { BASE_PATH } from '../lib/router'
 import { createStore } from '../lib/store'
-import { currentUser, loginRequired } from './session'
+import { currentUser, loginRequired, signedOut } from './session'
 import type { CurrentUser } from './types'
 export const API_PATH = '/kapacitor/v1'
 export const API_URL = BASE_PATH + API_PATH
@@ -24,11 +24,18 @@ export const getLastContact = (): number => lastContactAt
 
 export const responseSizes = new WeakMap<object, number>() // This has the length of the JSON text of each parsed response.
 
+/* Only a successful response counts as contact. An error may come from a proxy in front of a dead server. */
 function recordContact(response: Response): void {
   setServerTime(Date.parse(response.headers.get('Date') ?? ''))
   lastContactAt = Date.now()
   disconnected.set(false)
 }
+
+/* A sign-on proxy refuses a request, or responds with its own login page, once its session has ended. */
+const isRefusedByProxy = (response: Response): boolean =>
+  currentUser.value?.login === 'proxy' &&
+  [200, 401, 403].includes(response.status) &&
+  !response.headers.get('Content-Type')?.includes('json')
 
 export async function request<T>(method: string, path: string, body?: unknown): Promise<T> {
   let response: Response
@@ -44,16 +51,16 @@ export async function request<T>(method: string, path: string, body?: unknown): 
   } catch {
     throw new ApiError(0, 'The server does not answer.')
   }
-  recordContact(response)
   let value: unknown
   try {
     value = text && JSON.parse(text)
   } catch {
-    if (currentUser.value?.login === 'proxy' && [401, 403].includes(response.status))
-      throw new ApiError(400, 'Your single sign-on has ended. Reload the page.')
+    if (isRefusedByProxy(response)) throw new ApiError(400, 'Your single sign-on has ended. Sign in again in a new tab.')
+    if (response.ok) throw new ApiError(502, 'The response does not come from Kapacitor.')
     value = { error: text.trim() }
   }
   if (response.ok) {
+    recordContact(response)
     if (value instanceof Object) responseSizes.set(value, text.length)
     return value as T
   }
@@ -81,14 +88,42 @@ export const requireLoginOn401 = (error: ApiError): never => {
 export async function loadCurrentUser(): Promise<void> {
   const response = await request<CurrentUser>('GET', '/me').catch(requireLoginOn401)
   currentUser.set(response)
-  loginRequired.set(response.authentication && !response['signed-in'])
+  signedOut.set(response.authentication && !response['signed-in'])
+  loginRequired.set(signedOut.value)
 }
 
-export async function ping(): Promise<void> {
-  try {
-    const response = await fetch(`${API_URL}/ping`, { signal: AbortSignal.timeout(5000), cache: 'no-store' })
+const isTyping = (): boolean => !!document.activeElement?.matches('input:not([type=checkbox]), textarea, [contenteditable]')
+
+/* Finds out whether the server responds and still accepts the login. */
+export async function checkConnection(): Promise<void> {
+  const user = currentUser.value
+  const options = { signal: AbortSignal.timeout(5000), cache: 'no-store', redirect: 'manual' } as const
+  const response = await fetch(`${API_URL}/ping`, options).catch(() => undefined)
+  if (user !== currentUser.value) return // The user has signed in meanwhile, so the response is about the previous login.
+  if (response?.status === 204) {
     recordContact(response)
-  } catch {
+    if (signedOut.value) await loadCurrentUser().catch(() => {}) // The user has signed in in another tab.
+  } else if (response && (response.status === 401 || response.type === 'opaqueredirect' || isRefusedByProxy(response))) {
+    // The form must not take the focus from a user who is typing. The banner offers it instead.
+    if (!signedOut.value && !isTyping() && user?.login !== 'proxy') loginRequired.set(true)
+    signedOut.set(true)
+    disconnected.set(false)
+  } else {
     disconnected.set(Date.now() - lastContactAt > DISCONNECTED_AFTER_MS)
   }
+}
+
+/* Returns why the page is not live, or '' if it is. */
+export function useOfflineReason(): '' | 'Disconnected' | 'Signed out' {
+  const [isDisconnected, isSignedOut] = [disconnected.use(), signedOut.use()]
+  return isDisconnected ? 'Disconnected' : isSignedOut ? 'Signed out' : ''
+}
+
+let renewedAt = 0
+
+/* Extends the login once an hour, so that a screen on a wall stays signed in. */
+export function renewLogin(): void {
+  if (currentUser.value?.login !== 'session' || Date.now() - renewedAt < HOUR) return
+  renewedAt = Date.now()
+  request('POST', '/login/renew').catch(() => {}) // The login lasts for days, so the next attempt is early enough.
 }

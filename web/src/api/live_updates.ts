@@ -1,6 +1,7 @@
 /* Keeps the cached responses up to date. The server announces changes in a stream of server-sent events; without it, the page polls. */
 
-import { API_URL, disconnected, ping } from './client'
+import { API_URL, checkConnection, disconnected, renewLogin } from './client'
+import { signedOut } from './session'
 import { refetch, refetchExpired } from './use_response'
 
 let stream: EventSource | undefined
@@ -37,7 +38,7 @@ function openStream(): void {
   }
   stream.onerror = () => {
     isStreaming = false
-    ping()
+    checkConnection()
     // EventSource reconnects by itself, unless the server has refused it because of too many readers or an ended session.
     if (stream?.readyState === EventSource.CLOSED) setTimeout(openStream, 10_000)
   }
@@ -52,15 +53,19 @@ function openStream(): void {
 export function startLiveUpdates(): void {
   openStream()
   disconnected.subscribe(() => disconnected.value || refetch())
+  signedOut.subscribe(() => signedOut.value || refetch())
   let lastPoll = Date.now()
   setInterval(() => {
-    if (!document.hidden || stream) ping()
+    if (!document.hidden || stream) checkConnection()
+    if (signedOut.value) return
     const time = Date.now()
     if (time - lastPoll >= (isStreaming ? 60_000 : document.hidden ? 60_000 : 10_000)) {
       lastPoll = time
       if (!isStreaming) refetch()
     }
-    if (!document.hidden) refetchExpired()
+    if (document.hidden) return
+    refetchExpired()
+    renewLogin()
   }, 4000)
   addEventListener('pagehide', () => stream && tabChannel.postMessage('closed'))
   document.addEventListener('visibilitychange', () => {

@@ -4,18 +4,14 @@
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { readStorage, writeStorage } from '../lib/storage'
 import { useForceUpdate } from '../lib/store'
-import { type ApiError, request, responseSizes } from './client'
-import { loginRequired } from './session'
+import { type ApiError, checkConnection, request, responseSizes } from './client'
 
 const STORAGE_PREFIX = 'last:'
-
-/* A form is not taken away from who writes in it; once it is sent there is time for a login. */
-const isWriting = (): boolean => !!document.activeElement?.matches('input:not([type=checkbox])')
 
 interface CacheEntry {
   value?: unknown
   receivedAt: number
-  isStale: boolean // The value comes from localStorage, and the server has not confirmed it yet.
+  isStale: boolean // The value comes from localStorage, or the latest request for it got no response.
   error?: ApiError | undefined
   refreshOn: string
   isFetching: boolean
@@ -56,10 +52,10 @@ async function fetchEntry(key: string, entry: CacheEntry): Promise<void> {
     entry.error = undefined
     if (!body) persistEntry(key, entry)
   } catch (error) {
-    // A network error has the status 0. One banner reports it for all requests.
     const { status } = error as ApiError
-    if (status === 401) loginRequired.set(loginRequired.value || !isWriting())
+    if (status === 401) checkConnection()
     else if (status) entry.error = error as ApiError
+    else entry.isStale = entry.value !== undefined // No response has arrived.
   }
   for (const forceUpdate of [...entry.subscribers.keys()]) forceUpdate()
   // Fetch at most once a second, because a storm of alerts announces changes all the time.
@@ -131,7 +127,9 @@ export function refetch(kind = ''): void {
   for (const [key, entry] of cache) if (entry.subscribers.size && (!kind || entry.refreshOn.includes(kind))) fetchEntry(key, entry)
 }
 
-/* Fetches the responses that are older than the polling interval of one of their components. */
+/* Fetches the responses that are stale, or older than the polling interval of one of their components. */
 export function refetchExpired(): void {
-  for (const [key, entry] of cache) if (Date.now() - entry.receivedAt > Math.min(...entry.subscribers.values())) fetchEntry(key, entry)
+  for (const [key, entry] of cache)
+    if ((entry.isStale && entry.subscribers.size) || Date.now() - entry.receivedAt > Math.min(...entry.subscribers.values()))
+      fetchEntry(key, entry)
 }

@@ -1,7 +1,7 @@
 /* The navigation: a bar with the screens and the state of the connection, and tabs on a phone. */
 
 import { useEffect, useState } from 'preact/hooks'
-import { disconnected, request } from '../api/client'
+import { request, useOfflineReason } from '../api/client'
 import { currentUser, mayRespond } from '../api/session'
 import { type AlertList, type Handler, SILENCES_PATH, type SilenceList } from '../api/types'
 import { clearResponseCache, useResponse } from '../api/use_response'
@@ -62,7 +62,7 @@ async function signOut(): Promise<void> {
 
 export function NavBar({ isWide }: { isWide: boolean }) {
   route.use()
-  const isDisconnected = disconnected.use()
+  const offlineReason = useOfflineReason()
   const user = currentUser.use()
   const [time, setTime] = useState(formatCurrentTime())
   useEffect(() => {
@@ -91,8 +91,8 @@ export function NavBar({ isWide }: { isWide: boolean }) {
       </span>
       <span class="connection">
         {user?.['may-read'] && !mayRespond() && <b>read only</b>}
-        <span class={isDisconnected ? 'status is-CRITICAL' : 'status is-OK'}>
-          {isDisconnected ? 'Disconnected from' : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
+        <span class={offlineReason ? 'status is-CRITICAL' : 'status is-OK'}>
+          {offlineReason ? `${offlineReason} from` : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
         </span>
         {isWide && user?.['signed-in'] && <a href="/account">Account</a>}
         {user?.['signed-in'] && user.login !== 'proxy' && (

@@ -1,7 +1,7 @@
 /* Banners for failed requests, and for responses that are stale or incomplete. */
 
 import { useEffect, useState } from 'preact/hooks'
-import type { ApiError } from '../api/client'
+import { type ApiError, useOfflineReason } from '../api/client'
 import { currentUser, loginRequired } from '../api/session'
 import type { MissingMembers } from '../api/types'
 import type { ResponseState } from '../api/use_response'
@@ -40,7 +40,8 @@ function useDelayedFlag(isSet: boolean): boolean {
 /* Shows a banner if a response is stale, has failed, or lacks the data of some members. */
 export function ResponseStatus({ response }: { response: ResponseState<MissingMembers> }) {
   const missing = response.value?.missing
-  const isStale = useDelayedFlag(response.isStale)
+  const isOffline = !!useOfflineReason() // The banner above the screen then says that all data are old.
+  const isStale = useDelayedFlag(response.isStale && !isOffline)
   const members = useMembers(missing ? 60_000 : 0)
   const name = (id: string): string => {
     const member = members?.find((other) => other.id === id)

@@ -11,7 +11,7 @@ export const useTitle = (text: string): void => {
     document.title = `${text} · Kapacitor`
     announcement.set(text)
     return () => {
-      document.title = previousTitle
+      if (document.title === `${text} · Kapacitor`) document.title = previousTitle
     }
   }, [text])
 }

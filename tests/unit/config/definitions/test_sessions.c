@@ -51,6 +51,21 @@ TEST_WITH(a_session_lasts_until_it_is_ended_or_its_time_is_over, start, stop)
     assert_int_equal(kap_session_begin(users, KAP_STR("eve"), 100, 200, one, &err), KAP_ENOTFOUND);
 }
 
+TEST_WITH(only_a_valid_session_is_extended_and_at_most_once_a_day, start, stop)
+{
+    const int64_t day_s = 86400;
+    OK(kap_session_begin(users, KAP_STR("bob"), 0, 7 * day_s, token, &err), &err);
+    assert_false(kap_session_extend(users, kap_str(token), 60, 7 * day_s + 60));
+    assert_true(kap_session_extend(users, kap_str(token), 6 * day_s, 13 * day_s));
+    assert_true(lasts(token, 13 * day_s - 1));
+    assert_false(kap_session_extend(users, kap_str(token), 13 * day_s, 20 * day_s));
+    assert_false(lasts(token, 13 * day_s));
+    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new") }, &err), &err);
+    assert_false(kap_session_extend(users, kap_str(token), 8 * day_s, 15 * day_s));
+    kap_session_end(users, kap_str(token));
+    assert_false(kap_session_extend(users, kap_str(token), 8 * day_s, 15 * day_s));
+}
+
 TEST_WITH(another_password_ends_sessions, start, stop)
 {
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, token, &err), &err);

@@ -1,7 +1,7 @@
 /* The screen "Alerts": the list of open and recently resolved alerts, with the selected alert or incident beside it. */
 
 import { useRef, useState } from 'preact/hooks'
-import { disconnected } from '../../api/client'
+import { useOfflineReason } from '../../api/client'
 import { mayChange, mayRespond } from '../../api/session'
 import { type AlertList, type AlertState, isIncidentRow } from '../../api/types'
 import { useAction } from '../../api/use_action'
@@ -122,7 +122,8 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
   const headline = outage || (counts ? formatAlertsHeadline(counts, !!(filter || levelFilter)) : 'Alerts')
   const urgentCount = counts && counts.free.CRITICAL + counts.free.WARNING
   const openedName = path[2] && (selected ? getAlertName(selected) : path.slice(2).join('/'))
-  useTitle((disconnected.use() ? 'Disconnected: ' : urgentCount ? `(${urgentCount}) ` : '') + (openedName || 'Alerts'))
+  const offlineReason = useOfflineReason()
+  useTitle((offlineReason ? `${offlineReason}: ` : urgentCount ? `(${urgentCount}) ` : '') + (openedName || 'Alerts'))
 
   const incident = selected ? isIncidentRow(selected) && getRowKey(selected) : fold
   const detail = incident ? (

@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""What the console does when its login ends, and how it keeps a login alive.
+
+usage: test_console_login.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
+"""
+import base64
+import pathlib
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster  # noqa: E402
+from test_console import BUILD, chromium  # noqa: E402
+
+ROOT_LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'root:secret').decode()}
+
+
+class EndedLogin(unittest.TestCase):
+    def setUp(self):
+        cluster = Cluster(BUILD, ['serverA'])
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.member = cluster.members[0]
+        config = self.member.config
+        config.write_text(config.read_text().replace('log-enabled = false', 'log-enabled = false\n  auth-enabled = true'))
+        cluster.start()
+        self.member.post('/users', {'name': 'root', 'password': 'secret', 'type': 'admin'})
+        self.browser = chromium()
+        self.browser.screen(1440, 900, False)
+
+    def sign_in(self):
+        self.browser.until('document.activeElement.matches("input[autocomplete=username]")', 15)
+        self.browser.type('root')
+        self.browser.press('Tab')
+        self.browser.type('secret\n')
+        self.browser.until('!document.querySelector(".login-form")', 10)
+        self.browser.sees('Live from')
+
+    def test_the_page_is_not_live_while_the_cursor_is_in_the_filter(self):
+        self.browser.open(self.member.url)
+        self.sign_in()
+        self.browser.until('performance.getEntries().some((e) => e.name.endsWith("/login/renew") && e.responseStatus == 204)', 15)
+        self.browser.click('[aria-label=Filter]')
+        self.browser.type('team=d')
+        self.browser.devtools('Network.clearBrowserCookies', {})
+        self.browser.sees('Your login has ended', 'Signed out from', seconds=15)
+        self.browser.until('document.title.startsWith("Signed out") && document.querySelector(".screen.stale")', 10)
+        self.assertNotIn('Live', self.browser.text())
+        self.browser.type('b')
+        alerts = [{'labels': {'alertname': 'DiskFull', 'team': 'db', 'severity': 'critical'}}]
+        self.assertEqual(self.member.request('POST', '/api/v2/alerts', alerts, ROOT_LOGIN)[0], 200)
+        self.browser.click('.banner .primary')
+        self.sign_in()
+        self.browser.sees('DiskFull')
+        self.assertEqual(self.browser.eval('document.querySelector("[aria-label=Filter]").value'), 'team=db')
+        self.assertNotIn('Sign', self.browser.eval('document.title'))
+
+    def test_a_dialog_keeps_its_input_during_a_new_login(self):
+        self.browser.open(self.member.url + '/deliveries?new=ops')
+        self.sign_in()
+        self.browser.click('[name=url]')
+        self.browser.devtools('Network.clearBrowserCookies', {})
+        self.browser.type(f'{self.member.url}/hook\n')
+        self.sign_in()
+        self.assertEqual(self.browser.eval('document.querySelector("dialog[open] [name=url]").value'), f'{self.member.url}/hook')
+
+    def test_an_error_of_a_proxy_does_not_count_as_live(self):
+        self.browser.open(self.member.url)
+        self.sign_in()
+        self.browser.eval('window.fetch = async () => new Response("Bad Gateway", { status: 502 }); 0')
+        self.browser.sees('Disconnected from', seconds=30)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)
