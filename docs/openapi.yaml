@@ -1942,6 +1942,7 @@ paths:
                   required: [timeline, sent, curve]
                   properties:
                     reason: {type: string, description: Why its alerts belong together.}
+                    escalation: {$ref: '#/components/schemas/Escalations'}
                     timeline:
                       type: array
                       items:
@@ -4896,6 +4897,27 @@ components:
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
         no-data: {type: boolean, description: 'Only for ending, instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    Escalations:
+      type: array
+      description: One for each schedule that the alert goes to. Several alerts have one for each step that they are at.
+      items:
+        type: object
+        required: [schedule, round, step, paused, next]
+        properties:
+          schedule: {type: string}
+          round: {type: integer, description: 'From 1; 0: none has begun.'}
+          step: {type: integer, description: 'The present one, from 1.'}
+          paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+          next:
+            type: array
+            description: The steps that are still to come in this round.
+            items:
+              type: object
+              required: [step, people, time]
+              properties:
+                step: {type: integer}
+                people: {type: array, items: {type: string}}
+                time: {type: string, format: date-time}
     AlertCount:
       type: object
       required: [alerts]
@@ -4956,27 +4978,7 @@ components:
             until: {type: string, format: date-time, description: When the acknowledgement expires.}
             up-to: {type: string, description: The level at which it was taken.}
         inhibited: {type: boolean, description: 'Only if true: another alert inhibits this one. Its state is silenced, unless it is taken.'}
-        escalation:
-          type: array
-          description: One for each schedule that the alert goes to.
-          items:
-            type: object
-            required: [schedule, round, step, paused, next]
-            properties:
-              schedule: {type: string}
-              round: {type: integer, description: 'From 1; 0: none has begun.'}
-              step: {type: integer, description: 'The present one, from 1.'}
-              paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
-              next:
-                type: array
-                description: The steps that are still to come in this round.
-                items:
-                  type: object
-                  required: [step, people, time]
-                  properties:
-                    step: {type: integer}
-                    people: {type: array, items: {type: string}}
-                    time: {type: string, format: date-time}
+        escalation: {$ref: '#/components/schemas/Escalations'}
         silenced-by:
           type: array
           items: {type: string}
@@ -4987,6 +4989,7 @@ components:
           required: [id, name, begun, alerts, times, open, acknowledged, silenced, open-level]
           properties:
             open: {type: integer, description: The open alerts of the row. These are only those that the query selects.}
+            ended-alerts: {type: integer, description: 'The alerts of the whole incident that have ended, whatever the query selects.'}
             acknowledged: {type: integer, description: The open alerts that are acknowledged.}
             silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
             open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}

@@ -48,6 +48,23 @@ class Outage(Page):
         self.member.post('/alerts/silences', {'tags': {'dc': 'ams'}, 'duration': '1h'})
         self.open('/silences', '1 silence matches 7 open alerts', '6 of them as acknowledged')
 
+    def test_an_incident_of_two_teams_is_described_truly_under_a_filter(self):
+        for team, person, after in ('web', 'ann', '30m'), ('db', 'ben', '10m'):
+            self.member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
+            self.member.post('/oncall/schedules', {'id': team, 'rotations': [{'people': [person]}],
+                                                   'steps': [{'notify': 'on-call'}, {'notify': 'everybody', 'after': after}]})
+            self.member.post('/alerts/topics/ops/handlers',
+                             {'id': team, 'kind': 'oncall', 'match': f'"team" == \'{team}\'', 'options': {'schedule': team}})
+        self.start_task('mem', MEMORY.replace("'dc'", "'dc', 'team'"))
+        self.member.write(''.join(f'mem,dc=ams,host=h{i},team={"web" if i < 8 else "db"} used=99\n' for i in range(12)), db='telegraf')
+        wait_for('one row has both schedules', lambda: [sorted(e['schedule'] for e in row.get('escalation', []))
+                                                        for row in self.member.get('/alerts/events?fold=incident')['events']] == [['db', 'web']])
+        self.open('/?filter=team%3Dweb', 'step 2 of db')
+        self.assertEqual(self.read_texts('.row.selected .message'), ['Incident 8 alerts, 4 more open'])
+        self.assertEqual(self.read_texts('.escalation .muted'), ['step 2 of db', 'step 2 of web'])
+        self.member.write('mem,dc=ams,host=h11,team=db used=1', db='telegraf')
+        self.b.sees('8 alerts, 3 more open, 1 ended')
+
     def test_prometheus_alerts_have_names_runbooks_and_plain_descriptions(self):
         text = '{job="a"}: Pod <none> has online=0. <a href="https://other.example/">graph</a>'
         self.member.request('POST', '/api/v2/alerts', [{

@@ -167,14 +167,47 @@ static void write_next_step(void *ctx, const struct kap_next_step *s)
     kap_json_object_end(j);
 }
 
-/* Writes "escalation": for each on-call schedule of the alert, its current round and step, and the steps still to
- * come. */
-static void write_escalations(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
+static int64_t get_step_start(const struct kap_listed_escalation *e)
 {
-    if (a->nescalations == 0)
+    return e->step ? e->step_ns : e->round_ns;
+}
+
+/* Returns the escalations of a row's alerts, in the selection's arena. Of those that are at the same step of a
+ * schedule, it keeps the one that will take its next step first. */
+static struct kap_listed_escalation *collect_escalations(const struct alert_selection *s, const struct alert_row *row,
+                                                         size_t *ret_n)
+{
+    struct kap_listed_escalation *all = NULL;
+    size_t n = 0;
+    for (size_t i = 0; i < row->n; i++) {
+        const struct kap_listed_alert *a = row->items[i].alert;
+        for (size_t k = 0; k < a->nescalations; k++) {
+            const struct kap_listed_escalation *e = &a->escalations[k];
+            size_t at = 0;
+            while (at < n &&
+                   (all[at].schedule != e->schedule || all[at].step != e->step || all[at].is_paused != e->is_paused))
+                at++;
+            if (at == n) {
+                all = KAP_ARENA_GROW(s->arena, all, n);
+                all[n++] = *e;
+            } else if (get_step_start(e) < get_step_start(&all[at])) {
+                all[at] = *e;
+            }
+        }
+    }
+    *ret_n = n;
+    return all;
+}
+
+void alert_write_escalations(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+{
+    size_t n = row->items[0].alert->nescalations;
+    const struct kap_listed_escalation *all = row->n > 1 ? collect_escalations(s, row, &n)
+                                                         : row->items[0].alert->escalations;
+    if (n == 0)
         return;
     kap_json_member_array(j, "escalation");
-    for (const struct kap_listed_escalation *e = a->escalations; e < a->escalations + a->nescalations; e++) {
+    for (const struct kap_listed_escalation *e = all; e < all + n; e++) {
         kap_json_object(j);
         kap_json_member_str(j, "schedule", kap_sym_str(e->schedule));
         kap_json_member_u64(j, "round", e->round);
@@ -255,6 +288,7 @@ static void write_incident(const struct alert_selection *s, const struct alert_r
     kap_json_member_str(j, "name", kap_buf_str(&name));
     write_optional_time(j, "begun", in->begun_ns);
     kap_json_member_u64(j, "alerts", in->nalerts);
+    kap_json_member_u64(j, "ended-alerts", in->nalerts - KAP_MIN(in->nopen, in->nalerts));
     kap_json_member_u64(j, "times", in->times);
     alert_write_tally(row, j);
     kap_json_object_end(j);
@@ -297,7 +331,7 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
     write_silenced_by(s, a, j);
     if (a->is_inhibited)
         kap_json_member_bool(j, "inhibited", true);
-    write_escalations(s, a, j);
+    alert_write_escalations(s, row, j);
     kap_json_member_u64(j, "count", row->n);
     if (row->incident)
         write_incident(s, row, j);

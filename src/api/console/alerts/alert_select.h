@@ -56,6 +56,9 @@ struct alert_item alert_make_item(const struct alert_selection *s, const struct 
  * borrows from the alert. */
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
+/* Writes "escalation": for each on-call schedule of the alerts of a row, its current round and step, and the steps
+ * still to come. */
+void alert_write_escalations(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j);
 /* Writes a row as a JSON object. `latest` is the event of a single alert whose details are wanted, or NULL. This
  * function and the next two are in alert_json.c. */
 void alert_write_row(const struct alert_selection *s, const struct alert_row *row, const struct kap_event *latest,

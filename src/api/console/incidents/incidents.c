@@ -140,6 +140,9 @@ static bool describe_incident(const struct kap_api *api, struct kap_request *rq,
         kap_incident_reason(api->incidents, in, &reason);
         if (reason.n)
             kap_json_member_str(&j, "reason", kap_buf_str(&reason));
+        const struct alert_row *row = incident_find_row(&v, in);
+        if (row)
+            alert_write_escalations(&v.alerts, row, &j);
         incident_write_timeline(&v, in, &j);
         incident_write_curve(&v, in, &j);
         kap_json_object_end(&j);

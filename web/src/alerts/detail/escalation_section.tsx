@@ -16,31 +16,44 @@ import { getAlertName } from '../alert_names'
 
 const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
 
-function NextSteps({ escalation }: { escalation: Escalation }) {
-  if (escalation.paused) return <p>The escalation of {escalation.schedule} is paused.</p>
-  if (!escalation.next.length) return <p>{`The escalation of ${escalation.schedule} has no further steps.`}</p>
+/* Lists the coming steps of all schedules by time. If several alerts will reach a step, it has the time of the first. */
+function NextSteps({ escalations }: { escalations: Escalation[] }) {
+  const steps = escalations
+    .flatMap(({ schedule, next }) => next.map((step) => ({ ...step, schedule })))
+    .sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
+    .filter(({ schedule, step }, i, all) => all.findIndex((other) => other.schedule === schedule && other.step === step) === i)
+  const withoutSteps = [...new Set(escalations.map(({ schedule }) => schedule))].filter(
+    (schedule) => !steps.some((step) => step.schedule === schedule)
+  )
+  const isPaused = (schedule: string) => escalations.every((escalation) => escalation.schedule !== schedule || escalation.paused)
   return (
-    <div class="log two-columns">
-      {escalation.next.map(({ step, people, time }) => (
-        <div key={`${step} ${time}`}>
-          <time dateTime={time}>{formatTime(time)}</time>
-          <span>
-            <b>{formatPeople(people)}</b> {Date.parse(time) > now() ? `in ${formatDuration(Date.parse(time) - now())}` : 'now'}{' '}
-            <span class="muted">{`step ${step} of ${escalation.schedule}`}</span>
-          </span>
-        </div>
+    <>
+      <div class="log two-columns">
+        {steps.map(({ schedule, step, people, time }) => (
+          <div key={`${schedule} ${step}`}>
+            <time dateTime={time}>{formatTime(time)}</time>
+            <span>
+              <b>{formatPeople(people)}</b> {Date.parse(time) > now() ? `in ${formatDuration(Date.parse(time) - now())}` : 'now'}{' '}
+              <span class="muted">{`step ${step} of ${schedule}`}</span>
+            </span>
+          </div>
+        ))}
+      </div>
+      {withoutSteps.map((schedule) => (
+        <p key={schedule}>{`The escalation of ${schedule} ${isPaused(schedule) ? 'is paused' : 'has no further steps'}.`}</p>
       ))}
-    </div>
+    </>
   )
 }
 
-export function EscalationSection({ alert }: { alert: AlertRow }) {
+/* For an incident, `ofIncident` has the escalations of all its alerts. The buttons act only on those of the row, which may be filtered. */
+export function EscalationSection({ alert, ofIncident }: { alert: AlertRow; ofIncident?: Escalation[] | undefined }) {
   const escalations = alert.escalation ?? []
   const people =
     useResponse<OnCallOverview>(escalations.length ? '/oncall' : '').value?.people.filter((person) => person.id !== alert.by?.name) ?? []
   const [picked, setPicked] = useState<string>()
   const [runAction, error] = useAction()
-  if (!escalations.length) return null
+  if (!escalations.length && !ofIncident) return null
   const next = escalations.flatMap((escalation) => escalation.next[0]?.people ?? [])
   const recipient = [picked, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
   const send = (path: string, body: object, outcome: string) =>
@@ -53,11 +66,9 @@ export function EscalationSection({ alert }: { alert: AlertRow }) {
   return (
     <div class="section escalation">
       <h2>Who is next?</h2>
-      {escalations.map((escalation) => (
-        <NextSteps key={escalation.schedule} escalation={escalation} />
-      ))}
+      <NextSteps escalations={ofIncident ?? escalations} />
       <ErrorBanner error={error} title="The action failed." />
-      {mayRespond() && (
+      {mayRespond() && escalations.length > 0 && (
         <div class="actions">
           <Button
             label="Escalate now"

@@ -190,7 +190,7 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
             {open[0] && <RunbookLink alert={open[0]} />}
             {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}
           </div>
-          {row && <EscalationSection alert={row} />}
+          {row && <EscalationSection alert={row} ofIncident={incident.escalation} />}
           {incident.alerts > 1 && <OpenAlertsPlot curve={incident.curve} />}
           <IncidentHistory incident={incident} />
         </>

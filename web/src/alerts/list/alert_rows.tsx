@@ -38,6 +38,19 @@ function describeStatus(alert: AlertRow): ComponentChildren {
   return alert.state === 'silenced' ? (alert.inhibited ? 'inhibited' : 'silenced') : describeNotification(alert)
 }
 
+/* Returns a text such as "8 alerts, 4 more open, 2 ended". The further open ones are silenced or outside the filter. */
+function describeIncident(incident: NonNullable<AlertRow['incident']>, rowCount: number): string {
+  const ended = incident['ended-alerts'] ?? 0
+  const hidden = incident.alerts - ended - incident.open
+  return [
+    describeAcknowledgedShare(incident) || pluralize(incident.open || rowCount, 'alert'),
+    hidden > 0 && `${hidden} more open`,
+    incident.open > 0 && ended > 0 && `${ended} ended`
+  ]
+    .filter(Boolean)
+    .join(', ')
+}
+
 interface ListOptions {
   search?: string
   selected?: AlertRow | undefined
@@ -77,8 +90,7 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
       <span class="message">
         {incident ? (
           <>
-            <span class="badge">Incident</span> {describeAcknowledgedShare(incident) || pluralize(incident.open || alert.count, 'alert')}
-            {incident.open > 0 && incident.open < incident.alerts && `, ${incident.alerts - incident.open} ended`}
+            <span class="badge">Incident</span> {describeIncident(incident, alert.count)}
           </>
         ) : (
           getAlertSummary(alert)
