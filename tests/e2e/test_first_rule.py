@@ -191,7 +191,7 @@ class FirstRule(Page):
 
         self.b.until('document.querySelector(".chart canvas")', 10)
         self.click('.alert-marks .colour-CRITICAL')
-        self.b.sees('web-2: usage_user is 97.0', 'usage_user 40 to 97')
+        self.b.sees('cpu_limit:web-2 is CRITICAL', 'usage_user 40 to 97')
         self.shown('backtest-alert')
         self.click('Backtest only this time')
         self.b.sees('1 alert in 70 min from')
@@ -290,7 +290,9 @@ class Receivers(Page):
         self.open('/new', 'Mean over a time')
         self.click('Mean over a time')
         self.b.until('[...document.querySelectorAll("label:has(:checked)")].some((l) => l.innerText.includes("team"))', 10)
-        self.assertIn(".groupBy('host', 'team')", self.save('cpu_mean')['script'])
+        script = self.save('cpu_mean')['script']
+        self.assertIn(".groupBy('host', 'team')", script)
+        self.assertEqual(script.count('team'), 1, 'the event ID does not have the team')
 
     def test_a_handler_is_made_changed_and_deleted(self):
         self.open('/deliveries', 'There are no handlers')

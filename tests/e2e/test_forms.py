@@ -5,13 +5,16 @@ usage: test_forms.py DEBUG_BUILD [unittest arguments]
 """
 import datetime
 import json
+import os
 import pathlib
+import random
 import re
 import sys
 import unittest
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster  # noqa: E402
+from cluster import EDITION, Cluster  # noqa: E402
 from proposals import proposed_scripts  # noqa: E402
 from telegraf import Host  # noqa: E402
 
@@ -71,15 +74,31 @@ class Forms(unittest.TestCase):
         self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 97.0]), [('CRITICAL', 10, 40)])
         self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 10.0]), [], 'one busy core')
 
+    def test_noise_around_the_limit_is_one_alert(self):
+        """From minute 10 to 130, the value is drawn anew every `hold` minutes from a range around the form's limit."""
+        cases = (('limit', 'cores', 77, 83, 0.1), ('limit', 'cores', 92, 98, 0.1), ('for_a_time', 'cores', 88, 95, 3),
+                 ('mean', 'cores', 80, 91, 1), ('rate', 'errors_per_s', 0, 30, 0.1), ('share', 'drops_per_s', 35, 70, 1))
+        for form, name, low, high, hold in cases:
+            def change(host, minute):
+                value = random.Random(minute // hold).uniform(low, high) if 10 <= minute < 130 else 0
+                setattr(host, name, [value, value] if name == 'cores' else value)
+            with self.subTest(form=form, low=low):
+                self.assertEqual(len(self.alerts(form, change, 160)), 1)
+
+    def test_a_value_that_stays_just_within_the_limit_recovers_and_alerts_again(self):
+        def change(host, minute):
+            host.cores = [85.0] * 2 if 10 <= minute % 50 < 20 else [79.0] * 2
+        self.assertEqual(self.alerts('limit', change, 100), [('WARNING', 10, 35), ('WARNING', 60, 85)])
+
     def test_for_a_time(self):
         self.assertEqual(self.during('for_a_time', 10, 40, cores=[100.0, 85.0]), [('CRITICAL', 15, 40)])
         self.assertEqual(self.during('for_a_time', 10, 14, cores=[99.0, 99.0]), [])
 
     def test_mean(self):
-        self.assertEqual(self.during('mean', 10, 40, cores=[99.0, 99.0]), [('CRITICAL', 19, 42)])
+        self.assertEqual(self.during('mean', 10, 40, cores=[99.0, 99.0]), [('CRITICAL', 19, 43)])
 
     def test_rate(self):
-        self.assertEqual(self.during('rate', 10, 20, errors_per_s=50), [('CRITICAL', 10, 20)])
+        self.assertEqual(self.during('rate', 10, 20, errors_per_s=50), [('CRITICAL', 10, 30)])
 
     def test_silent(self):
         self.assertEqual(self.alerts('silent', lambda _, minute: 'silent' if 18 <= minute < 38 else None), [('CRITICAL', 25, 40)])
@@ -88,8 +107,16 @@ class Forms(unittest.TestCase):
         """The rule runs from the first point of mem on. The hosts begin to send cpu 20 minutes later."""
         self.assertEqual(self.alerts('silent', lambda *_: None, first=20), [])
 
+    def test_silent_ignores_a_change_of_team_but_not_the_outage_after_it(self):
+        def change(host, minute):
+            host.tags = f',host=a,team={"web" if minute < 20 else "db"}'
+            return 'silent' if 48 <= minute < 68 else None
+        script = self.scripts['silent'].replace("groupBy('host')", "groupBy('host', 'team')")
+        with unittest.mock.patch.dict(self.scripts, silent=script), unittest.mock.patch.dict(os.environ, KAPACITOR_EDITION=EDITION):
+            self.assertEqual(self.alerts('silent', change, 90), [('CRITICAL', 55, 70)])
+
     def test_share(self):
-        self.assertEqual(self.during('share', 10, 30, drops_per_s=200), [('CRITICAL', 12, 34)])
+        self.assertEqual(self.during('share', 10, 30, drops_per_s=200), [('CRITICAL', 12, 35)])
 
     def test_change(self):
         self.assertEqual(self.during('change', 20.5, 60, users=2), [('WARNING', 21, 31)])
@@ -105,13 +132,13 @@ class Forms(unittest.TestCase):
                 is_error = 0 <= time_s - START - 10 * MINUTE < 200
                 return host.syslog(time_s, 'err') if is_error else host.syslog(time_s, 'info') if others else ''
             return self.alerts('count', lambda *_: None, lines=lines)
-        self.assertEqual(errors(others=True), [('CRITICAL', 11, 22.5)])
+        self.assertEqual(errors(others=True), [('CRITICAL', 11, 23)])
         self.assertEqual(errors(others=False), [('CRITICAL', 11, 23.3)])
 
     def test_full_soon(self):
         def change(host, minute):
             host.disk = 60 + min(max(minute - 120, 0), 120) / 6  # 10 % an hour, for two hours
-        self.assertEqual(self.alerts('full_soon', change, 420, 60), [('CRITICAL', 180, 280)])
+        self.assertEqual(self.alerts('full_soon', change, 420, 60), [('CRITICAL', 180, 300)])
 
 
 if __name__ == '__main__':

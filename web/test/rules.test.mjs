@@ -1,5 +1,6 @@
 /* Tests the logic behind the forms of rules, handlers and schedules. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { build } from 'esbuild'
 
@@ -130,7 +131,14 @@ test('two changes in different lines are combined', () => {
 test('form, script, form gives the same', () => {
   assert.equal(FORMS.length, 10)
   for (const form of FORMS) {
-    const entries = { ...getInitialEntries(form), more: 'https://wiki/cpu?a=1&b=$&', tags: 'host, dc', measurement: 'a.b (c)', digits: '' }
+    const entries = {
+      ...getInitialEntries(form),
+      routingTags: 'team',
+      runbook: 'https://wiki/cpu?a=1&b=$&',
+      tags: 'host, dc',
+      measurement: 'a.b (c)',
+      digits: ''
+    }
     if (form.fields.some((e) => e.name === 'side')) entries.side = 'below'
     Object.assign(entries, { to: 'onCall', filter: `("dc" == 'a) b' OR "dc" == '\\C:') AND "role" != '"x"'` })
     const values = readVarValues(form.script).map((v) => v.replace(/^\d/, '7'))
@@ -155,14 +163,28 @@ test('a script that a form wrote without filters is still shown as that form', (
   assert.equal(recognizeForm(script.replace('.topic(', '.log(')), undefined)
 })
 
-test('messages begin with the state, and earlier scripts without it are still shown as forms', () => {
-  const state = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
+test('the tags for routing are in the groups, but not in the event ID', () => {
   for (const form of FORMS) {
-    const script = generateScript(form, getInitialEntries(form))
-    assert.ok(script.includes(`.message('${state}`), form.id)
-    let earlier = script.replace(state, '')
-    if (form.id === 'for_a_time') earlier = earlier.replace('index .Fields "usage_user"', '.Level')
-    assert.equal(recognizeForm(earlier)?.form.id, form.id)
+    const script = generateScript(form, { ...getInitialEntries(form), tags: 'host', routingTags: 'team, host' })
+    assert.ok(script.includes(".groupBy('host', 'team')") && script.includes(`.id('{{ .TaskName }}:{{ index .Tags "host" }}')`), script)
+    assert.ok(!script.includes('.message('), script)
+    const { tags, routingTags } = recognizeForm(script).entries
+    assert.deepEqual([tags, routingTags], ['host', 'team'])
+  }
+})
+
+test('rules that earlier releases saved open in their forms, and an edit changes nothing else', () => {
+  const state = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
+  const saved = JSON.parse(readFileSync(new URL('rules_of_0.5.0.json', import.meta.url)))
+  assert.equal(Object.keys(saved).length, 10)
+  for (const [id, withState] of Object.entries(saved)) {
+    let withoutState = withState.replace(state, '')
+    if (id === 'for_a_time') withoutState = withoutState.replace('index .Fields "usage_user"', '.Level')
+    for (const script of [withState, withoutState]) {
+      const { form, entries } = recognizeForm(script)
+      assert.equal(form.id, id)
+      assert.equal(generateScript(form, { ...entries, topic: 'db' }, readVarValues(script)), script.replace("topic('ops')", "topic('db')"))
+    }
   }
 })
 

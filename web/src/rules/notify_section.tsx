@@ -42,7 +42,7 @@ export function useRuleWarnings(
     const tags = findings.flatMap((finding) => finding.tag ?? []).filter((tag) => !added.current.includes(tag) && !validateName(tag))
     if (!newForm || !tags.length) return
     added.current.push(...tags)
-    newForm.onChange({ ...newForm.entries, tags: [...new Set([...splitList(newForm.entries.tags), ...tags])].join(', ') })
+    newForm.onChange({ ...newForm.entries, routingTags: [...new Set([...splitList(newForm.entries.routingTags), ...tags])].join(', ') })
   }, [findings])
   return findings.filter((finding) => finding.check !== 'script' && finding.check !== 'no-handler')
 }

@@ -26,3 +26,9 @@ export function validateEntry(field: FormField, text: string): string | undefine
 
 export const getInitialEntries = (form: RuleForm): FormEntries =>
   Object.fromEntries(form.fields.map((field) => [field.name, field.initial]))
+
+/* Returns the tags that identify an alert, followed by those that are kept only for routing. */
+export function listGroupTags(entries: FormEntries): string[] {
+  const idTags = splitList(entries.tags)
+  return [...idTags, ...splitList(entries.routingTags).filter((tag) => !idTags.includes(tag))]
+}

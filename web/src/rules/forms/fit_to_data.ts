@@ -1,7 +1,7 @@
 /* Fits the entries of a form to the data that arrive. */
 
 import type { Item, Schemas } from '../../api/types'
-import { getInitialEntries, splitList, validateName } from './entries'
+import { getInitialEntries, listGroupTags, splitList, validateName } from './entries'
 import type { FormEntries, RuleForm } from './forms'
 import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
 
@@ -34,7 +34,7 @@ export const listTagValues = (measurement: Measurement | undefined, tag = ''): s
  * follows from other tags, so having several values proves nothing. The proof is that there are more series than possible groups. */
 export function findMixedTags(form: RuleForm, entries: FormEntries, measurement: Measurement): string[] {
   const equal = parseFilters(entries.filter).filter((filter) => filter.op === '==')
-  const isFixed = (tag: string) => splitList(entries.tags).includes(tag) || equal.filter((filter) => filter.tag === tag).length === 1
+  const isFixed = (tag: string) => listGroupTags(entries).includes(tag) || equal.filter((filter) => filter.tag === tag).length === 1
   const combinations = measurement.tags.reduce((n, t) => n * (isFixed(t.name) ? t.count : 1), 1)
   if (form.combinesSeries || measurement.series <= combinations) return []
   return measurement.tags
@@ -43,7 +43,7 @@ export function findMixedTags(form: RuleForm, entries: FormEntries, measurement:
     .map((t) => t.name)
 }
 
-/* Makes the message round the field if it is a float. */
+/* Makes the message of a legacy form round the field if it is a float. */
 export function withDigits(entries: FormEntries, measurement: Measurement | undefined): FormEntries {
   const type = measurement?.fields.find((f) => f.name === entries.field)?.type
   return type ? { ...entries, digits: type === 'float' ? ' | printf "%.1f"' : '' } : entries

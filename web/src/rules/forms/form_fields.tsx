@@ -104,25 +104,28 @@ function FilterFields({
   )
 }
 
-function GroupByField({
-  label,
+/* Renders a checkbox for each tag that is offered or chosen. */
+function TagCheckboxes({
+  field,
+  offered,
   chosen,
-  measurement,
   onChange
 }: {
-  label: string
+  field: FormField
+  offered: string[]
   chosen: string[]
-  measurement: Measurement
   onChange: (tags: string[]) => void
 }) {
+  const tags = [...new Set([...offered, ...chosen])]
+  if (!tags.length) return null
   return (
     <fieldset class="full-width tags">
-      <legend>{label}</legend>
-      {[...new Set([...measurement.tags.map((t) => t.name), ...chosen])].map((tag) => (
+      <legend>{field.label}</legend>
+      {tags.map((tag) => (
         <label key={tag}>
           <input
             type="checkbox"
-            name={`by-${tag}`}
+            name={`${field.name === 'tags' ? 'by' : 'keep'}-${tag}`}
             checked={chosen.includes(tag)}
             onChange={(event) => onChange(event.currentTarget.checked ? [...chosen, tag] : chosen.filter((t) => t !== tag))}
           />{' '}
@@ -211,16 +214,20 @@ export function RuleFormFields({ form, entries, onChange }: Props) {
           onChange={(to) => setEntry(field, formatFilters(to))}
         />
       )
-    if (field.kind === 'tags' && measurement)
+    if (field.kind === 'tags' && measurement) {
+      const offered = measurement.tags
+        .map((tag) => tag.name)
+        .filter((tag) => field.name === 'tags' || !splitList(entries.tags).includes(tag))
       return (
-        <GroupByField
+        <TagCheckboxes
           key={field.name}
-          label={field.label}
+          field={field}
+          offered={offered}
           chosen={splitList(value)}
-          measurement={measurement}
-          onChange={(to) => setEntry(field, to.join(', '))}
+          onChange={(tags) => setEntry(field, tags.join(', '))}
         />
       )
+    }
     const choices = field.choices
       ? { choices: field.choices }
       : { choices: toChoices(suggestions[field.kind] ?? []), validate: (t: string) => validateEntry(field, t) }

@@ -2,8 +2,10 @@
  * that form generates exactly the same text. */
 
 import { escapeRegex } from '../../silences/terms'
-import { parseDatabase, splitList } from './entries'
-import { FORMS, type FormEntries, type RuleForm, STATE, VALUE } from './forms'
+import { listGroupTags, parseDatabase, splitList } from './entries'
+import { FORMS, type FormEntries, type RuleForm } from './forms'
+import { LEGACY_FORMS } from './legacy_forms'
+import { SIDES } from './script_parts'
 import { formatFilters, parseFilters } from './tag_filters'
 
 /* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
@@ -12,12 +14,6 @@ function buildWhere(form: RuleForm, entries: FormEntries): string {
   const fields = entries.unchecked ? [] : form.fields.filter((field) => field.kind === 'field')
   const terms = [...fields.map((field) => `isPresent("${entries[field.name]}")`), entries.filter].filter(Boolean)
   return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
-}
-
-/* Rules that were saved without the state in their message have the entry `stateless`, and stay as they are. */
-function chooseScript(form: RuleForm, { stateless }: FormEntries): string {
-  if (!stateless) return form.script
-  return form.script.replace(STATE, '').replace(VALUE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE)
 }
 
 const VAR_DECLARATIONS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
@@ -31,14 +27,18 @@ export function generateScript(form: RuleForm, entries: FormEntries, values: str
     where: buildWhere(form, entries),
     // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
     known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
-    tags: names.map((t) => `'${t}'`).join(', '),
+    tags: listGroupTags(entries)
+      .map((tag) => `'${tag}'`)
+      .join(', '),
     id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
-    sign: entries.side === 'below' ? '<' : '>',
+    ...SIDES[entries.side === 'below' ? 'below' : 'above'],
+    runbookNode: entries.runbook ? `    |default()\n        .field('runbook_url', '${entries.runbook}')\n` : '',
+    // Only the legacy forms have a message, which uses these two.
     digits: entries.digits ?? '',
     more: entries.more ? ` ${entries.more.trim()}` : ''
   }
   let i = 0
-  return chooseScript(form, entries)
+  return form.script
     .replace(VAR_DECLARATIONS, (_, before, initial) => before + (values[i++] ?? initial))
     .replace(/«(\w+)»/g, (_, name) => placeholders[name] ?? '')
 }
@@ -46,8 +46,8 @@ export function generateScript(form: RuleForm, entries: FormEntries, values: str
 function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
   const seen = new Set<string>()
   const values: string[] = []
-  const variant: FormEntries = script.includes(STATE) ? {} : { stateless: 'yes' }
-  const pattern = chooseScript(form, variant)
+  // The template becomes a regular expression with a group for each placeholder. «#» stands for the value of a var.
+  const pattern = form.script
     .replace(VAR_DECLARATIONS, '$1«#»')
     .split(/(«[\w#]+»)/)
     .map((part) => {
@@ -55,6 +55,7 @@ function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
       if (!name) return escapeRegex(part)
       if (name === '#') return '(-?[\\d.]+\\w*)'
       if (name === 'where') return '(?<where>\\n +\\.where[^\\n]*)?'
+      if (name === 'runbookNode') return "(?: +\\|default\\(\\)\\n +\\.field\\('runbook_url', '(?<runbook>.*)'\\)\\n)?"
       if (seen.has(name)) return `\\k<${name}>`
       seen.add(name)
       return `(?<${name}>[^\\n]*?)`
@@ -63,10 +64,18 @@ function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
   const found = new RegExp(`^${pattern}$`).exec(script)
   if (!found) return undefined
   for (const match of script.matchAll(VAR_DECLARATIONS)) values.push(match[2] as string)
-  const { db, rp, tags: names = '', more = '', where = '', known = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
-  const entries: FormEntries = { ...rest, ...variant, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  const { db, rp, tags = '', id = '', more = '', where = '', known = '', ...rest } = found.groups ?? {}
+  const idTags = [...id.matchAll(/\.Tags "([^"]*)"/g)].map(([, tag]) => tag)
+  const routingTags = splitList(tags.replaceAll("'", '')).filter((tag) => !idTags.includes(tag))
+  const entries: FormEntries = {
+    ...rest,
+    database: `${db}.${rp}`,
+    tags: idTags.join(', '),
+    routingTags: routingTags.join(', '),
+    more: more.slice(1)
+  }
   entries.filter = formatFilters(parseFilters(where))
-  const hasChecks = !!names || form.fields.some((field) => field.kind === 'field')
+  const hasChecks = idTags.length > 0 || form.fields.some((field) => field.kind === 'field')
   if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
   if (form.fields.some((field) => field.choices?.every(([value]) => value !== entries[field.name]))) return undefined
   if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
@@ -74,7 +83,7 @@ function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
 }
 
 export function recognizeForm(script: string): { form: RuleForm; entries: FormEntries } | undefined {
-  for (const form of FORMS) {
+  for (const form of [...FORMS, ...LEGACY_FORMS]) {
     const entries = parseAsForm(form, script)
     if (entries) return { form, entries }
   }

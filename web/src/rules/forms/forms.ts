@@ -1,6 +1,7 @@
 /* The forms for ten common rules, for people who do not know TICKscript. Each has its fields and a template of its script. The entries
- * of a form are what the user has entered in its fields. */
+ * of a form are what the user has entered in its fields. script_parts.ts explains the templates. */
 
+import { alertOnLimit, BEGIN, CHOSEN_SIDE, FROM, NOTIFY, recoveryVars, SIDES } from './script_parts'
 export interface FormField {
   name: string
   label: string
@@ -40,28 +41,10 @@ const side: FormField = {
 const notificationFields: FormField[] = [
   // This is the property of the alert node: topic or onCall.
   { name: 'to', label: 'Notify', initial: 'topic', kind: 'receiver' },
-  { name: 'topic', label: 'Notify', initial: 'ops', kind: 'receiver' },
-  { name: 'more', label: 'Add to the message', initial: '', kind: 'text' }
+  { name: 'topic', label: 'Notify', initial: 'ops', kind: 'receiver' }, // The rule groups by these tags too, but leaves them out of the event ID. A host that changes its team then keeps its alert.
+  { name: 'routingTags', label: 'Also keep for routing and silences', initial: '', kind: 'tags' },
+  { name: 'runbook', label: 'Runbook URL (optional)', initial: '', kind: 'text' }
 ]
-
-/* In a template, «name» stands for the entry of that name. generateScript() derives the other placeholders from the entries. */
-const FROM = `stream
-    |from()
-        .measurement('«measurement»')«where»
-        .groupBy(«tags»)
-`
-const BEGIN = `dbrp "«db»"."«rp»"
-
-`
-export const STATE = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
-export const VALUE = '«field» is {{ index .Fields "«field»"«digits» }}'
-const alert = (message: string, conditions: string): string => `    |alert()
-        .id('{{ .TaskName }}:«id»')
-        .message('${STATE}«id»: ${message}«more»')
-        ${conditions}
-        .stateChangesOnly()
-        .«to»('«topic»')
-`
 
 export const FORMS: RuleForm[] = [
   {
@@ -75,11 +58,7 @@ var warn = 80.0
 // Critical «side»
 var crit = 95.0
 
-${FROM}${alert(
-  VALUE,
-  `.warn(lambda: "«field»" «sign» warn)
-        .crit(lambda: "«field»" «sign» crit)`
-)}`
+${recoveryVars(10)}${FROM}«runbookNode»${alertOnLimit({ field: '«field»', side: CHOSEN_SIDE, levels: ['warn', 'crit'] })}`
   },
   {
     id: 'for_a_time',
@@ -92,10 +71,10 @@ var crit = 90.0
 // For at least
 var least = 5m
 
-${FROM}    |stateDuration(lambda: "«field»" «sign» crit)
+${recoveryVars(10)}${FROM}«runbookNode»    |stateDuration(lambda: "«field»" «sign» crit)
         .as('held')
         .unit(1s)
-${alert(VALUE, '.crit(lambda: "held" >= int(least / 1s))')}`
+${alertOnLimit({ field: '«field»', side: CHOSEN_SIDE, condition: '"held" >= int(least / 1s)' })}`
   },
   {
     id: 'mean',
@@ -108,13 +87,13 @@ var crit = 85.0
 // Mean of the last
 var span = 10m
 
-${FROM}    |window()
+${recoveryVars(10)}${FROM}    |window()
         .period(span)
         .every(1m)
         .align()
     |mean('«field»')
-        .as('mean')
-${alert('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '.crit(lambda: "mean" «sign» crit)')}`
+        .as('mean_«field»')
+«runbookNode»${alertOnLimit({ field: 'mean_«field»', side: CHOSEN_SIDE })}`
   },
   {
     id: 'rate',
@@ -124,27 +103,27 @@ ${alert('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '
     script: `${BEGIN}// Critical when it rises in a minute by more than
 var crit = 1000.0
 
+// Recovers after it is within the limit for
+var calm = 10m
+
 ${FROM}    |derivative('«field»')
         .unit(1m)
         .nonNegative()
-        .as('rate')
-${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute', '.crit(lambda: "rate" > crit)')}`
+        .as('«field»_per_minute')
+«runbookNode»${alertOnLimit({ field: '«field»_per_minute', side: SIDES.above, hasMargin: false })}`
   },
   {
     id: 'silent',
     title: 'No data',
     example: 'a host sends nothing for 5 minutes',
-    fields: [database, measurement('cpu'), filter(), tags(), ...notificationFields],
+    // A deadman has no point to which a runbook could be added.
+    fields: [database, measurement('cpu'), filter(), tags(), ...notificationFields.filter(({ name }) => name !== 'runbook')],
     combinesSeries: true,
     script: `${BEGIN}// Critical when no data arrived for
 var silent = 5m
 
 ${FROM}    |deadman(0.0, silent«known»)
-        .id('{{ .TaskName }}:«id»')
-        .message('${STATE}«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
-        .stateChangesOnly()
-        .«to»('«topic»')
-`
+${NOTIFY}`
   },
   {
     id: 'share',
@@ -175,7 +154,7 @@ var crit = 5.0
 // Counted over
 var span = 5m
 
-var data = ${FROM}    |window()
+${recoveryVars(50)}var data = ${FROM}    |window()
         .period(span)
         .every(1m)
         .align()
@@ -192,8 +171,8 @@ part
     |join(all)
         .as('part', 'all')
     |eval(lambda: if(float("all.value") > 0.0, 100.0 * float("part.value") / float("all.value"), 0.0))
-        .as('share')
-${alert('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»', '.crit(lambda: "share" > crit)')}`
+        .as('«field»_percent')
+«runbookNode»${alertOnLimit({ field: '«field»_percent', side: SIDES.above })}`
   },
   {
     id: 'change',
@@ -208,11 +187,10 @@ ${FROM}    |window()
         .every(1m)
         .align()
     |spread('«field»')
-        .as('change')
-${alert(
-  '«field» {{ if eq .Level "OK" }}is steady again{{ else }}changed by {{ index .Fields "change" }}{{ end }}',
-  '.warn(lambda: "change" > 0)'
-)}`
+        .as('«field»_change')
+«runbookNode»    |alert()
+        .warn(lambda: "«field»_change" > 0)
+${NOTIFY}`
   },
   {
     id: 'week_ago',
@@ -225,7 +203,7 @@ var crit = 50.0
 // Means of
 var span = 10m
 
-var now = ${FROM}    |window()
+${recoveryVars(20)}var now = ${FROM}    |window()
         .period(span)
         .every(span)
         .align()
@@ -240,8 +218,8 @@ now
         .as('now', 'before')
     |where(lambda: "before.value" > 0.0)
     |eval(lambda: 100.0 * "now.value" / "before.value")
-        .as('share')
-${alert('«field» is {{ index .Fields "share" | printf "%.0f" }} % of a week ago', '.crit(lambda: "share" < crit)')}`
+        .as('percent_of_last_week')
+«runbookNode»${alertOnLimit({ field: 'percent_of_last_week', side: SIDES.below })}`
   },
   {
     id: 'count',
@@ -264,7 +242,7 @@ var crit = 5
 // Within
 var span = 10m
 
-${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
+${recoveryVars(50)}${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .as('counted')
     |barrier()
         .idle(1m)
@@ -274,7 +252,7 @@ ${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .align()
     |sum('counted')
         .as('count')
-${alert('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" > crit)')}`
+«runbookNode»${alertOnLimit({ field: 'count', side: SIDES.above })}`
   },
   {
     id: 'full_soon',
@@ -291,7 +269,7 @@ ${alert('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" 
     script: `${BEGIN}// Critical when it is full within (hours)
 var crit = 4.0
 
-var used = ${FROM}    |window()
+${recoveryVars(100)}var used = ${FROM}    |window()
         .period(10m)
         .every(10m)
         .align()
@@ -305,11 +283,8 @@ used
     |join(hourBefore)
         .as('now', 'before')
     |eval(lambda: if("now.used" > "before.used", (100.0 - "now.used") / ("now.used" - "before.used"), 1000.0))
-        .as('hours')
-${alert(
-  '{{ if eq .Level "OK" }}does not fill up any more{{ else }}full in {{ index .Fields "hours" | printf "%.1f" }} hours{{ end }}',
-  '.crit(lambda: "hours" < crit)'
-)}`
+        .as('hours_until_full')
+«runbookNode»${alertOnLimit({ field: 'hours_until_full', side: SIDES.below })}`
   }
 ]
 
@@ -322,6 +297,7 @@ export const STARTER_SCRIPT: RuleForm = {
   script: `${BEGIN}${FROM}    |alert()
         .id('{{ .TaskName }}:{{ .Group }}')
         .crit(lambda: "«field»" > 90.0)
+        .critReset(lambda: "«field»" < 80.0)
         .stateChangesOnly()
         .«to»('«topic»')
 `

@@ -1,7 +1,7 @@
 /* The adjustable numbers and durations of a rule: their state, their fields, and their links to the backtest and its chart. */
 
 import { useRef, useState } from 'preact/hooks'
-import type { LimitControls } from '../backtest/backtest_chart'
+import type { Limit, LimitControls } from '../backtest/backtest_chart'
 import type { VariedValue } from '../backtest/backtest_pane'
 import type { BacktestRequest } from '../backtest/use_backtest'
 import { type ScriptCheck, useScriptCheck } from '../editor/use_script_check'
@@ -87,17 +87,20 @@ export function useRuleValues(
   }
   const limits: LimitControls = {
     find: (found) =>
-      found.map((limit, i) => {
-        const value = findValueOfLimit(rule?.script ?? '', values, limit)
-        const line = rule?.script.split('\n')[limit.line - 1] ?? ''
-        const level = /\.warn/.test(line) ? 'WARNING' : /\.info/.test(line) ? 'INFO' : 'CRITICAL'
-        const adjustable = value && {
-          label: parseValueLabel(value).label,
-          value: Number(value.text),
-          ...(isFromTemplate && !value.name ? {} : { source: value })
-        }
-        return { key: `${i}`, label: '', level, value: limit.value, ...adjustable }
-      }),
+      found
+        .map((limit, i): Limit => {
+          const value = findValueOfLimit(rule?.script ?? '', values, limit)
+          const line = rule?.script.split('\n')[limit.line - 1] ?? ''
+          const level = /\.warn/.test(line) ? 'WARNING' : /\.info/.test(line) ? 'INFO' : 'CRITICAL'
+          const adjustable = value && {
+            label: parseValueLabel(value).label,
+            value: Number(value.text),
+            ...(isFromTemplate && !value.name ? {} : { source: value })
+          }
+          return { key: `${i}`, label: '', level, value: limit.value, ...adjustable }
+        })
+        // A timer for the recovery repeats the limit. The last comparison is the one in the alert node, which has the level.
+        .filter((limit, i, all) => !limit.source || all.findLastIndex((other) => other.source === limit.source) === i),
     onChange: (value, text) => {
       select(getValueKey(value))
       onChange(value, text)
