@@ -101,6 +101,12 @@ class Outage(Page):
         self.assertEqual(errors[2]['message'], 'schedule: rotation 2: "from": must be a day like "2027-01-04"')
         wait_for('the start is an event', lambda: 'started' in [e.get('kind') for e in self.member.get('/cluster/log')['entries']])
 
+    def test_the_mail_form_shows_the_sender_and_the_login(self):
+        self.open('/deliveries?new=ops', 'Webhook URL')
+        self.click('Email')
+        self.b.sees('Recipients', 'Sender address', 'Mail server', 'User name', 'Password')
+        self.assertNotIn('oauth', self.b.text().lower())
+
     def test_a_form_takes_a_filter_and_shows_mistakes_at_their_fields(self):
         self.open('/deliveries?new=ops', 'Webhook URL')
         self.assertEqual(self.read_texts('.tiles button'), ['Slack', 'Email', 'PagerDuty', 'Microsoft Teams', 'On-call schedule', 'Webhook'])

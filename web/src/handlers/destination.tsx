@@ -49,8 +49,10 @@ export function useDestination(
   // The first option is the destination, and is always shown. Kinds that send nothing themselves, such as aggregate, show all options.
   const all = (stored && kind?.options.filter((option) => option.name !== service.elementOption)) || []
   const main = all.find((option) => option.name !== kind?.service?.['named-by'])
+  const isRequired = (name: string) => kind?.service?.options.some((setting) => setting.needed && setting.name === name)
   const prominent = all.filter(
-    (option) => option === main || option.name === 'call' || !kind?.testable || stored?.[option.name] !== undefined
+    (option) =>
+      option === main || isRequired(option.name) || option.name === 'call' || !kind?.testable || stored?.[option.name] !== undefined
   )
   const values = { kind: kind?.kind, stored: stored ?? {}, typed, onChange: (next: FieldInputs) => setDraft({ ...draft, typed: next }) }
   return {

@@ -17,6 +17,8 @@ import { getReceiverName, isSameReceiver, loadReceivers, RECEIVERS_PATH, type Re
 const NEW_ELEMENT = '*' // This stands for "A new one" in the list of elements.
 const ELEMENT_PREFIX = 'console-' // The names of the elements that the console creates begin with this.
 
+const MAIL_SETTINGS = ['enabled', 'host', 'port', 'username', 'password'] // Most mail servers need these.
+
 const removeElement = (section: string, name: string) =>
   request('POST', buildPath('config', section), { remove: [name] }).catch((error: ApiError) => {
     if (error.status !== 403) throw error // The element stays if the user may not change the configuration.
@@ -87,7 +89,11 @@ export function useServiceSettings(
     ) ?? []
   const required = settings.filter((option) => option.needed && !isHandlerDefault(option) && (key || option.secret || !stored[option.name]))
   const optional = settings.filter((option) => !required.includes(option))
-  const prominent = key ? optional : listProminentOptions(optional.filter((option) => !isHandlerDefault(option)))
+  const prominent = key
+    ? optional
+    : section === 'smtp'
+      ? optional.filter((option) => MAIL_SETTINGS.includes(option.name))
+      : listProminentOptions(optional.filter((option) => !isHandlerDefault(option)))
 
   const readChanges = (options: Options): Options => {
     // A section such as [teams] cannot be enabled without a default, so it gets that of its first handler.
@@ -135,6 +141,11 @@ export function useServiceSettings(
           choices={choices}
           onChange={(choice) => setDraft({ choice })}
         />
+      )}
+      {config.error?.status === 403 && (
+        <p class="muted">
+          The address and credentials of this service are in its configuration. To change them, you need the permission config_api.
+        </p>
       )}
       {isEditable && !isShared && <OptionFields options={required} {...values} />}
     </>

@@ -48,7 +48,7 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
 static const struct kap_prop props[] = {
     KAP_OPTION(STRINGS_ADD, to, "to", "to", "Recipients, templates. Default: that of the configuration."),
     KAP_TEMPLATE(STRINGS_ADD, to_templates, "toTemplates", "to-templates", "Templates of further recipients."),
-    KAP_TEMPLATE(STRINGS_ADD, to_templates, NULL, "to-field", "The same, in the spelling of the stock server."),
+    KAP_TEMPLATE(STRINGS_ADD, to_templates, NULL, "to-field", "Another name for the option above."),
     KAP_OPTION(STRING, from, NULL, "from", "Sender. Default: that of the configuration."),
     KAP_OPTION(STRING, username, NULL, "username", "Another user of the configured mail server."),
     KAP_SENSITIVE_OPTION(password, NULL, "password", "Password of that user."),

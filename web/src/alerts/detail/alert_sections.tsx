@@ -84,7 +84,7 @@ function OriginSection({ alert }: { alert: AlertRow }) {
           )
         )}
         {!getTaskId(alert) && typeof alert.fields?.cell === 'string' && `from cell ${alert.fields.cell}, `}
-topic <a href={`/?${new URLSearchParams({ filter: `topic=${topic}` })}`}>{topic}</a>
+        topic <a href={`/?${new URLSearchParams({ filter: `topic=${topic}` })}`}>{topic}</a>
         {deliverer && `, delivered by ${members?.find((member) => member.id === deliverer.id)?.name ?? deliverer['api-address']}`}
       </p>
     </div>
