@@ -160,6 +160,25 @@ class Batches(SharedServers, Site):
 
 
 class Button(Site):
+    def test_the_console_shows_and_ends_the_alerts_without_data(self):
+        self.begin(1, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
+        self.define('disk', DISK)
+        start = int(time.time()) - 80 * 60
+        self.member.write(make_disk_lines(start, range(10), 'db', root=99, mnt=99), precision='s')
+        self.member.write(make_disk_lines(start, range(10, 81), 'db', root=99), precision='s')
+        wait_for('the data have stopped', lambda: self.member.get('/alerts/events?filter=no-data%3Dtrue')['total'])
+        browser = Browser()
+        self.addCleanup(browser.end)
+        browser.screen(1440, 900, False)
+        browser.open(self.member.url)
+        browser.sees('no data since', 'The data of 1 open alert have stopped')
+        browser.click('button::-p-text(End these alerts)')
+        browser.until('document.activeElement.matches(".prompt input")', 25)
+        browser.type('ann\n')
+        browser.click('button::-p-text(End 1 alert without data)')
+        self.wait_levels('a:mnt', 'CRITICAL', 'OK')
+        self.assertEqual(self.levels('a:root'), ['CRITICAL'])
+
     def test_the_console_retires_a_host_that_its_task_no_longer_knows(self):
         self.begin(1)
         self.define('disk', DISK)

@@ -1,5 +1,6 @@
-/* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host. */
+/* The buttons for data that will not come back: they end an alert or the alerts of an incident, or retire a host or device. */
 
+import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
 import { mayChange } from '../../api/session'
@@ -10,6 +11,7 @@ import { confirmAction } from '../../components/prompt'
 import { showMessage } from '../../components/toast'
 import { getAlertName } from '../alert_names'
 import { buildAlertSelector } from './acknowledge'
+import { RetireDialog } from './retire_dialog'
 
 async function endAlerts(alert: AlertRow): Promise<void> {
   const by = await askForAuthor()
@@ -20,21 +22,15 @@ async function endAlerts(alert: AlertRow): Promise<void> {
   showMessage(`You ended ${getAlertName(alert)}.`)
 }
 
-async function retireHost(host: string): Promise<void> {
-  const by = await askForAuthor()
-  const effect = 'Its alerts end, and no rule reports it as missing. It is watched again if it writes more than 10 minutes from now.'
-  if (!by || !(await confirmAction(`Retire ${host}`, effect))) return
-  await request('POST', '/alerts/retire', { hosts: [host], ...by })
-  showMessage(`You retired ${host}.`)
-}
-
 export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
-  const host = isIncidentRow(alert) ? undefined : alert.tags?.host
+  const [retiringAuthor, setRetiringAuthor] = useState<{ by?: string }>()
+  const canRetire = !isIncidentRow(alert) && Object.values(alert.tags ?? {}).some(Boolean)
   if (!mayChange()) return null
   return (
     <>
       <Button label="End…" onClick={() => runAction(() => endAlerts(alert))} />
-      {host && <Button label="Retire…" onClick={() => runAction(() => retireHost(host))} />}
+      {canRetire && <Button label="Retire…" onClick={() => askForAuthor().then(setRetiringAuthor)} />}
+      {retiringAuthor && <RetireDialog tags={alert.tags ?? {}} author={retiringAuthor} onClose={() => setRetiringAuthor(undefined)} />}
     </>
   )
 }

@@ -29,6 +29,13 @@ export function CurrentValue({ alert }: { alert: AlertRow }) {
         Last data at {formatTime(lastData, true)}, {formatAge(lastData)} ago
       </strong>
     ) : null
+  const noDataSince = alert['no-data-since']
+  if (noDataSince)
+    return (
+      <strong class="block">
+        No data since {formatTime(noDataSince, true)}, {formatAge(noDataSince)} ago
+      </strong>
+    )
   const value = series?.values.findLast((v) => v !== null)
   if (typeof value !== 'number') return null
   const isInSummary = getAlertSummary(alert)

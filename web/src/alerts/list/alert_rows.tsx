@@ -93,7 +93,14 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
             <span class="badge">Incident</span> {describeIncident(incident, alert.count)}
           </>
         ) : (
-          getAlertSummary(alert)
+          <>
+            {alert['no-data-since'] && (
+              <>
+                <span class="badge">no data since {formatTime(alert['no-data-since'])}</span>{' '}
+              </>
+            )}
+            {getAlertSummary(alert)}
+          </>
         )}
       </span>
       <span class="sparkline">{hasSparkline && <Sparkline alert={alert} />}</span>

@@ -32,6 +32,7 @@ import { IncidentPane } from '../detail/incident_pane'
 import { AlertRows } from './alert_rows'
 import { EmptyListSummary } from './empty_list_summary'
 import { countOpen, formatAlertsHeadline } from './headline'
+import { NoDataBanner } from './no_data_banner'
 import { useStableList } from './use_stable_list'
 
 const NO_DATA_MS = 180_000 // After this long without a point, the headline warns that nothing can alert.
@@ -200,6 +201,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
             </Section>
           )
         })}
+        <NoDataBanner filter={filter} level={levelFilter} />
         {list && list.total > rows.length && (
           <p class="padded muted">
             {formatNumber(list.total - rows.length)} more rows.{' '}

@@ -1,0 +1,58 @@
+/* The dialog that retires a host or device. The user chooses the tags that name it, and sees what they select before confirming. */
+
+import { useState } from 'preact/hooks'
+import { request } from '../../api/client'
+import type { Responses } from '../../api/types'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { Dialog } from '../../components/dialog'
+import { CheckboxField } from '../../components/form'
+import { showMessage } from '../../components/toast'
+import { formatNumber, formatShortList, pluralize } from '../../lib/format'
+
+/* The first of these tags that an alert has is preselected. `host` comes last, because for a polled device it names the poller. */
+const DEVICE_TAGS = ['agent_host', 'source', 'server', 'url', 'container_name', 'pod', 'instance', 'host']
+
+export function RetireDialog({ tags, author, onClose }: { tags: Record<string, string>; author: { by?: string }; onClose: () => void }) {
+  const [chosen, setChosen] = useState(DEVICE_TAGS.filter((tag) => tags[tag]).slice(0, 1))
+  const [runAction, error] = useAction()
+  const body = { tags: [Object.fromEntries(chosen.map((tag) => [tag, tags[tag]]))], ...author }
+  const dryRun = useResponse<Responses['retireHosts']>(chosen.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })
+  const effect = dryRun.value?.retired[0]
+  const name = chosen.map((tag) => tags[tag]).join(', ')
+  const retire = async () => {
+    await request('POST', '/alerts/retire', body)
+    showMessage(`You retired ${name}.`)
+    onClose()
+  }
+  return (
+    <Dialog label="Retire a host or device" onClose={onClose}>
+      <div class="padded prompt retire">
+        <h2>Retire all series with these tags</h2>
+        {Object.entries(tags)
+          .filter(([, value]) => value)
+          .map(([tag, value]) => (
+            <CheckboxField
+              key={tag}
+              name={tag}
+              label={`${tag}=${value}`}
+              value={chosen.includes(tag)}
+              onChange={(isChosen) => setChosen(isChosen ? [...chosen, tag] : chosen.filter((other) => other !== tag))}
+            />
+          ))}
+        <p role="status">
+          {effect &&
+            `This retires ${formatNumber(effect.groups)} series in ${formatShortList(effect.tasks) || 'the running rules'}, and ends ${pluralize(effect.alerts, 'open alert')}.`}
+        </p>
+        <p class="muted">No rule reports them as missing. They are watched again if they write more than 10 minutes from now.</p>
+        <ErrorBanner error={error ?? dryRun.error} />
+        <div class="actions">
+          <Button primary label={effect ? `Retire ${name}` : 'Retire'} disabled={!effect} onClick={() => runAction(retire)} />
+          <Button label="Cancel" onClick={onClose} />
+        </div>
+      </div>
+    </Dialog>
+  )
+}
