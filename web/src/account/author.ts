@@ -3,6 +3,7 @@
 import { currentUser } from '../api/session'
 import { promptForText } from '../components/prompt'
 import { readStorage, writeStorage } from '../lib/storage'
+
 /* Returns the name of the signed-in user. If the server has no accounts, it returns the name that this browser has stored. */
 export const getUserName = (): string | undefined => (currentUser.value?.['signed-in'] ? currentUser.value.name : readStorage('name'))
 

@@ -13,6 +13,7 @@ import { ExternalLink } from '../components/links'
 import { useTitle } from '../components/page_title'
 import { formatTime, toServerTime } from '../lib/format'
 import { focusElement } from '../lib/viewport'
+
 /* `isFirstScreen` is true if the console has shown nothing else yet, so that reloading the page loses nothing. */
 export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   const [name, setName] = useState('')

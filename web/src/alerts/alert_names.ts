@@ -3,6 +3,7 @@
 import { type AlertRow, isIncidentRow } from '../api/types'
 import { replaceMemberAddresses, shortenProblem } from '../cluster/member_names'
 
+/* Matches NAME{LABELS}, and captures the name. */
 const LABELLED_ID = /^([^{]+)\{(?:[^=]+=".*|\})$/s
 /* These labels say where a problem is. The most specific one comes first. */
 export const PLACE_LABELS = ['pod', 'instance', 'host', 'member', 'service', 'job']
@@ -20,11 +21,11 @@ export const getRowTitle = (alert: AlertRow): string =>
   alert.id ||
   `${alert.task} (no ID)`
 
-const isLabelled = (alert: AlertRow): boolean => !isIncidentRow(alert) && !alert.title && !!readAlertname(alert.id)
+const isPrometheusAlert = (alert: AlertRow): boolean => !isIncidentRow(alert) && !alert.title && !!readAlertname(alert.id)
 
 /* Returns the name of an alert for use outside a list, such as "HighLatency on api-1". */
 export function getAlertName(alert: AlertRow): string {
-  const place = isLabelled(alert) && alert.tags?.[findPlaceLabel(alert)]
+  const place = isPrometheusAlert(alert) && alert.tags?.[findPlaceLabel(alert)]
   return getRowTitle(alert) + (place ? ` on ${place}` : '')
 }
 
@@ -38,14 +39,14 @@ export const getTaskId = (alert: AlertRow): string => (alert.node === 'posted' ?
  * place. The ID of a script's alert has such values already, but may lack the task. */
 export function listDistinguishingValues(rows: AlertRow[]): string[][] {
   const byName = new Map<string, { first: AlertRow; differing: Set<string> }>()
-  for (const alert of rows.filter(isLabelled)) {
+  for (const alert of rows.filter(isPrometheusAlert)) {
     const known = byName.get(getRowTitle(alert)) ?? { first: alert, differing: new Set<string>() }
     byName.set(getRowTitle(alert), known)
     for (const label in { ...known.first.tags, ...alert.tags })
       if (label !== 'severity' && known.first.tags?.[label] !== alert.tags?.[label]) known.differing.add(label)
   }
   return rows.map((alert) => {
-    if (!isLabelled(alert)) return isIncidentRow(alert) || getRowTitle(alert).includes(getTaskId(alert)) ? [] : [getTaskId(alert)]
+    if (!isPrometheusAlert(alert)) return isIncidentRow(alert) || getRowTitle(alert).includes(getTaskId(alert)) ? [] : [getTaskId(alert)]
     const differing = [...(byName.get(getRowTitle(alert))?.differing ?? [])]
     const place = findPlaceLabel(alert)
     return [...new Set(differing.includes(place) ? [place, ...differing] : [...differing, place])].flatMap(

@@ -3,6 +3,7 @@
 import { type AlertRow, isIncidentRow } from '../api/types'
 import { buildPath, withQuery } from '../lib/router'
 import { getTaskId } from './alert_names'
+
 export const getRowKey = (alert: AlertRow): string => (isIncidentRow(alert) && alert.incident?.id) || `${alert.topic}/${alert.id}`
 export const getAlertUrl = (alert: AlertRow, search = ''): string =>
   isIncidentRow(alert) ? withQuery({ fold: getRowKey(alert) }, '/') : buildPath('alerts', alert.topic, alert.id) + search

@@ -5,6 +5,7 @@ import { BASE_PATH } from '../lib/router'
 import { createStore } from '../lib/store'
 import { currentUser, loginRequired, signedOut } from './session'
 import type { CurrentUser } from './types'
+
 export const API_PATH = '/kapacitor/v1'
 export const API_URL = BASE_PATH + API_PATH
 const DISCONNECTED_AFTER_MS = 10_000

@@ -2,6 +2,7 @@
 
 import { createStore } from '../lib/store'
 import type { CurrentUser } from './types'
+
 export const signedOut = createStore(false) // The server refuses the browser's login.
 export const loginRequired = createStore(false) // While this is true, the login form is shown.
 export const loginError = createStore('') // This is set if the page was requested with wrong credentials.

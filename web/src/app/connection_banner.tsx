@@ -9,8 +9,10 @@ import { LevelIcon } from '../components/level_icon'
 import { formatDuration, formatTime, toServerTime } from '../lib/format'
 import { getUrlOnMember } from '../lib/router'
 import { readStorage, writeStorage } from '../lib/storage'
+
 export function ConnectionBanner() {
   const isDisconnected = disconnected.use()
+  // The other members that respond are kept in localStorage, because they are needed when this server can no longer list them.
   const addresses = useMembers()
     ?.filter((member) => !member.asked && member.answers && member['api-address'])
     .map((member) => ({ name: member.name, address: member['api-address'] }))

@@ -2,6 +2,7 @@
 
 import { showMessage } from '../components/toast'
 import { createStore } from '../lib/store'
+
 export const lazyScreens = createStore<typeof import('./lazy_screens') | undefined>(undefined)
 
 /* This is called right after the start, because the server may be down by the time that the user opens another screen. */

@@ -12,8 +12,11 @@ import { formatCurrentTime, formatNumber } from '../lib/format'
 import { route } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
 import { createStore } from '../lib/store'
+
+/* The dialog or menu that is open: the search, the list of shortcuts, or the menu "More" on a phone. */
 export const overlay = createStore<'' | 'find' | 'keys' | 'more'>('')
 
+/* Shows a count beside the link to a screen. Each badge fetches only the response that its screen needs. */
 function NavBadge({ screen }: { screen: string }) {
   const alerts = useResponse<AlertList>(screen === 'Alerts' ? '/alerts/events?level=CRITICAL&limit=1' : '', 'alerts silences').value
   const silenceCount = useResponse<SilenceList>(screen === 'Silences' ? SILENCES_PATH : '', 'silences').value?.total

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import { Dialog } from '../components/dialog'
-import { singleKeysEnabled } from '../lib/shortcuts'
+import { areSingleKeysEnabled, setSingleKeysEnabled } from '../lib/shortcuts'
 
 const SHORTCUTS: [string, string][] = [
   ['/', 'find anything'],
@@ -25,7 +25,11 @@ const SHORTCUTS: [string, string][] = [
 ]
 
 export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
-  const [isEnabled, setEnabled] = useState(singleKeysEnabled())
+  const [isEnabled, setEnabled] = useState(areSingleKeysEnabled())
+  const toggle = () => {
+    setSingleKeysEnabled(!isEnabled)
+    setEnabled(areSingleKeysEnabled())
+  }
   return (
     <Dialog label="All keys" onClose={onClose}>
       <div class="padded">
@@ -39,8 +43,7 @@ export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
           ))}
         </dl>
         <label>
-          <input type="checkbox" checked={isEnabled} onChange={() => setEnabled(singleKeysEnabled(!isEnabled))} /> Enable single-key
-          shortcuts
+          <input type="checkbox" checked={isEnabled} onChange={toggle} /> Enable single-key shortcuts
         </label>
         <div class="actions">
           <button type="button" class="button" onClick={onClose}>

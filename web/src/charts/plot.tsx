@@ -86,6 +86,7 @@ export function Plot({
   if (from === undefined || to === undefined || latest === undefined) return <p class="muted">No values are known yet.</p>
 
   const evaluated = [...known, ...limits.map((limit) => limit.value)]
+  // `came` has the values as they entered the task, before windows and other nodes.
   const inputSeries = evaluation.series?.came
   const isUnchanged = inputSeries?.values?.join() === values.join()
   const input =

@@ -32,13 +32,13 @@ export const replaceMemberIds = (text: string, members: Member[]): string =>
   members.reduce((t, member) => t.replaceAll(member.id, getMemberName(member)), text)
 
 function describeEntry({ kind, text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
-  const read = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
+  const readField = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
   const known = kind && MEMBER_EVENTS[kind]
-  const subject = read('member').replace(/^([\da-f]{8})-[\da-f-]{27}$/, 'Former member $1') || name
-  if (known) return { level: known[0], subject: kind === 'added' ? name : subject, words: known[1] }
-  const about = SUBJECT_FIELDS.map(read).filter(Boolean).join(', ')
-  const words = kind === 'problem' ? `Problem: ${read('text') || about}` : capitalize(text) + (about && `: ${about}`)
-  return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', words }
+  const subject = readField('member').replace(/^([\da-f]{8})-[\da-f-]{27}$/, 'Former member $1') || name
+  if (known) return { level: known[0], subject: kind === 'added' ? name : subject, description: known[1] }
+  const about = SUBJECT_FIELDS.map(readField).filter(Boolean).join(', ')
+  const description = kind === 'problem' ? `Problem: ${readField('text') || about}` : capitalize(text) + (about && `: ${about}`)
+  return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', description }
 }
 
 /* Both the entries and the returned events are ordered from newest to oldest. */
@@ -48,21 +48,25 @@ export function listClusterEvents(entries: LogEntry[], members: Member[]): Clust
     if (entry.fields?.problem === 'MemberDown') continue // The failure is an event already.
     const event = describeEntry(entry, members)
     const name = event.subject || entry.name || ''
-    const same = merged.findLast(
+    const duplicate = merged.findLast(
       (other) =>
-        other.words === event.words && Date.parse(other.time) - Date.parse(entry.time) < SAME_EVENT_MS && other.subject === event.subject
+        other.description === event.description &&
+        Date.parse(other.time) - Date.parse(entry.time) < SAME_EVENT_MS &&
+        other.subject === event.subject
     )
     // A member that went down, returned and went down again has three events.
     const isInterrupted =
-      same?.subject &&
-      merged.slice(merged.indexOf(same) + 1).some((other) => other.subject === name && [other.level, same.level].includes('CRITICAL'))
-    if (same && !isInterrupted) same.names.add(name)
+      duplicate?.subject &&
+      merged
+        .slice(merged.indexOf(duplicate) + 1)
+        .some((other) => other.subject === name && [other.level, duplicate.level].includes('CRITICAL'))
+    if (duplicate && !isInterrupted) duplicate.names.add(name)
     else merged.push({ ...event, time: entry.time, names: new Set([name]) })
   }
-  return merged.map(({ time, level, subject, words, names }) => ({
+  return merged.map(({ time, level, subject, description, names }) => ({
     time,
     level,
-    text: `${subject} ${words}`.trim(),
+    text: `${subject} ${description}`.trim(),
     reporters: subject ? [] : [...names]
   }))
 }

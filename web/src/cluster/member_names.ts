@@ -7,6 +7,7 @@ export const getMemberName = (member: Member): string => member.name ?? member['
 
 let knownMembers: Member[] = []
 
+/* Keeps the latest list for replaceMemberAddresses(), and returns its argument. */
 export function rememberMembers(members: Member[] | undefined): Member[] | undefined {
   knownMembers = members ?? knownMembers
   return members

@@ -34,6 +34,7 @@ export function useDisagreement(): Disagreement | undefined {
   const differences = useRef(new Map<string, { fingerprint: string; firstSeenAt: number }>())
   const [disagreement, setDisagreement] = useState<Disagreement>()
   useEffect(() => {
+    // `asked` marks the member that serves this page, and `answers` those that it reaches.
     const own = members?.find((member) => member.asked)
     if (!members || !own) return
     let isCancelled = false

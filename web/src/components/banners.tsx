@@ -11,6 +11,7 @@ import { formatDuration, formatTime, toServerTime } from '../lib/format'
 import { scrollIntoView } from '../lib/viewport'
 import { Button } from './button'
 import { LevelIcon } from './level_icon'
+
 /* Shows the server's message. The status is added where a proxy may have caused it. */
 export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
   error ? (

@@ -2,6 +2,7 @@
 
 import { capitalize } from '../lib/format'
 import type { Finding } from './validation'
+
 /* `field` is the name of an input, which is the key in the definition. From the second row of a list on, it has a suffix, as in "hours-2". */
 export class FieldError extends Error {
   constructor(

@@ -3,6 +3,7 @@
 import { useRef } from 'preact/hooks'
 import { navigate, withQuery } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
+
 export function FilterInput({ value, hint = '' }: { value: string; hint?: string }) {
   const field = useRef<HTMLInputElement>(null)
   useShortcuts({ f: () => field.current?.focus() })

@@ -7,6 +7,7 @@ import { createStore } from '../lib/store'
 import { ErrorBanner } from './banners'
 import { Dialog } from './dialog'
 import { FieldError } from './field_errors'
+
 /* Fetches a definition without the cache, because a form must not begin with an old copy and the browser must not store secrets. An
  * empty path fetches nothing. */
 export function useFetchOnce<T>(path: string): { value?: T; error?: ApiError } {

@@ -2,6 +2,7 @@
 
 import type { Level } from '../api/types'
 import { formatLevelLowercase } from '../lib/format'
+
 export function LevelIcon({ level, size = 14, decorative }: { level: Level; size?: number; decorative?: boolean }) {
   return (
     <svg

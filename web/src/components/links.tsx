@@ -1,6 +1,7 @@
 /* Links to other sites, which open in a new tab. */
 
 import type { ComponentChildren } from 'preact'
+
 /* Turns the URLs in a text into links. */
 export const linkify = (text: string): ComponentChildren =>
   text

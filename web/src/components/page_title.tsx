@@ -2,6 +2,7 @@
 
 import { useEffect } from 'preact/hooks'
 import { createStore } from '../lib/store'
+
 /* Screen readers read this text aloud when it changes. */
 export const announcement = createStore('')
 

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact'
 import { formatNumber } from '../lib/format'
+
 export function Section({
   title,
   count,

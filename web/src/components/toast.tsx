@@ -1,6 +1,7 @@
 /* The message that confirms an action at the bottom of the screen for ten seconds, with an optional Undo. */
 
 import { createStore } from '../lib/store'
+
 export const toast = createStore<{ text: string; undo?: (() => Promise<unknown>) | undefined } | undefined>(undefined)
 let hideTimer = 0
 let shownAt = 0

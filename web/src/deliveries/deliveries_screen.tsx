@@ -57,7 +57,7 @@ export function DeliveriesScreen() {
   const deadLetters = (failed.value?.deliveries ?? []).filter((delivery) => delivery['dead-letter'] !== undefined)
   const unreached = (failed.value?.deliveries ?? []).filter(isReceipt)
   // The history of a member that is down has been copied, but its dead letters are out of reach.
-  const stranded = failed.value?.missing?.length
+  const failedOnDownMembers = failed.value?.missing?.length
     ? failed.value.deliveries.filter((delivery) => !deadLetters.includes(delivery) && !isReceipt(delivery))
     : []
   const detailsPane = useRef<HTMLElement>(null)
@@ -88,7 +88,10 @@ export function DeliveriesScreen() {
   const queuedCount = allHandlers.reduce((sum, handler) => sum + (handler.waiting ?? 0), 0)
   const rows = [...waiting, ...(failed.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
   const selected =
-    rows.find((delivery) => getDeliveryKey(delivery) === query.get('one')) ?? deadLetters[0] ?? stranded[0] ?? sent.value?.deliveries[0]
+    rows.find((delivery) => getDeliveryKey(delivery) === query.get('one')) ??
+    deadLetters[0] ??
+    failedOnDownMembers[0] ??
+    sent.value?.deliveries[0]
   useTitle('Deliveries')
   const resendMarked = async () => {
     const outdated = deadLetters.filter(
@@ -174,9 +177,9 @@ export function DeliveriesScreen() {
               />
             </>
           )}
-          {stranded.length > 0 && (
-            <Section title="Failed" count={stranded.length}>
-              <DeliveryTable rows={stranded} selected={selected} onSelect={onSelect} />
+          {failedOnDownMembers.length > 0 && (
+            <Section title="Failed" count={failedOnDownMembers.length}>
+              <DeliveryTable rows={failedOnDownMembers} selected={selected} onSelect={onSelect} />
             </Section>
           )}
           {unreached.length > 0 && (

@@ -14,6 +14,7 @@ function describeResult(delivery: Delivery) {
     : (delivery.status ?? delivery.state)
 }
 
+/* The topic "kapacitor" has the server's own problems, whose messages begin with the address of a member. */
 const summarizeMessage = ({ topic, message = '' }: Delivery): string =>
   topic === 'kapacitor' ? shortenProblem(message.replace(/^at \S+: /, '')) : message
 export const getDeliveryKey = (delivery: Delivery): string =>

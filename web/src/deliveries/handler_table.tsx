@@ -38,6 +38,7 @@ function mergeHandlers(handlers: Handler[], receivers: Receiver[]): HandlerRow[]
     row.topics.push(handler.topic)
     row.waiting = (row.waiting ?? 0) + (handler.waiting ?? 0)
     if ((handler.last?.time ?? '') > (row.last?.time ?? '') && handler.last) row.last = handler.last
+    // Add up the counts of the last 24 hours. Each hour is a pair of sent and failed notifications.
     const [a, b] = [row.day, handler.day]
     if (a && b)
       row.day = {

@@ -9,16 +9,22 @@ const SETTINGS = [
   { name: 'threads', label: 'Reply in the thread of an alert (needs a bot token)', kinds: ['slack'] }
 ]
 
-/* `stored` is undefined for a new handler. `changes` has the keys to save. */
-export function useChatSettings(kind: string, stored: Options | undefined) {
-  const [typed, setTyped] = useState<Record<string, boolean>>({})
+/* `savedOptions` is undefined for a new handler. `changes` has the keys to save. */
+export function useChatSettings(kind: string, savedOptions: Options | undefined) {
+  const [editedValues, setEditedValues] = useState<Record<string, boolean>>({})
   const offered = SETTINGS.filter((setting) => setting.kinds.includes(kind))
-  const isOn = (name: string) => typed[name] ?? (!stored || !!stored[name])
+  const isOn = (name: string) => editedValues[name] ?? (!savedOptions || !!savedOptions[name])
   const changes: Options = Object.fromEntries(
-    offered.filter((setting) => !stored || setting.name in typed).map((setting) => [setting.name, isOn(setting.name)])
+    offered.filter((setting) => !savedOptions || setting.name in editedValues).map((setting) => [setting.name, isOn(setting.name)])
   )
   const fields = offered.map(({ name, label }) => (
-    <CheckboxField key={name} name={name} label={label} value={isOn(name)} onChange={(value) => setTyped({ ...typed, [name]: value })} />
+    <CheckboxField
+      key={name}
+      name={name}
+      label={label}
+      value={isOn(name)}
+      onChange={(value) => setEditedValues({ ...editedValues, [name]: value })}
+    />
   ))
   return { fields, changes }
 }

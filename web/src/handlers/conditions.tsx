@@ -6,37 +6,39 @@ import { filterToLambda } from './match'
 import { type FieldInputs, formatNanoseconds, joinTexts, type Options } from './options'
 
 /* Returns the rendered fields, and in `changes` the keys that the user has changed. The value of an emptied field is undefined. */
-export function useConditions(stored: Options, owner: 'handler' | 'contact') {
-  const [typed, setTyped] = useState<FieldInputs>({})
+export function useConditions(savedOptions: Options, owner: 'handler' | 'contact') {
+  const [editedValues, setEditedValues] = useState<FieldInputs>({})
   const suggested: FieldInputs = {
-    ...(owner === 'handler' && typed.match && !stored.match && stored['always-end'] === undefined ? { 'always-end': true } : {}),
-    ...(typed.hours && !stored.hours && !stored.zone ? { zone: getBrowserZone() } : {})
+    ...(owner === 'handler' && editedValues.match && !savedOptions.match && savedOptions['always-end'] === undefined
+      ? { 'always-end': true }
+      : {}),
+    ...(editedValues.hours && !savedOptions.hours && !savedOptions.zone ? { zone: getBrowserZone() } : {})
   }
-  const changed = { ...suggested, ...typed }
+  const changed = { ...suggested, ...editedValues }
   const changes: Options = Object.fromEntries(
     Object.entries(changed).map(([name, value]) => [name, typeof value === 'string' ? value.trim() || undefined : value])
   )
-  const expression = filterToLambda(`${typed.match ?? ''}`)
+  const expression = filterToLambda(`${editedValues.match ?? ''}`)
   const isFilter = !!expression && expression !== changes.match
   if (isFilter) changes.match = expression
-  const shown = { ...stored, ...changed }
-  const bind = (name: string, label: string) => ({
+  const shown = { ...savedOptions, ...changed }
+  const getFieldProps = (name: string, label: string) => ({
     name,
     label,
-    onChange: (value: string | boolean) => setTyped({ ...typed, [name]: value })
+    onChange: (value: string | boolean) => setEditedValues({ ...editedValues, [name]: value })
   })
   const renderTextField = (name: string, label: string, placeholder: string, help: string) => {
     const value = shown[name]
     return (
       <TextField
-        {...bind(name, label)}
+        {...getFieldProps(name, label)}
         placeholder={placeholder}
         help={help}
         value={typeof value === 'number' ? formatNanoseconds(value) : joinTexts(value)}
       />
     )
   }
-  const renderCheckbox = (name: string, label: string) => <CheckboxField {...bind(name, label)} value={!!shown[name]} />
+  const renderCheckbox = (name: string, label: string) => <CheckboxField {...getFieldProps(name, label)} value={!!shown[name]} />
   const fields = (
     <>
       {renderTextField(

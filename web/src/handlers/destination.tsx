@@ -19,42 +19,51 @@ function readJson(text: string): Options {
   throw new FieldError('more', 'This must be a JSON object.')
 }
 
-/* Returns the rendered fields, and functions that read and save them. `stored` has the saved options, and is undefined for a handler
+/* Returns the rendered fields, and functions that read and save them. `savedOptions` has the saved options, and is undefined for a handler
  * that a script defines. `receiver` is undefined for a new handler. */
 export function useDestination(
   kinds: HandlerKind[] | undefined,
   initialKind: string,
-  stored: Options | undefined,
+  savedOptions: Options | undefined,
   receiver: ReceiverId | undefined
 ) {
-  const [draft, setDraft] = useState<{ kind?: string; typed?: FieldInputs; extraJson?: string }>({})
-  const { typed = {} } = draft
+  const [draft, setDraft] = useState<{ kind?: string; editedValues?: FieldInputs; extraJson?: string }>({})
+  const { editedValues = {} } = draft
   const kind = kinds?.find((kind) => kind.kind === (draft.kind ?? initialKind))
-  const service = useServiceSettings(kind, stored && { ...stored, ...typed }, receiver)
+  const service = useServiceSettings(kind, savedOptions && { ...savedOptions, ...editedValues }, receiver)
   const isLoaded = !!kind && service.isLoaded
   const wasLoaded = useRef(false) // The fields stay visible while the configuration of another kind loads.
   wasLoaded.current ||= isLoaded
 
-  const entries = Object.entries(stored ?? {})
-  const isListed = ([name]: [string, unknown]) => !!kind?.options.some((option) => option.name === name)
-  const unlisted = entries.filter((entry) => !isListed(entry))
-  const extraJson = draft.extraJson ?? (unlisted.length ? JSON.stringify(Object.fromEntries(unlisted)) : '')
-  const hasExtraOptions = !!kind?.['more-options'] || unlisted.length > 0
+  const entries = Object.entries(savedOptions ?? {})
+  const hasOwnField = ([name]: [string, unknown]) => !!kind?.options.some((option) => option.name === name)
+  const extraOptions = entries.filter((entry) => !hasOwnField(entry))
+  const extraJson = draft.extraJson ?? (extraOptions.length ? JSON.stringify(Object.fromEntries(extraOptions)) : '')
+  const hasExtraOptions = !!kind?.['more-options'] || extraOptions.length > 0
   const readOptions = (): Options => ({
-    ...Object.fromEntries(entries.filter(isListed)),
+    ...Object.fromEntries(entries.filter(hasOwnField)),
     ...readJson(extraJson),
-    ...parseChangedOptions(kind?.options ?? [], typed)
+    ...parseChangedOptions(kind?.options ?? [], editedValues)
   })
 
   // The first option is the destination, and is always shown. Kinds that send nothing themselves, such as aggregate, show all options.
-  const all = (stored && kind?.options.filter((option) => option.name !== service.elementOption)) || []
-  const main = all.find((option) => option.name !== kind?.service?.['named-by'])
+  const allOptions = (savedOptions && kind?.options.filter((option) => option.name !== service.elementOption)) || []
+  const destinationOption = allOptions.find((option) => option.name !== kind?.service?.['named-by'])
   const isRequired = (name: string) => kind?.service?.options.some((setting) => setting.needed && setting.name === name)
-  const prominent = all.filter(
+  const prominent = allOptions.filter(
     (option) =>
-      option === main || isRequired(option.name) || option.name === 'call' || !kind?.testable || stored?.[option.name] !== undefined
+      option === destinationOption ||
+      isRequired(option.name) ||
+      option.name === 'call' ||
+      !kind?.testable ||
+      savedOptions?.[option.name] !== undefined
   )
-  const values = { kind: kind?.kind, stored: stored ?? {}, typed, onChange: (next: FieldInputs) => setDraft({ ...draft, typed: next }) }
+  const values = {
+    kind: kind?.kind,
+    savedOptions: savedOptions ?? {},
+    editedValues,
+    onChange: (next: FieldInputs) => setDraft({ ...draft, editedValues: next })
+  }
   return {
     kind,
     isLoaded,
@@ -66,9 +75,9 @@ export function useDestination(
       <>
         {service.mainFields}
         <OptionFields options={prominent} {...values} />
-        {stored && (prominent.length < all.length || hasExtraOptions) && (
+        {savedOptions && (prominent.length < allOptions.length || hasExtraOptions) && (
           <Collapsible title="More options">
-            <OptionFields options={all.filter((option) => !prominent.includes(option))} {...values} />
+            <OptionFields options={allOptions.filter((option) => !prominent.includes(option))} {...values} />
             {hasExtraOptions && (
               <TextField
                 name="more"

@@ -3,6 +3,7 @@
 import type { Handler } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { LevelIcon } from '../components/level_icon'
+
 export function FailingHandlersBanner() {
   const failing = useResponse<{ handlers: Handler[] }>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
     (handler) => handler.state === 'failing'

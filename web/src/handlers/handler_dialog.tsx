@@ -19,6 +19,7 @@ import { findUnusedName, type Options } from './options'
 import { getProductName } from './products'
 import { getTaskOfTopic, type ReceiverId } from './receivers'
 import { changeReceivers } from './service_settings'
+
 /* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
   useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(

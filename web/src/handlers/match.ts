@@ -2,10 +2,13 @@
 import { globToRegex } from '../silences/conditions'
 import { TAG_PREFIX } from '../silences/terms'
 
+/* Matches one term, such as team=db, with its separator. The groups are the name, the operator, and the double-quoted, single-quoted or
+ * bare value. */
 const TERM =
   /([\p{L}_][\p{L}\d_.-]*)\s*(=~|!~|!=|>=|=)\s*(?:"((?:\\.|[^"\\])*)"|'([^']*)'|([^\s"'=,~][^\s"=]*?))(?:\s*,\s*(?=[^\s,]+\s*[=!>])|\s+(?:AND\s+)?|$)/giuy
 const LEVEL_NAMES = ['OK', 'INFO', 'WARNING', 'CRITICAL']
-/* These names are not tags. A text that begins with a constant is an expression already, and `match` cannot test the topic or the ID. */
+/* A filter with one of these names is not converted. A level, TRUE or FALSE shows that the user has typed a lambda expression already, and
+ * such an expression cannot test the topic or the event ID. */
 const RESERVED_NAMES = [...LEVEL_NAMES, 'TRUE', 'FALSE', 'topic', 'event']
 
 function convertTerm([, name = '', op = '', quoted, singleQuoted, bare = '']: string[]): string | undefined {
@@ -26,8 +29,8 @@ function convertTerm([, name = '', op = '', quoted, singleQuoted, bare = '']: st
 }
 
 /* Turns `team=db level=critical` into `"team" == 'db' AND level() == CRITICAL`. Any other text is only trimmed. */
-export function filterToLambda(typed: string): string {
-  const text = typed.trim()
+export function filterToLambda(inputText: string): string {
+  const text = inputText.trim()
   const terms = [...text.matchAll(TERM)]
   const converted = terms.map(convertTerm)
   return terms.map(([whole]) => whole).join('') === text && converted.every(Boolean) ? converted.join(' AND ') : text

@@ -8,6 +8,7 @@ import { CheckboxField, LabelledControl, SelectField } from '../components/form'
 import { HOUR } from '../lib/format'
 import { type FieldInputs, formatOption, type Options } from './options'
 import { COMMON_KINDS, describeOption, getProductName } from './products'
+
 export const WEBHOOK = 'post'
 
 export const useHandlerKinds = (): HandlerKind[] | undefined =>
@@ -17,6 +18,7 @@ export const useHandlerKinds = (): HandlerKind[] | undefined =>
 export function KindField({ kinds, kind, onChange }: { kinds: HandlerKind[]; kind: HandlerKind; onChange: (kind: string) => void }) {
   const common = COMMON_KINDS.flatMap((name) => kinds.filter((kind) => kind.kind === name))
   const others = kinds.filter((kind) => !common.includes(kind)).sort((a, b) => getProductName(a.kind).localeCompare(getProductName(b.kind)))
+  // If a service was discontinued, `gone` has a sentence that says so.
   const groups = { Common: common, Other: others.filter((kind) => !kind.gone), Discontinued: others.filter((kind) => kind.gone) }
   return (
     <>
@@ -55,18 +57,18 @@ export function KindField({ kinds, kind, onChange }: { kinds: HandlerKind[]; kin
 
 interface OptionValues {
   kind: string | undefined
-  stored: Options
-  typed: FieldInputs
-  onChange: (typed: FieldInputs) => void
+  savedOptions: Options
+  editedValues: FieldInputs
+  onChange: (editedValues: FieldInputs) => void
 }
 
-function OptionField({ option, kind, stored, typed, onChange }: OptionValues & { option: HandlerOption }) {
+function OptionField({ option, kind, savedOptions, editedValues, onChange }: OptionValues & { option: HandlerOption }) {
   const schedules = useResponse<OnCallOverview>(option.name === 'schedule' ? '/oncall' : '').value?.schedules.map((schedule) => schedule.id)
-  const setValue = (value: string | boolean) => onChange({ ...typed, [option.name]: value })
+  const setValue = (value: string | boolean) => onChange({ ...editedValues, [option.name]: value })
   const [label, help] = describeOption(kind, option)
   const field = { name: option.name, label, help, onChange: setValue }
-  if (option.type === 'bool') return <CheckboxField {...field} value={!!(typed[option.name] ?? stored[option.name])} />
-  const text = `${typed[option.name] ?? (option.secret ? '' : formatOption(option, stored[option.name]))}`
+  if (option.type === 'bool') return <CheckboxField {...field} value={!!(editedValues[option.name] ?? savedOptions[option.name])} />
+  const text = `${editedValues[option.name] ?? (option.secret ? '' : formatOption(option, savedOptions[option.name]))}`
   if (schedules?.length)
     return <SelectField {...field} value={text} choices={[...new Set([...schedules, text])].map((id) => [id, id || 'Choose one'])} />
   const multilineHelp = { list: ' One per line.', map: ' One "name: value" per line.' }[option.type as string]
@@ -82,7 +84,7 @@ function OptionField({ option, kind, stored, typed, onChange }: OptionValues & {
             {...inputProps}
             // "new-password" keeps the browser from filling in the user's login.
             {...(option.secret ? ({ type: 'password', autocomplete: 'new-password' } as const) : {})}
-            placeholder={option.secret && stored[option.name] ? 'Saved. Type to replace it.' : ''}
+            placeholder={option.secret && savedOptions[option.name] ? 'Saved. Type to replace it.' : ''}
             onInput={(event) => setValue(event.currentTarget.value)}
           />
         )

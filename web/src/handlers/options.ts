@@ -3,6 +3,7 @@
 import type { HandlerOption } from '../api/types'
 import { FieldError } from '../components/field_errors'
 import { parseDuration } from '../lib/format'
+
 export type Options = Record<string, unknown>
 /* This maps the name of an option to what the user has entered. Untouched fields are absent. */
 export type FieldInputs = Record<string, string | boolean>
@@ -52,10 +53,10 @@ function parseOption(option: HandlerOption, text: string, isForService: boolean)
 
 /* Returns the changed options. An emptied field gives undefined, except that an empty secret stays as it is. Throws if a text is not
  * valid for its type. */
-export function parseChangedOptions(options: HandlerOption[], typed: FieldInputs, isForService = false): Options {
+export function parseChangedOptions(options: HandlerOption[], editedValues: FieldInputs, isForService = false): Options {
   const changes: Options = {}
   for (const option of options) {
-    const text = typed[option.name]
+    const text = editedValues[option.name]
     if (typeof text === 'boolean') changes[option.name] = text
     else if (text?.trim()) changes[option.name] = parseOption(option, text.trim(), isForService)
     else if (text !== undefined && !option.secret) changes[option.name] = undefined

@@ -5,6 +5,7 @@ import type { Receiver, Responses } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { formatNanoseconds } from './options'
 import { getProductName } from './products'
+
 export const RECEIVERS_PATH = '/alerts/receivers'
 
 /* The topic of a contact is ''. */

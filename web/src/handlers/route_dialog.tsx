@@ -10,6 +10,7 @@ import { SelectField, TextField } from '../components/form'
 import { Warning } from '../components/validation'
 import { buildPath } from '../lib/router'
 import { useTopicHandlers } from './handler_dialog'
+
 export function RouteDialog({ onClose }: { onClose: () => void }) {
   const topics = [...new Set(useTopicHandlers()?.map((handler) => handler.topic))]
   const [chosen, setTopic] = useState<string>()

@@ -52,7 +52,7 @@ export function useServiceSettings(
   const service = hasEnabledOption || savedElementName ? descriptor : undefined
   const section = service?.section ?? ''
   const config = useFetchOnce<Schemas['ConfigSection']>(section && buildPath('config', section))
-  const [draft, setDraft] = useState<{ choice?: string; typed?: FieldInputs; isUnlocked?: boolean }>({})
+  const [draft, setDraft] = useState<{ choice?: string; editedValues?: FieldInputs; isUnlocked?: boolean }>({})
   const created = useRef('') // Saving again after a failed test reuses the element that was created.
   useLayoutEffect(() => setDraft({}), [section, savedElementName])
 
@@ -66,8 +66,8 @@ export function useServiceSettings(
   const elementOption = hasEnabledOption && mayChange && handlerOptions ? namedBy : undefined
   const name = draft.choice ?? (elementOption && !editedReceiver ? NEW_ELEMENT : savedElementName)
   const element = findElement(name)
-  const stored = element?.options ?? {}
-  const isDisabled = hasEnabledOption && !stored.enabled
+  const savedOptions = element?.options ?? {}
+  const isDisabled = hasEnabledOption && !savedOptions.enabled
   // The server applies a change of an element without a name to the other elements, too.
   const otherUsers = receivers.filter(
     (receiver) =>
@@ -78,7 +78,9 @@ export function useServiceSettings(
   )
   const isShared = otherUsers.length > 0 && (!isDisabled || !!key)
   const isEditable = mayChange && (!isShared || !!draft.isUnlocked)
-  const typed: FieldInputs = isEditable ? { ...(isDisabled && (!editedReceiver || !element) ? { enabled: true } : {}), ...draft.typed } : {}
+  const editedValues: FieldInputs = isEditable
+    ? { ...(isDisabled && (!editedReceiver || !element) ? { enabled: true } : {}), ...draft.editedValues }
+    : {}
 
   // Such a setting is only the default for the handler's option of the same name.
   const isHandlerDefault = (option: HandlerOption) =>
@@ -87,7 +89,9 @@ export function useServiceSettings(
     service?.options.filter(
       (option) => option.name !== key && !(elementOption && (isHandlerDefault(option) || option.name === 'default'))
     ) ?? []
-  const required = settings.filter((option) => option.needed && !isHandlerDefault(option) && (key || option.secret || !stored[option.name]))
+  const required = settings.filter(
+    (option) => option.needed && !isHandlerDefault(option) && (key || option.secret || !savedOptions[option.name])
+  )
   const optional = settings.filter((option) => !required.includes(option))
   const prominent = key
     ? optional
@@ -97,12 +101,14 @@ export function useServiceSettings(
 
   const readChanges = (options: Options): Options => {
     // A section such as [teams] cannot be enabled without a default, so it gets that of its first handler.
-    const lacking = typed.enabled ? settings.filter((option) => option.needed && isHandlerDefault(option) && !stored[option.name]) : []
+    const lacking = editedValues.enabled
+      ? settings.filter((option) => option.needed && isHandlerDefault(option) && !savedOptions[option.name])
+      : []
     const changes = {
       ...Object.fromEntries(lacking.map((option) => [option.name, options[option.name]])),
-      ...parseChangedOptions(settings, typed, true)
+      ...parseChangedOptions(settings, editedValues, true)
     }
-    const missing = typed.enabled && settings.find((option) => option.needed && !changes[option.name] && !stored[option.name])
+    const missing = editedValues.enabled && settings.find((option) => option.needed && !changes[option.name] && !savedOptions[option.name])
     if (missing) throw new FieldError(missing.name, 'Fill in this field.')
     return changes
   }
@@ -126,7 +132,12 @@ export function useServiceSettings(
     created.current = !element && isChanged ? target : ''
   }
 
-  const values = { kind: kind?.kind, stored, typed, onChange: (next: FieldInputs) => setDraft({ ...draft, typed: next }) }
+  const values = {
+    kind: kind?.kind,
+    savedOptions,
+    editedValues,
+    onChange: (next: FieldInputs) => setDraft({ ...draft, editedValues: next })
+  }
   const names = new Set([...(editedReceiver ? [savedElementName] : []), ...elements.filter((e) => e.options.enabled).map(getElementName)])
   const choices: Choice[] = [[NEW_ELEMENT, 'A new one'], ...[...names].map((n): Choice => [n, n || 'The default one'])]
   const sharers = formatShortList([...new Set(otherUsers.map(getReceiverName))])

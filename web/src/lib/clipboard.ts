@@ -1,6 +1,7 @@
 /* Copies texts and links to the clipboard. */
 
 import { showMessage } from '../components/toast'
+
 /* Uses execCommand(), because navigator.clipboard needs HTTPS. `html` is an alternative for programs that accept rich text. */
 export function copyToClipboard(text: string, description: string, html = ''): void {
   const area = document.createElement('textarea')

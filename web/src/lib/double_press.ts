@@ -8,8 +8,12 @@ let lastPress: [string, number, number] = ['', 0, 0] // A press is [key, x, y]. 
 let actionPress = lastPress // This press started the latest action.
 let lastActionAt = 0
 
-export function recordAction(isStarting?: boolean): void {
-  if (isStarting) actionPress = lastPress
+export function noteActionStarted(): void {
+  actionPress = lastPress
+  lastActionAt = Date.now()
+}
+
+export function noteActionEnded(): void {
   lastActionAt = Date.now()
 }
 

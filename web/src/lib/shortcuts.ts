@@ -1,10 +1,12 @@
-/* Keyboard shortcuts. If several components bind a key, one with priority wins, and otherwise the one that was mounted last. */
+/* Keyboard shortcuts. If several components bind a key, those that pass `hasPriority` come first. Among equals, the one that
+ * was mounted last wins. */
 
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { loginRequired } from '../api/session'
 import { isDoublePress } from './double_press'
 import { navigate } from './router'
 import { readStorage, writeStorage } from './storage'
+
 export type Shortcuts = Record<string, () => void>
 
 const bindings: { current: Shortcuts }[] = []
@@ -31,11 +33,9 @@ export function useShortcuts(shortcuts: Shortcuts, hasPriority = false): void {
   }, [])
 }
 
-/* Returns whether single-key shortcuts are on, after storing `enable` if it is given. Users of speech input turn them off (WCAG 2.1.4). */
-export const singleKeysEnabled = (enable?: boolean): boolean => {
-  if (enable !== undefined) writeStorage('single-keys', enable ? '' : 'off')
-  return readStorage('single-keys') !== 'off'
-}
+/* Users of speech input must be able to turn off the shortcuts that are a single key (WCAG 2.1.4). */
+export const areSingleKeysEnabled = (): boolean => readStorage('single-keys') !== 'off'
+export const setSingleKeysEnabled = (isEnabled: boolean): void => writeStorage('single-keys', isEnabled ? '' : 'off')
 
 const isTextField = (target: EventTarget | null): boolean =>
   target instanceof HTMLElement && (target.matches('input:not([type=checkbox]), textarea, select') || target.isContentEditable)
@@ -44,7 +44,7 @@ function handleKeyDown(event: KeyboardEvent): void {
   if (event.altKey || event.metaKey || event.defaultPrevented || loginRequired.value) return
   const isSingleKey = !event.ctrlKey && event.key.length === 1
   const key = event.ctrlKey ? `Ctrl ${event.key}` : event.key
-  if (isSingleKey && (isTextField(event.target) || !singleKeysEnabled())) return
+  if (isSingleKey && (isTextField(event.target) || !areSingleKeysEnabled())) return
   const inDialog = (event.target as Element).closest?.('dialog[open]')
   if (inDialog && key !== 'Ctrl Enter') return
   if (isSingleKey && Date.now() - prefixPressedAt < 1500 && SCREEN_KEYS[key]) {

@@ -1,6 +1,7 @@
 /* Helpers for the width of the screen, the focus and scrolling. */
 
 import { useEffect, useState } from 'preact/hooks'
+
 /* A wide screen shows two panes side by side, and a narrow one shows one at a time. */
 export const wideScreenQuery = matchMedia('(min-width: 62.5em)')
 

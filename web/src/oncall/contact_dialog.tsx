@@ -54,6 +54,7 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
       throw new Error(`Somebody else has changed ${existing.id}. Open it again.`)
     return latest
   }
+  // Saves the person with the edited contact replaced or added. Without a contact, it removes the edited one.
   const putContact = (definition: PersonDefinition, ...contact: Contact[]) =>
     request('POST', '/oncall/people', {
       ...definition,

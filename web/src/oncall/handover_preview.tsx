@@ -18,6 +18,7 @@ export async function fetchPreview(draft: ScheduleDraft): Promise<SchedulePrevie
 }
 
 const formatPeople = (people: string[]): string => (people.length ? formatList(people) : 'nobody')
+/* Returns a subject with its verb, as in "ann stays" or "ann and ben stay". */
 const addVerb = (people: string[], verb: string): string => `${formatPeople(people)} ${verb}${people.length > 1 ? '' : 's'}`
 
 /* Returns a sentence if the current shift may go to other people, and otherwise ''. */

@@ -32,10 +32,10 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
   const form = useRef<HTMLFormElement>(null)
   const [runAction, error] = useAction()
   const save = async () => {
-    const typed = new FormData(form.current as HTMLFormElement)
+    const formData = new FormData(form.current as HTMLFormElement)
     const time = (name: string) =>
-      typed.get(name) ? { [name]: new Date(zone.toInstant(Date.parse(`${typed.get(name)}Z`))).toISOString() } : {}
-    const person = String(typed.get('person'))
+      formData.get(name) ? { [name]: new Date(zone.toInstant(Date.parse(`${formData.get(name)}Z`))).toISOString() } : {}
+    const person = String(formData.get('person'))
     const { id } = await request<{ id: string }>('POST', '/oncall/overrides', {
       schedule: schedule.id,
       person,

@@ -21,18 +21,18 @@ import { isListOfPeople, listPeople, type ScheduleDraft, STEP_NAMES, serializeSc
 import { createTimeZone, getBrowserZone } from './time_zone'
 
 const DEFAULT_STEPS = [{ notify: 'on-call' }, { notify: 'next', after: '5m' }, { notify: 'everybody', after: '10m' }]
-const SCHEDULE_PREFIX = 'schedule:' // This marks the choices of a step that name another schedule.
+const SCHEDULE_PREFIX = 'schedule:' // In a step's list, the value schedule:ID means whoever is on call in that schedule.
 
 interface RowProps {
   row: Options
   position: number
-  change: (keys: Options) => void
+  update: (changedValues: Options) => void
 }
 
-const bindKey = ({ row, position, change }: RowProps, key: string) => ({
+const getFieldProps = ({ row, position, update }: RowProps, key: string) => ({
   name: getFieldName(key, position),
   value: joinTexts(row[key]),
-  onChange: (text: string) => change({ [key]: text })
+  onChange: (text: string) => update({ [key]: text })
 })
 
 /* Renders a list of rotations or steps, with buttons that add and remove rows. */
@@ -62,7 +62,7 @@ function EditableRows(props: {
               </button>
             )}
           </legend>
-          {props.children({ row, position: i + 1, change: (keys) => onChange(rows.with(i, { ...row, ...keys })) })}
+          {props.children({ row, position: i + 1, update: (changedValues) => onChange(rows.with(i, { ...row, ...changedValues })) })}
         </fieldset>
       ))}
       <div>
@@ -75,18 +75,18 @@ function EditableRows(props: {
 const RotationFields = (props: RowProps) => (
   <>
     <div class="field-row">
-      <TextField {...bindKey(props, 'people')} label="People" help="In the order of their shifts, separated by commas." required />
-      <TextField {...bindKey(props, 'change')} label="Handover" help='"mon 09:00" each week, "09:00" each day.' />
+      <TextField {...getFieldProps(props, 'people')} label="People" help="In the order of their shifts, separated by commas." required />
+      <TextField {...getFieldProps(props, 'change')} label="Handover" help='"mon 09:00" each week, "09:00" each day.' />
     </div>
     <div class="field-row">
-      <TextField {...bindKey(props, 'from')} label="First day" help="The first person begins on it." />
+      <TextField {...getFieldProps(props, 'from')} label="First day" help="The first person begins on it." />
       <TextField
-        {...bindKey(props, 'every')}
+        {...getFieldProps(props, 'every')}
         label="Length of a shift"
         help="The number of handovers that a person stays on call."
         placeholder="1"
       />
-      <TextField {...bindKey(props, 'hours')} label="Hours" help="Such as mon-fri 08:00-18:00" placeholder="always" />
+      <TextField {...getFieldProps(props, 'hours')} label="Hours" help="Such as mon-fri 08:00-18:00" placeholder="always" />
     </div>
     {props.position > 1 && <p class="muted">In its hours, it replaces the rotations above.</p>}
   </>
@@ -108,26 +108,26 @@ function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: s
         value={other ? SCHEDULE_PREFIX + other : isListOfPeople(notify) ? '' : `${notify}`}
         choices={choices}
         onChange={(value) =>
-          props.change({ notify: value.startsWith(SCHEDULE_PREFIX) ? { schedule: value.slice(SCHEDULE_PREFIX.length) } : value || [] })
+          props.update({ notify: value.startsWith(SCHEDULE_PREFIX) ? { schedule: value.slice(SCHEDULE_PREFIX.length) } : value || [] })
         }
       />
       {isListOfPeople(notify) && (
-        <TextField {...bindKey(props, 'notify')} onChange={(text) => props.change({ notify: [text] })} label="People" required />
+        <TextField {...getFieldProps(props, 'notify')} onChange={(text) => props.update({ notify: [text] })} label="People" required />
       )}
-      <TextField {...bindKey(props, 'after')} label="Time since the alert" placeholder="at once" />
+      <TextField {...getFieldProps(props, 'after')} label="Time since the alert" placeholder="at once" />
     </div>
   )
 }
 
 /* Asks for a confirmation, and returns false if the user cancels. */
 async function deleteSchedule({ id, overrides }: Schedule, overview: OnCallOverview): Promise<boolean> {
-  const users = [
+  const dependents = [
     ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
     ...overview.schedules
       .filter((schedule) => schedule.steps.some((t) => t.notify === 'schedule' && t.names.includes(id)))
       .map((schedule) => `a step of ${schedule.id}`)
   ]
-  const effect = users.length ? `Then ${formatShortList(users)} will notify nobody.` : 'No handler or running task uses it.'
+  const effect = dependents.length ? `Then ${formatShortList(dependents)} will notify nobody.` : 'No handler or running task uses it.'
   if (!(await confirmAction(`Delete ${id}`, `${effect} Its people stay.`))) return false
   await deleteResource(buildPath('oncall', 'schedules', id))
   for (const override of overrides) await deleteResource(buildPath('oncall', 'overrides', override.id))
@@ -154,7 +154,7 @@ export function ScheduleDialog({
   const suggested = { id: isFirst ? 'ops' : '', zone, rotations: [{ people: isFirst ? people : [], ...rotation }] }
   const draft: ScheduleDraft = { ...(existing ? stored.value : suggested), ...changed }
   const steps = draft.steps ?? DEFAULT_STEPS
-  const topLevel = { row: draft, position: 1, change: (keys: Options) => setChanged({ ...changed, ...keys }) }
+  const scheduleFields = { row: draft, position: 1, update: (changedValues: Options) => setChanged({ ...changed, ...changedValues }) }
   const id = existing?.id ?? joinTexts(draft.id).trim()
   const otherSchedules = overview.schedules.filter((schedule) => schedule.id !== id).map((schedule) => schedule.id)
   const isReady = !existing || !!stored.value
@@ -200,20 +200,24 @@ export function ScheduleDialog({
       }
     >
       <div class="field-row">
-        {!existing && <TextField {...bindKey(topLevel, 'id')} label="Name" required />}
-        <TextField {...bindKey(topLevel, 'zone')} label="Time zone" placeholder="UTC" />
+        {!existing && <TextField {...getFieldProps(scheduleFields, 'id')} label="Name" required />}
+        <TextField {...getFieldProps(scheduleFields, 'zone')} label="Time zone" placeholder="UTC" />
       </div>
       <EditableRows
         noun="rotation"
         rows={draft.rotations ?? []}
         minRows={draft.calendar ? 0 : 1}
         newRow={rotation}
-        onChange={(rotations) => topLevel.change({ rotations })}
+        onChange={(rotations) => scheduleFields.update({ rotations })}
       >
         {(r) => <RotationFields {...r} />}
       </EditableRows>
       <Collapsible title="Calendar" open={!!stored.value?.calendar}>
-        <TextField {...bindKey(topLevel, 'calendar')} label="URL of an iCalendar file" help="It has priority over the rotations." />
+        <TextField
+          {...getFieldProps(scheduleFields, 'calendar')}
+          label="URL of an iCalendar file"
+          help="It has priority over the rotations."
+        />
       </Collapsible>
       <Collapsible title="Steps of the escalation" open={!!existing}>
         <EditableRows
@@ -221,12 +225,12 @@ export function ScheduleDialog({
           rows={steps}
           minRows={1}
           newRow={{ ...steps.at(-1), notify: 'everybody' }}
-          onChange={(next) => topLevel.change({ steps: next })}
+          onChange={(next) => scheduleFields.update({ steps: next })}
         >
           {(r) => <StepFields {...r} otherSchedules={otherSchedules} />}
         </EditableRows>
         <TextField
-          {...bindKey(topLevel, 'repeat')}
+          {...getFieldProps(scheduleFields, 'repeat')}
           label="Repeat the steps after"
           help="Such as 30m, from the last step."
           placeholder="never"

@@ -10,6 +10,7 @@ const splitNames = (value: unknown): string[] =>
     .split(/[\s,;]+/)
     .filter(Boolean)
 
+/* Returns whether a step's `notify` names people, rather than a role such as "next" or another schedule. */
 export const isListOfPeople = (notify: unknown): boolean =>
   Array.isArray(notify) || (typeof notify === 'string' && !Object.hasOwn(STEP_NAMES, notify))
 

@@ -2,6 +2,7 @@
 
 import type { Shift } from '../api/types'
 import { DAY } from '../lib/format'
+
 export const WEEK = 7 * DAY
 
 export interface TimeZone {
@@ -11,6 +12,7 @@ export interface TimeZone {
   toInstant: (toWallTime: number) => number
 }
 
+/* Returns undefined for an unknown zone. The Swedish locale is used because it writes dates as ISO 8601 does. */
 function createFormat(name: string): Intl.DateTimeFormat | undefined {
   try {
     return new Intl.DateTimeFormat('sv-SE', { timeZone: name, dateStyle: 'short', timeStyle: 'medium' })
@@ -26,6 +28,7 @@ export function createTimeZone(name: string): TimeZone {
   const format = createFormat(name)
   const toWallTime = (time: number) => (format ? Date.parse(`${format.format(time).replace(' ', 'T')}Z`) : time)
   const toInstant = (wallTime: number) => {
+    // Subtract the zone's offset, and then correct the result in case the offset differs at that instant.
     const guess = 2 * wallTime - toWallTime(wallTime)
     return guess + wallTime - toWallTime(guess)
   }

@@ -27,6 +27,7 @@ import { type RuleSource, useDraft } from './use_draft'
 import { useRuleValues, ValuesFields } from './values/values_section'
 import { VarFields } from './values/var_fields'
 import { countChangedLines } from './versions/diff'
+
 export function EditRuleScreen(source: RuleSource) {
   const { id } = source
   const { base, rule, error, isChanged, externalEdits, setBase, setScript, replaceRule } = useDraft(source)

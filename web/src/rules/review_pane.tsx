@@ -14,6 +14,7 @@ import { buildPath, navigate } from '../lib/router'
 import { NoHandlerWarning } from './notify_section'
 import type { Rule, Version } from './values/rule_values'
 import { mergeRules, RuleDiff } from './versions/diff'
+
 export const getVersionAuthor = (version: Version): string => version.user || version.program || 'Somebody'
 
 export const loadLatestVersion = async (id: string): Promise<Version> => {

@@ -3,6 +3,7 @@
 import { formatAlertId } from '../alerts/history_texts'
 import type { Matcher, Silence } from '../api/types'
 import { escapeGlob, escapeRegex, escapeTagName, TAG_PREFIX, type Term } from './terms'
+
 export const parseTerm = (text: string): Term | undefined => {
   const match = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
   return match ? { name: match[1] as string, op: match[2] as '=', value: match[3] as string } : undefined
@@ -13,6 +14,7 @@ export const globToRegex = (glob: string): string =>
     escaped ? escapeRegex(escaped) : char === '*' ? '.*' : char === '?' ? '.' : escapeRegex(char)
   )
 
+/* Matchers refer to the properties of an alert by these label names. */
 const MATCHER_LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
 
 /* The first term with "=" for the topic, the event or a tag becomes a glob. All other terms become matchers, as in Alertmanager. */
@@ -40,6 +42,7 @@ export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event
 
 const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
 
+/* Decodes the terms that appendTermsToQuery() has put into a URL. */
 export const readTermsFromQuery = (query: URLSearchParams): Term[] =>
   [...query]
     .filter(([name]) => !FORM_PARAMETERS.includes(name))

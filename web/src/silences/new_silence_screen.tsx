@@ -32,6 +32,7 @@ const ASCENDING_LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
 
 export function NewSilenceScreen() {
   const { query } = route.use()
+  // These three parameters are set if the user came from a single alert. See getNewSilenceUrl().
   const alertId = query.get('about') ?? ''
   const alertTopic = query.get('from') ?? ''
   const widerTerm = parseTerm(query.get('wider') ?? '')

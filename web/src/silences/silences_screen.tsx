@@ -17,6 +17,7 @@ import { formatDuration, formatLevel, formatNumber, HOUR, now, pluralize } from 
 import { navigate, route } from '../lib/router'
 import { describeSilence } from './conditions'
 import { describePeriod } from './period'
+
 export function SilencesScreen() {
   const filter = route.use().query.get('filter') ?? ''
   const [limit, setLimit] = useState(100)

@@ -3,7 +3,9 @@
 import { SILENCES_PATH, type SilenceList } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { formatDuration, formatTime, now, pluralize } from '../lib/format'
+
 export function SilencesSummary() {
+  // These silences are in effect now ('holds'), and match at least one open alert (`hits`).
   const active =
     useResponse<SilenceList>(SILENCES_PATH, 'silences').value?.silences.filter((silence) => silence.state === 'holds' && silence.hits) ?? []
   const nextExpiry = active

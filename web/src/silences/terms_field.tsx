@@ -5,6 +5,7 @@ import { formatAlertId } from '../alerts/history_texts'
 import { Button } from '../components/button'
 import { parseTerm } from './conditions'
 import { formatTerm, type Term } from './terms'
+
 /* For a single alert, two buttons choose between `alertTerms` and `widerTerm`. A phone shows the full editor only when `isExpanded`. */
 export function TermsField({
   terms,

@@ -4,6 +4,7 @@ import type { Responses } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { Warning } from '../components/validation'
 import { buildPath } from '../lib/router'
+
 export function FileNotice({ id }: { id: string }) {
   const file = useResponse<Responses['listVersions']>(id && `${buildPath('tasks', id)}/versions`).value?.file
   return file ? (

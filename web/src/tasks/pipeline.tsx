@@ -37,6 +37,7 @@ const formatValue = (v: number): string => formatNumber(Number(v.toPrecision(6))
 
 /* Returns the level and the distance to the next one, as in "OK, 1 below warning". */
 function describeLevel(evaluation: Evaluation): string {
+  // Find the lowest level whose condition is false. `nearest.short` is the distance to its limit.
   const next = [...(evaluation.conditions ?? [])].reverse().find((c) => c.holds === false && c.nearest)
   const level = formatLevelLowercase(evaluation.level ?? 'OK')
   if (!next?.nearest) return level

@@ -47,6 +47,7 @@ export function TaskScreen({ id }: { id: string }) {
   const { query } = route.use()
   const taskResponse = useResponse<Task>(`${buildPath('tasks', id)}?script-format=raw`, '', 15_000)
   const searchTerm = query.get('about') // The search dialog passes a part of an event ID.
+  // The parameters `why` and `at` select the event ID and the time that the screen explains.
   const event = query.get('why') ?? ''
   const at = query.get('at') ?? ''
   const explainQuery = new URLSearchParams({ event, ...(at ? { at } : {}) })

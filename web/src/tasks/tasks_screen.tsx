@@ -87,6 +87,7 @@ export function TasksScreen() {
   const filter = query.get('filter') ?? ''
   const page = Number(query.get('page'))
   const [troubledLimit, setTroubledLimit] = useState(INITIAL_TROUBLED)
+  // `look` limits the list `look-at` of the response, which has the tasks that need attention.
   const parameters = { filter, offset: `${page * PAGE_SIZE}`, limit: `${PAGE_SIZE}`, look: `${troubledLimit}` }
   const response = useResponse<TaskList>(`/activity?${new URLSearchParams(parameters)}`, 'members', 15_000)
   const lastList = useRef<TaskList | undefined>(undefined) // The previous page stays visible while the next one loads.

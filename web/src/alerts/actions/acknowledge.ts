@@ -9,6 +9,7 @@ import { showMessage } from '../../components/toast'
 import { buildPath, route } from '../../lib/router'
 import { getAlertName } from '../alert_names'
 import { getRowKey } from '../alert_urls'
+
 /* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
 export function buildAlertSelector(alert: AlertRow) {
   if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
@@ -30,6 +31,7 @@ export async function acknowledge(rows: AlertRow[], note?: string): Promise<void
   if (!by || !rows.length) return
   const acknowledgements: Silence[] = []
   for (const alert of rows) {
+    // With if-free, the server refuses the request if somebody else has acknowledged the alert meanwhile.
     const body = {
       ...buildAlertSelector(alert),
       ...(currentUser.value?.['signed-in'] ? {} : { by }),

@@ -20,6 +20,7 @@ import { getAlertName, getAlertSummary } from '../alert_names'
 import { AlertSections } from './alert_sections'
 import { ResponderNotes } from './description'
 import { CurrentValue } from './values_section'
+
 export const AlertTitle = ({ text }: { text: string }) => (
   <h1 class={text.length > 80 ? 'long' : ''}>
     <bdi>{text}</bdi>

@@ -18,6 +18,7 @@ import { HistorySection } from './history_section'
 import { ReceiversSection } from './receivers_section'
 import { ValuesSection } from './values_section'
 
+/* Lists the other open alerts of the same host. Without a host, it uses the first tag whose value occurs in the alert's ID. */
 function RelatedAlerts({ alert }: { alert: AlertRow }) {
   const tags = Object.entries(alert.tags ?? {})
   const [tag, value] = tags.find(([t]) => t === 'host') ?? tags.find(([, v]) => v && alert.id.includes(v)) ?? []
@@ -65,7 +66,9 @@ function TagChips({ tags = {} }: { tags?: Record<string, string> | undefined }) 
 
 function OriginSection({ alert }: { alert: AlertRow }) {
   const { topic } = alert
-  const deliverer = useResponse<TopicOwners>(`/cluster/topics?topic=${encodeURIComponent(topic)}`, 'members').value?.topics[0]?.owners[0]
+  // The first owner of a topic sends its notifications.
+  const deliveringMember = useResponse<TopicOwners>(`/cluster/topics?topic=${encodeURIComponent(topic)}`, 'members').value?.topics[0]
+    ?.owners[0]
   const members = useMembers()
   return (
     <div class="section">
@@ -85,7 +88,8 @@ function OriginSection({ alert }: { alert: AlertRow }) {
         )}
         {!getTaskId(alert) && typeof alert.fields?.cell === 'string' && `from cell ${alert.fields.cell}, `}
         topic <a href={`/?${new URLSearchParams({ filter: `topic=${topic}` })}`}>{topic}</a>
-        {deliverer && `, delivered by ${members?.find((member) => member.id === deliverer.id)?.name ?? deliverer['api-address']}`}
+        {deliveringMember &&
+          `, delivered by ${members?.find((member) => member.id === deliveringMember.id)?.name ?? deliveringMember['api-address']}`}
       </p>
     </div>
   )

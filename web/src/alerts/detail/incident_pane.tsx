@@ -150,6 +150,7 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
   )
 }
 
+/* `row` is the incident's row in the list of alerts, if the list has it. */
 export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefined }) {
   const response = useResponse<IncidentDetails>(`/alerts/incidents/${id}`, 'alerts silences deliveries')
   const { filter = '', level = '' } = Object.fromEntries(route.use().query)

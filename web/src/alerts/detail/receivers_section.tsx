@@ -7,12 +7,14 @@ import { getProductName } from '../../handlers/products'
 import { formatTime } from '../../lib/format'
 import { buildPath } from '../../lib/router'
 import { shortenIds } from '../history_texts'
+
 export function ReceiversSection({ alert }: { alert: AlertRow }) {
   const { value } = useResponse<NotificationExplanation>(
     `/alerts/why${buildPath(alert.topic, alert.id)}`,
     'alerts deliveries silences handlers'
   )
   if (!value) return null
+  // A receiver without a time was not notified.
   const skipped = value.receivers.filter((receiver) => !receiver.time)
   return (
     <div class="section">

@@ -12,6 +12,7 @@ import { getAlertUrl, getRowKey } from '../alert_urls'
 import { describeAcknowledgedShare } from './headline'
 import { Sparkline } from './sparkline'
 
+/* Returns the handler that was last notified, or why none was. `told` lists the notifications, and 'free' means unacknowledged. */
 function describeNotification(alert: AlertRow): ComponentChildren {
   if (!alert.told?.length)
     return alert.level === 'CRITICAL' && alert.state === 'free' ? <b class="error-text">not notified</b> : 'not notified'
@@ -58,6 +59,7 @@ interface ListOptions {
   withSparkline?: boolean
 }
 
+/* `values` are the tag values that distinguish this row from others of the same name. */
 function AlertListItem({ alert, values, search, selected, marked, withSparkline }: ListOptions & { alert: AlertRow; values: string[] }) {
   const ref = useRef<HTMLLIElement>(null)
   const { begun = alert['open-since'], times = 1, 'open-level': level = alert.level } = alert.incident ?? {}

@@ -50,6 +50,7 @@ function useMonitoringOutage(hasOpenAlerts: boolean): string {
   return `No data for ${formatAge(last)}: ${streams === tasks ? 'nothing can alert' : `${pluralize(streams, 'task')} cannot alert`}`
 }
 
+/* Each section has the state of its alerts, its title, and the headings of its last two columns. */
 const SECTIONS: [AlertState, string, [string, string]][] = [
   ['free', 'Not acknowledged', ['Open for', 'Notified']],
   ['taken', 'Acknowledged', ['Open for', 'By']],
@@ -75,6 +76,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
   const [marked, setMarked] = useState<ReadonlySet<string>>(new Set())
   const [runAction, error] = useAction()
 
+  // The URL selects an alert by its path, or an incident by the parameter `fold`.
   const keyInUrl = path[0] === 'alerts' ? `${path[1]}/${path.slice(2).join('/')}` : query.get('fold')
   // The row that was selected by default stays selected when rows are inserted above it.
   const defaultKey = useRef<string | undefined>(undefined)

@@ -4,6 +4,7 @@ import { type Handler, SILENCES_PATH, type SilenceList } from '../../api/types'
 import { useResponse } from '../../api/use_response'
 import { useMembers } from '../../cluster/use_members'
 import { formatAge, formatNumber, formatTime, pluralize } from '../../lib/format'
+
 export function EmptyListSummary({ filter }: { filter: string }) {
   const members = useMembers(filter ? 0 : 10_000)
   const handlers = useResponse<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers

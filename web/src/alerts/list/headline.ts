@@ -3,6 +3,7 @@
 import type { AlertList, Incident } from '../../api/types'
 import { formatNumber, LEVELS, pluralize } from '../../lib/format'
 
+/* The numbers of alerts by state and level. The state `free` means unacknowledged, and `taken` acknowledged. */
 type Counts = AlertList['counts']
 
 /* Returns the number of open alerts of a level that are not silenced. */

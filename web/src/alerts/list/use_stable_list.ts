@@ -12,10 +12,10 @@ const IDLE_MS = 3000
 export function useStableList(response: ResponseState<AlertList>, listPath: string): [AlertList | undefined, number, () => void] {
   const [shown, setShown] = useState<{ list: AlertList | undefined; listPath: string }>({ list: undefined, listPath })
   const lastInputAt = useRef(0)
-  const next = response.value
-  const keys = (list?: AlertList) => (list?.events ?? []).map(getRowKey)
-  const wouldMoveRows = shown.listPath === listPath && shown.list && keys(shown.list).join('\n') !== keys(next).join('\n')
-  const showLatest = () => setShown({ list: next, listPath })
+  const latest = response.value
+  const listRowKeys = (list?: AlertList) => (list?.events ?? []).map(getRowKey)
+  const wouldMoveRows = shown.listPath === listPath && shown.list && listRowKeys(shown.list).join('\n') !== listRowKeys(latest).join('\n')
+  const showLatest = () => setShown({ list: latest, listPath })
   useEffect(() => {
     const recordInput = () => {
       lastInputAt.current = Date.now()
@@ -26,13 +26,13 @@ export function useStableList(response: ResponseState<AlertList>, listPath: stri
     }
   }, [])
   useEffect(() => {
-    if (!next || shown.list === next) return
+    if (!latest || shown.list === latest) return
     const isIdle = () => hasJustActed() || Date.now() - lastInputAt.current >= IDLE_MS
     if (!wouldMoveRows || isIdle()) return showLatest()
     const timer = setInterval(() => isIdle() && showLatest(), 250)
     return () => clearInterval(timer)
-  }, [next, wouldMoveRows])
-  const before = new Set(keys(shown.list))
-  const newRowCount = wouldMoveRows ? keys(next).filter((k) => !before.has(k)).length : 0
-  return [shown.list ?? next, newRowCount, showLatest]
+  }, [latest, wouldMoveRows])
+  const before = new Set(listRowKeys(shown.list))
+  const newRowCount = wouldMoveRows ? listRowKeys(latest).filter((k) => !before.has(k)).length : 0
+  return [shown.list ?? latest, newRowCount, showLatest]
 }

@@ -112,6 +112,7 @@ function NotifiedHandlers({ result }: { result: BacktestResult }) {
   )
 }
 
+/* Says how well the backtest reproduces the alerts that were really raised, and which nodes it had to leave out. */
 function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: () => void }) {
   const [found = 0, all = 0] = result['found-again'] ?? []
   const failed = result.rules[0]

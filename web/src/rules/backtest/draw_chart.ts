@@ -24,6 +24,7 @@ export interface ChartOptions {
 
 const GAP_FACTOR = 5 // The line is interrupted where two values are this many times further apart than the median.
 
+/* Converts rows to uPlot's columns, with a null for each gap. `rowAt` maps an index in the columns back to its row. */
 function toColumns(rows: ChartOptions['rows']): { data: uPlot.AlignedData; rowAt: (number | undefined)[] } {
   const distances = rows.slice(1).map(([t], i) => t - (rows[i]?.[0] ?? t))
   const median = distances.toSorted((a, b) => a - b)[distances.length >> 1] ?? 0

@@ -3,6 +3,7 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Button } from '../../components/button'
 import { DAY, formatDuration, formatTime, now } from '../../lib/format'
+
 /* A range is a number of days until now, or two times in milliseconds. */
 export type TimeRange = number | [from: number, to: number]
 
@@ -45,9 +46,9 @@ export function RangePicker({ range, onChange }: { range: TimeRange; onChange: (
           class="actions range"
           onSubmit={(event) => {
             event.preventDefault()
-            const typed = new FormData(event.currentTarget)
-            const begin = Date.parse(`${typed.get('from')}`)
-            const end = Math.min(Date.parse(`${typed.get('to')}`), now()) // A deadman would alert for a time in the future.
+            const formData = new FormData(event.currentTarget)
+            const begin = Date.parse(`${formData.get('from')}`)
+            const end = Math.min(Date.parse(`${formData.get('to')}`), now()) // A deadman would alert for a time in the future.
             setInvalid(!(begin < end))
             if (begin < end) onChange([begin, end])
           }}

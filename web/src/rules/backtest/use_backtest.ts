@@ -29,6 +29,7 @@ export interface Backtest extends BacktestState {
 const DEBOUNCE_MS = 300
 const SLOW_MS = 3000 // If a backtest takes this long, the next one shows the result for one day first.
 
+/* The response is a stream of JSON lines: progress reports, followed by the result or an error. */
 async function runBacktest(
   parameters: BacktestRequest & { refresh: boolean },
   range: TimeRange,

@@ -27,9 +27,9 @@ export function ComboField({
 }) {
   const id = useId()
   const input = useRef<HTMLInputElement>(null)
-  const [typed, setTyped] = useState<string>()
-  const error = typed !== undefined && validate?.(typed)
-  const isText = typed !== undefined || !choices.length
+  const [inputText, setInputText] = useState<string>()
+  const error = inputText !== undefined && validate?.(inputText)
+  const isText = inputText !== undefined || !choices.length
   useReportInvalid(!!error)
   // The user may type as soon as the field is drawn.
   useLayoutEffect(() => {
@@ -37,7 +37,7 @@ export function ComboField({
     if (isText && choices.length) input.current?.focus()
   }, [isText])
   const handleInput = (text: string) => {
-    setTyped(text)
+    setInputText(text)
     if (!validate?.(text)) onChange(text.trim())
   }
   return (
@@ -51,14 +51,14 @@ export function ComboField({
           id={id}
           name={name}
           class="field"
-          value={typed ?? value}
+          value={inputText ?? value}
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}
           aria-invalid={!!error}
           aria-describedby={`${id}-wrong`}
           onInput={(event) => handleInput(event.currentTarget.value)}
-          onBlur={() => error || setTyped(undefined)}
+          onBlur={() => error || setInputText(undefined)}
         />
       ) : (
         <select
@@ -66,7 +66,7 @@ export function ComboField({
           name={name}
           class="field"
           value={value}
-          onChange={(event) => (event.currentTarget.value === OTHER ? setTyped(value) : onChange(event.currentTarget.value))}
+          onChange={(event) => (event.currentTarget.value === OTHER ? setInputText(value) : onChange(event.currentTarget.value))}
         >
           {(choices.some(([v]) => v === value) ? choices : [[value, value] as Choice, ...choices]).map(([v, text]) => (
             <option key={v} value={v}>

@@ -1,6 +1,7 @@
 /* Parses and validates the entries of a rule's form, which are the texts in its fields. */
 
 import type { FormEntries, FormField, RuleForm } from './forms'
+
 export const splitList = (text = ''): string[] =>
   text
     .split(',')

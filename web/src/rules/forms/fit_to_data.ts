@@ -9,6 +9,7 @@ type Schema = Schemas['InputSchema']
 type Policy = Item<Item<Schema['databases']>['policies']>
 export type Measurement = Pick<Item<Policy['measurements']>, 'name' | 'series' | 'fields' | 'tags'> & { database: string }
 
+/* Returns whether a form can put this name into a script. */
 const isWritable = ({ name }: { name: string }): boolean => !validateName(name)
 
 /* Leaves out the names that a form cannot put into a script, such as those with quotes. */

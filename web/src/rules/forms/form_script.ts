@@ -43,6 +43,7 @@ export function generateScript(form: RuleForm, entries: FormEntries, values: str
     .replace(/«(\w+)»/g, (_, name) => placeholders[name] ?? '')
 }
 
+/* Returns the entries from which the form generates this script, or undefined if there are none. */
 function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
   const seen = new Set<string>()
   const values: string[] = []

@@ -2,6 +2,7 @@
  * of a form are what the user has entered in its fields. script_parts.ts explains the templates. */
 
 import { alertOnLimit, BEGIN, CHOSEN_SIDE, FROM, NOTIFY, recoveryVars, SIDES } from './script_parts'
+
 export interface FormField {
   name: string
   label: string

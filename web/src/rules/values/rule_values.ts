@@ -68,8 +68,8 @@ export function parseValueLabel(value: RuleValue): { label: string; unit: string
 const VALUE_PATTERNS = { int: /^-?\d+$/, float: /^-?(\d+(\.\d*)?|\.\d+)$/, duration: /^-?\d+(u|µ|ms|s|m|h|d|w)$/ }
 
 /* Returns the input as a TICKscript literal, in which a float needs a dot. Returns undefined if it is not valid for the type. */
-export function normalizeValue(type: RuleValue['type'], typed: string): string | undefined {
-  const text = typed.trim().replace(/\s+/g, '')
+export function normalizeValue(type: RuleValue['type'], inputText: string): string | undefined {
+  const text = inputText.trim().replace(/\s+/g, '')
   if (!VALUE_PATTERNS[type].test(text)) return undefined
   return type === 'float' && !text.includes('.') ? `${text}.0` : text
 }

@@ -21,20 +21,20 @@ export function ValueField({
   disabled?: boolean
 }) {
   // This holds the input while it is invalid or differs from its normalized form.
-  const [typed, setTyped] = useState<string>()
+  const [inputText, setInputText] = useState<string>()
   const { label, unit } = parseValueLabel(value)
   const name = value.name || !value.level ? label : `${value.level}: ${label}`
   const handleInput = (text: string) => {
     const parsed = normalizeValue(value.type, text)
-    setTyped(parsed === undefined || parsed !== text ? text : undefined)
+    setInputText(parsed === undefined || parsed !== text ? text : undefined)
     if (parsed !== undefined) onChange(parsed)
   }
   const step = (steps: number) => {
-    setTyped(undefined)
+    setInputText(undefined)
     onSelect()
     onChange(stepValue(value, steps, saved))
   }
-  const isInvalid = typed !== undefined && normalizeValue(value.type, typed) === undefined
+  const isInvalid = inputText !== undefined && normalizeValue(value.type, inputText) === undefined
   useReportInvalid(isInvalid)
   const id = `value-${value.name ?? `${value.line}-${value.column}`}`
   return (
@@ -46,7 +46,7 @@ export function ValueField({
         </button>
         <input
           id={id}
-          value={typed ?? trimFloat(value.text)}
+          value={inputText ?? trimFloat(value.text)}
           disabled={disabled}
           inputMode={value.type === 'duration' ? 'text' : 'decimal'}
           autocomplete="off"
@@ -54,7 +54,7 @@ export function ValueField({
           aria-describedby={`${id}-more`}
           onFocus={onSelect}
           onInput={(event) => handleInput(event.currentTarget.value)}
-          onBlur={() => isInvalid || setTyped(undefined)}
+          onBlur={() => isInvalid || setInputText(undefined)}
           onKeyDown={(event) => {
             const steps = { ArrowUp: 1, ArrowDown: -1 }[event.key]
             if (!steps) return

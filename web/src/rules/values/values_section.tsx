@@ -36,6 +36,7 @@ function useValuePositions(rule: Rule | undefined, checked: ScriptCheck | undefi
   return { positions: last.current?.values ?? [], isCurrent: !!current, setKnown }
 }
 
+/* Returns the values of `rule`, and what the backtest needs to vary the selected one. `base` is the saved version. */
 export function useRuleValues(
   rule: Rule | undefined,
   base: Version | undefined,

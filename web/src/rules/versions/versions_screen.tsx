@@ -23,6 +23,7 @@ import { getVersionAuthor, ReasonField } from '../review_pane'
 import type { Version } from '../values/rule_values'
 import { isSameRule, RuleDiff } from './diff'
 
+/* Compares the version `target` with the latest one, backtests it, and offers to restore it. */
 function RestorePane({ id, target, latest }: { id: string; target: Version; latest: Version }) {
   const [note, setNote] = useState(`version ${target.version} again`)
   const [range, setRange] = useState<TimeRange>(7)
