@@ -16,6 +16,7 @@ import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceivers } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
 import { ContactDialog, type ContactRef } from './contact_dialog'
+import { TestReceipts } from './test_receipts'
 
 function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Receiver[]; onEdit: (contact: ContactRef) => void }) {
   const [testResults, setTestResults] = useState<Responses['testPerson']['contacts']>()
@@ -54,6 +55,7 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
               )}
               {result && `: ${result.success ? 'accepted the test message' : result.message}`}{' '}
               {receiver && <span class="muted">{[receiver.to?.join(', '), describeConditions(receiver)].filter(Boolean).join('; ')}</span>}
+              {result?.receipts && <TestReceipts key={result.receipts} event={result.receipts} asksKey={!!result['asks-key']} />}
             </p>
           )
         })}

@@ -72,7 +72,7 @@ export function EscalationSection({ alert, ofIncident }: { alert: AlertRow; ofIn
         <div class="actions">
           <Button
             label="Escalate now"
-            disabled={!escalations.some((escalation) => !escalation.paused && escalation.next.length)}
+            disabled={!escalations.some((escalation) => escalation['can-escalate'])}
             onClick={() => send('/alerts/escalate', {}, 'escalated')}
           />
           {recipient && (
