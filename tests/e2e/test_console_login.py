@@ -63,6 +63,15 @@ class EndedLogin(unittest.TestCase):
         self.sign_in()
         self.assertEqual(self.browser.eval('document.querySelector("dialog[open] [name=url]").value'), f'{self.member.url}/hook')
 
+    def test_a_token_is_extended(self):
+        self.member.request('POST', '/kapacitor/v1/tokens', {'name': 'telegraf', 'duration': '1h'}, ROOT_LOGIN)
+        self.browser.open(self.member.url + '/account')
+        self.sign_in()
+        self.browser.click('button::-p-text(Extend telegraf)')
+        self.browser.sees('For how long')
+        self.browser.type('730d\n')
+        self.browser.sees('telegraf is valid for 730d', str(self.browser.eval('new Date(Date.now() + 730 * 864e5).getFullYear()')))
+
     def test_an_error_of_a_proxy_does_not_count_as_live(self):
         self.browser.open(self.member.url)
         self.sign_in()

@@ -1,4 +1,4 @@
-/* Lists, creates and revokes named tokens. The secret of a new one is only in the state of this component. */
+/* Lists, creates, extends and revokes named tokens. The secret of a new one is only in the state of this component. */
 
 import { useState } from 'preact/hooks'
 import { deleteResource, request } from '../api/client'
@@ -7,12 +7,15 @@ import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
-import { confirmAction } from '../components/prompt'
+import { confirmAction, promptForText } from '../components/prompt'
 import { Section } from '../components/section'
+import { showMessage } from '../components/toast'
 import { copyToClipboard } from '../lib/clipboard'
 import { buildPath } from '../lib/router'
 
 type Token = Schemas['Token']
+
+const getTokenPath = (token: Token): string => `${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`
 
 function listPermissions(user: CurrentUser): string[] {
   const included = [...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
@@ -70,9 +73,15 @@ export function TokensSection({ user }: { user: CurrentUser }) {
   const list = useResponse<Responses['listTokens']>('/tokens')
   const [created, setCreated] = useState<Token>()
   const [runAction, error] = useAction()
+  const extend = async (token: Token) => {
+    const duration = await promptForText(`Extend ${token.name}`, 'For how long from now, such as 90d? Its secret stays the same.')
+    if (!duration) return
+    await request('PATCH', getTokenPath(token), { duration })
+    showMessage(`${token.name} is valid for ${duration} from now, or longer if it was before.`)
+  }
   const revoke = async (token: Token) => {
     if (!(await confirmAction(`Revoke ${token.name}`, 'Programs that use this token are refused from then on.'))) return
-    await deleteResource(`${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`)
+    await deleteResource(getTokenPath(token))
     if (token.name === created?.name && token.user === created.user) setCreated(undefined)
   }
   return (
@@ -87,6 +96,7 @@ export function TokensSection({ user }: { user: CurrentUser }) {
               {new Date(token.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
             </span>
             <Button label={`Revoke ${token.name}…`} onClick={() => runAction(() => revoke(token))} />
+            <Button label={`Extend ${token.name}…`} onClick={() => runAction(() => extend(token))} />
           </li>
         ))}
       </ul>

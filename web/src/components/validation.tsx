@@ -3,17 +3,20 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { request } from '../api/client'
-import type { Responses } from '../api/types'
+import type { Item, Responses } from '../api/types'
 import { capitalize } from '../lib/format'
 import { findingToError } from './field_errors'
 import { LevelIcon } from './level_icon'
 
 const DEBOUNCE_MS = 300
 
-export type Finding = Responses['checkDefinitions']['findings'][number]
+/* An error prevents saving. A warning is a mistake that the server accepts, and a hint is a suspicion that comes from the data. */
+export type Finding = Omit<Item<Responses['checkDefinitions']['findings']>, 'severity' | 'check'> & { severity: string; check: string }
 
-const validateDefinitions = async (proposal: object): Promise<Finding[]> =>
-  (await request<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)).findings
+async function validateDefinitions(proposal: object): Promise<Finding[]> {
+  const { findings, hints = [] } = await request<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)
+  return [...findings, ...hints]
+}
 
 /* Throws if the server would refuse the proposal. Unlike the refusal itself, the error names the invalid field. */
 export async function assertValid(proposal: object): Promise<void> {
@@ -21,7 +24,7 @@ export async function assertValid(proposal: object): Promise<void> {
   if (error) throw findingToError(error)
 }
 
-/* Returns the warnings about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
+/* Returns the warnings and hints about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
  * on. */
 export function useWarnings(proposal: object | undefined, stored?: unknown): Finding[] {
   const [warnings, setWarnings] = useState<Finding[]>([])
@@ -30,7 +33,7 @@ export function useWarnings(proposal: object | undefined, stored?: unknown): Fin
     let isCurrent = true
     const check = () =>
       validateDefinitions(proposal).then(
-        (all) => isCurrent && setWarnings(all.filter((finding) => finding.severity === 'warning')),
+        (all) => isCurrent && setWarnings(all.filter((finding) => finding.severity !== 'error')),
         () => {} // The connection banner reports a server that does not respond.
       )
     const timer = setTimeout(check, DEBOUNCE_MS)
@@ -53,7 +56,7 @@ export const Warnings = ({ findings }: { findings: Finding[] }) => (
   <>
     {findings.map(({ message, line }) => (
       <Warning key={`${line} ${message}`}>
-        <span>{capitalize(message)}.</span>
+        <span>{capitalize(message).replace(/(?<![.?])$/, '.')}</span>
       </Warning>
     ))}
   </>

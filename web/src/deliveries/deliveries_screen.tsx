@@ -11,14 +11,16 @@ import { useResponse } from '../api/use_response'
 import { ErrorBanner, ResponseStatus } from '../components/banners'
 import { Button } from '../components/button'
 import { EmptyState } from '../components/empty_state'
+import { Hints } from '../components/hints'
 import { useTitle } from '../components/page_title'
 import { confirmAction } from '../components/prompt'
 import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
 import { HandlerDialog } from '../handlers/handler_dialog'
+import { describeHandlerHealth } from '../handlers/health'
 import { getTaskOfTopic } from '../handlers/receivers'
 import { RouteDialog } from '../handlers/route_dialog'
-import { formatTime, pluralize } from '../lib/format'
+import { pluralize } from '../lib/format'
 import { navigate, route, withQuery } from '../lib/router'
 import { wideScreenQuery } from '../lib/viewport'
 import { DeliveryDetails } from './delivery_details'
@@ -30,15 +32,7 @@ const MAX_FAILED = 50
 const DEFAULT_TOPIC = 'ops' // New rules use this topic too.
 
 function formatHeadline(handlers: Handler[], deadLetters = 0): string {
-  const failing = handlers.filter((handler) => handler.state === 'failing')
-  const first = failing[0]
-  const suffix = deadLetters ? `. ${pluralize(deadLetters, 'dead letter')}.` : ''
-  if (!first) return handlers.length ? `All handlers work${suffix}` : 'There are no handlers: nobody is notified'
-  return (
-    (failing.length > 1
-      ? `${failing.length} handlers are failing`
-      : `${first.handler} has been failing since ${formatTime(first['failing-since'])}`) + suffix
-  )
+  return describeHandlerHealth(handlers) + (deadLetters ? `. ${pluralize(deadLetters, 'dead letter')}.` : '')
 }
 
 const getDeadLetterId = (delivery: Delivery): number => delivery['dead-letter'] ?? 0
@@ -130,6 +124,7 @@ export function DeliveriesScreen() {
           people who are on call, one after the other.
         </EmptyState>
       )}
+      <Hints kind="handler" />
       {query.has('route') && <RouteDialog onClose={() => navigate(withQuery({ route: '' }), true)} />}
       {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? DEFAULT_TOPIC} onClose={closeDialog} />}
       {mayChange() && editedHandler && (

@@ -7,10 +7,11 @@ import { describeConditions, describeDestination, getTaskOfTopic, useReceivers }
 import { formatLatency, formatNumber, formatTime } from '../lib/format'
 import { navigate, withQuery } from '../lib/router'
 
-const STATE_LABELS = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Nothing sent yet' }
+const STATE_LABELS = { failing: 'Failing', slow: 'Slow', works: 'Healthy', idle: 'Not tried yet' }
 const STATE_CLASSES = { failing: 'is-CRITICAL error-text', slow: 'is-WARNING', works: 'is-OK', idle: 'muted' }
 
 function describeLastResponse(handler: Handler): string {
+  if (handler.fault) return handler.fault
   if (!handler.last) return ''
   const { status, answer, error = '' } = handler.last
   return handler.state !== 'failing' ? formatLatency(handler.last.duration) : status ? `${status} ${answer ?? ''}` : error
@@ -18,7 +19,7 @@ function describeLastResponse(handler: Handler): string {
 
 type HandlerRow = Handler & { topics: string[]; conditions: string; destination: string }
 
-/* Merges the handlers of several topics into one row if they have the same name, conditions and destination. A failing one stays
+/* Merges the handlers of several topics into one row if they have the same name, conditions, destination and state. A failing one stays
  * separate. */
 function mergeHandlers(handlers: Handler[], receivers: Receiver[]): HandlerRow[] {
   const byName = new Map(receivers.map((receiver) => [`${receiver.topic}/${receiver.handler}`, receiver]))
@@ -29,7 +30,7 @@ function mergeHandlers(handlers: Handler[], receivers: Receiver[]): HandlerRow[]
     const [conditions, destination] = receiver
       ? [describeConditions(receiver) || 'all alerts', describeDestination(receiver)]
       : ['', handler.kind]
-    const key = handler.state === 'failing' ? name : `${handler.handler} ${conditions} ${destination} ${handler.state === 'slow'}`
+    const key = handler.state === 'failing' ? name : `${handler.handler} ${conditions} ${destination} ${handler.state}`
     const row = rows.get(key)
     if (!row) {
       rows.set(key, { ...handler, topics: [handler.topic], conditions, destination })
@@ -118,7 +119,7 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
                 ) : (
                   STATE_LABELS[handler.state]
                 )}{' '}
-                {handler.state === 'failing' && `since ${formatTime(handler['failing-since'])}`}
+                {handler.state === 'failing' && handler['failing-since'] && `since ${formatTime(handler['failing-since'])}`}
               </td>
               <td class="message">{describeLastResponse(handler)}</td>
               <td class="desktop-only">{handler.waiting ? formatNumber(handler.waiting) : ''}</td>

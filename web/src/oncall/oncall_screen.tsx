@@ -10,6 +10,7 @@ import { Avatar } from '../components/avatar'
 import { ErrorBanner, ResponseStatus } from '../components/banners'
 import { Button } from '../components/button'
 import { EmptyState } from '../components/empty_state'
+import { Hints } from '../components/hints'
 import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
@@ -206,6 +207,7 @@ export function OnCallScreen() {
             onEdit={() => setDialog({ schedule })}
           />
         ))}
+      <Hints kind="schedule" />
       {overview && <PeopleSection people={overview.people} />}
       {dialog && overview && <ScheduleDialog existing={dialog.schedule} overview={overview} onClose={() => setDialog(undefined)} />}
     </main>

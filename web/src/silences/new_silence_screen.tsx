@@ -24,6 +24,7 @@ import { useDebounced } from '../lib/use_debounced'
 import { focusElement, wideScreenQuery } from '../lib/viewport'
 import { formatSilenceCommand } from './command'
 import { describeSilence, parseTerm, readAlertmanagerFilter, readTermsFromQuery, termsToConditions } from './conditions'
+import { MissedRules } from './missed_rules'
 import { CustomPeriodFields, DURATION_CHOICES, describePeriod, parseCustomPeriod } from './period'
 import { appendTermsToQuery, buildTermsForAlert, formatTerm, type Term } from './terms'
 import { TermsField } from './terms_field'
@@ -50,7 +51,11 @@ export function NewSilenceScreen() {
   const previewed = useDebounced(terms.length ? conditions : undefined)
   const response = useResponse<SilencePreview>(previewed ? '/alerts/silences?preview=true' : '', 'alerts silences', 30_000, previewed)
   const preview = response.value
-  const silence = { ...conditions, ...(comment ? { comment } : {}), ...(choice ? choice.getEnd() : customPeriod) }
+  const periodAndReason = { ...(comment ? { comment } : {}), ...(choice ? choice.getEnd() : customPeriod) }
+  const silence = { ...conditions, ...periodAndReason }
+  // The preview lags behind the form, and its hosts must not be silenced for other conditions.
+  const missed = JSON.stringify(previewed) === JSON.stringify(conditions) ? preview?.missed : undefined
+  const [silencesHosts, setSilencesHosts] = useState(false)
   const command = formatSilenceCommand(silence)
   const canSave = terms.length > 0 && levels.length > 0 && !!(choice || customPeriod)
   useTitle('New silence')
@@ -79,10 +84,15 @@ export function NewSilenceScreen() {
       const author = currentUser.value?.['signed-in'] ? undefined : await askForUserName()
       const silenceId = id || crypto.getRandomValues(new Uint32Array(4)).join('-')
       setId(silenceId)
-      const created = await request<Silence>('POST', '/alerts/silences', { ...silence, id: silenceId, ...(author ? { author } : {}) })
+      const create = (body: object, id: string) =>
+        request<Silence>('POST', '/alerts/silences', { ...body, id, ...(author ? { author } : {}) })
+      const created = await create(silence, silenceId)
+      const byHost = silencesHosts && missed?.silence ? [await create({ ...missed.silence, ...periodAndReason }, `${silenceId}-hosts`)] : []
       saveDraftInUrl()
       navigate('/silences')
-      showMessage(`${describeSilence(created)} is silenced.`, () => deleteResource(`/alerts/silences/${created.id}`))
+      showMessage(`${describeSilence(created)} is silenced.`, () =>
+        Promise.all([created, ...byHost].map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
+      )
     })
   const goBack = () => (getPreviousUrl() ? history.back() : navigate('/'))
   useShortcuts({ Escape: goBack, 'Ctrl Enter': save })
@@ -204,6 +214,7 @@ export function NewSilenceScreen() {
             <p class="muted">Everybody sees this, together with your name.</p>
           </div>
         </div>
+        {missed && <MissedRules missed={missed} silencesHosts={silencesHosts} onChange={setSilencesHosts} />}
         <ErrorBanner error={error} title="Not silenced." />
         <div class="form-row">
           <span />

@@ -9,6 +9,7 @@ import { useResponse } from '../api/use_response'
 import { useMembers } from '../cluster/use_members'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
+import { Hints } from '../components/hints'
 import { useTitle } from '../components/page_title'
 import { promptForText } from '../components/prompt'
 import { showMessage } from '../components/toast'
@@ -92,6 +93,7 @@ export function TaskScreen({ id }: { id: string }) {
       </div>
       <ErrorBanner error={error ?? taskResponse.error} />
       {task && mayChange() && <FileNotice id={id} />}
+      {task && <Hints kind="task" task={id} />}
       <div class={evaluation ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
         <section class="pane" aria-label="Pipeline">
           <div class="padded">

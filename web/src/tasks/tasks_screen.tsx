@@ -10,6 +10,7 @@ import { useMembers } from '../cluster/use_members'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
 import { FilterInput } from '../components/filter_input'
+import { Hints } from '../components/hints'
 import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
@@ -107,6 +108,7 @@ export function TasksScreen() {
         {mayChange() && <Button primary shortcut="n" label="New rule" onClick={() => navigate('/new')} />}
       </div>
       <ErrorBanner error={response.error} />
+      {!filter && <Hints kind="task" />}
       {list?.all === 0 && mayChange() && <OnboardingStep />}
       {troubled && troubled.total > 0 && !filter && (
         <Section title="Need attention" count={troubled.total}>

@@ -63,6 +63,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
       <p class="details">
         {linkify(text)} {isOpen && !alert.fold && <CurrentValue alert={alert} />}
       </p>
+      {alert.condition && <p class="muted">The rule {alert.condition}.</p>}
       <ResponderNotes alert={alert} />
       {isOpen && mayRespond() && (
         <div class="actions action-bar">

@@ -3,6 +3,7 @@
 import { type Handler, SILENCES_PATH, type SilenceList } from '../../api/types'
 import { useResponse } from '../../api/use_response'
 import { useMembers } from '../../cluster/use_members'
+import { describeHandlerHealth } from '../../handlers/health'
 import { formatAge, formatNumber, formatTime, pluralize } from '../../lib/format'
 
 export function EmptyListSummary({ filter }: { filter: string }) {
@@ -48,7 +49,7 @@ export function EmptyListSummary({ filter }: { filter: string }) {
           ) : failing.length ? (
             <b class="error-text">{failing.map((handler) => handler.handler).join(', ')} fails</b>
           ) : (
-            'all handlers work'
+            describeHandlerHealth(handlers).toLowerCase()
           )}
           {lastSent && `; last sent at ${formatTime(lastSent)}`}
         </dd>

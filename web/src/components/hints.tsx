@@ -1,0 +1,41 @@
+/* Shows the server's hints about saved definitions. A hint is a suspicion, such as that a rule names a tag that its data do not have. */
+
+import { useState } from 'preact/hooks'
+import type { Responses } from '../api/types'
+import { useResponse } from '../api/use_response'
+import { formatNumber, MINUTE } from '../lib/format'
+import { buildPath } from '../lib/router'
+import { Button } from './button'
+import { LevelIcon } from './level_icon'
+
+const MAX_SHOWN = 10
+
+/* Shows the hints about all definitions of a kind, or only those about the task `task`. */
+export function Hints({ kind, task }: { kind: 'task' | 'handler' | 'schedule'; task?: string }) {
+  const [showsAll, setShowsAll] = useState(false)
+  // The server reads recent data for this request, so it is repeated only rarely.
+  const response = useResponse<Responses['listHints']>(
+    `/definitions/check${task ? `?${new URLSearchParams({ task })}` : ''}`,
+    '',
+    2 * MINUTE
+  )
+  const hints = response.value?.hints.filter((hint) => hint.kind === kind) ?? []
+  return (
+    <>
+      {hints.slice(0, showsAll ? undefined : MAX_SHOWN).map(({ id, line, message }) => (
+        <p key={`${id} ${line} ${message}`} class="banner">
+          <LevelIcon level="INFO" decorative />
+          <span>
+            Hint for {kind === 'task' && !task ? <a href={buildPath('tasks', id)}>{id}</a> : id}
+            {line ? `, line ${line}` : ''}: {message}
+          </span>
+        </p>
+      ))}
+      {!showsAll && hints.length > MAX_SHOWN && (
+        <p class="padded">
+          <Button label={`All ${formatNumber(hints.length)} hints`} onClick={() => setShowsAll(true)} />
+        </p>
+      )}
+    </>
+  )
+}

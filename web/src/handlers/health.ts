@@ -1,0 +1,16 @@
+/* Summarizes the states of the handlers. Only one that has delivered a notification or a test message counts as working. */
+
+import type { Handler } from '../api/types'
+import { formatTime } from '../lib/format'
+export function describeHandlerHealth(handlers: Handler[]): string {
+  const failing = handlers.filter((handler) => handler.state === 'failing')
+  const [first] = failing
+  if (!handlers.length) return 'There are no handlers: nobody is notified'
+  if (failing.length > 1) return `${failing.length} handlers are failing`
+  if (first) return `${first.handler} ${first.fault ? 'cannot work' : `has been failing since ${formatTime(first['failing-since'])}`}`
+  // A handler of the kind oncall sends nothing itself. The contacts of its people do.
+  const senders = handlers.filter((handler) => handler.kind !== 'oncall')
+  const untried = senders.filter((handler) => handler.state === 'idle').length
+  if (untried === senders.length) return 'No handler has been tried yet'
+  return untried ? `${untried} of ${senders.length} handlers not tried yet` : 'All handlers work'
+}
