@@ -729,6 +729,8 @@ paths:
                         kind: {type: string}
                         id: {type: string}
                         severity: {type: string, enum: [warning, error]}
+                        field: {type: string, description: 'The invalid field as a JSON pointer, such as /rotations/1/hours, if it is known.'}
+                        reason: {type: string, description: The part of the message that says what is wrong with that field.}
                         check:
                           type: string
                           enum: [script, invalid, match, no-recovery, dropped-tag, shared-id, no-handler, unknown-name, disabled, in-use]
@@ -1992,6 +1994,7 @@ paths:
                   required: [timeline, sent, curve]
                   properties:
                     reason: {type: string, description: Why its alerts belong together.}
+                    escalation: {$ref: '#/components/schemas/Escalations'}
                     timeline:
                       type: array
                       items:
@@ -2829,6 +2832,16 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Me'}
         '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+  /kapacitor/v1/login/renew:
+    post:
+      operationId: renewLogin
+      tags: [server]
+      summary: Make the login of the request's cookie valid for 7 days from now.
+      description: It has no effect on a login that has ended, or that began or was renewed less than a day ago.
+      security: [{}]
+      responses:
+        '204': {description: A renewed login gets its cookie again.}
         '401': {$ref: '#/components/responses/Unauthorized'}
   /kapacitor/v1/logout:
     post:
@@ -3777,6 +3790,10 @@ paths:
                         member: {type: string}
                         name: {type: string}
                         level: {type: string, enum: [info, warn, error]}
+                        kind:
+                          type: string
+                          description: 'The event, if the line is one. It is about the member in `fields`, or else about the one that has logged it.'
+                          enum: [started, added, joined, removed, alive, suspected, failed, stopped, leading, problem]
                         text: {type: string}
                         fields: {type: object}
                   missing: {$ref: '#/components/schemas/Missing'}
@@ -4967,6 +4984,28 @@ components:
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
         no-data: {type: boolean, description: 'Only for ending, instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    Escalations:
+      type: array
+      description: One for each schedule that the alert goes to. Several alerts have one for each step that they are at.
+      items:
+        type: object
+        required: [schedule, round, step, paused, next]
+        properties:
+          schedule: {type: string}
+          round: {type: integer, description: 'From 1; 0: none has begun.'}
+          step: {type: integer, description: 'The present one, from 1.'}
+          paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+          can-escalate: {type: boolean, description: POST /alerts/escalate would take a further step.}
+          next:
+            type: array
+            description: The steps that are still to come in this round.
+            items:
+              type: object
+              required: [step, people, time]
+              properties:
+                step: {type: integer}
+                people: {type: array, items: {type: string}}
+                time: {type: string, format: date-time}
     AlertCount:
       type: object
       required: [alerts]
@@ -5028,28 +5067,7 @@ components:
             until: {type: string, format: date-time, description: When the acknowledgement expires.}
             up-to: {type: string, description: The level at which it was taken.}
         inhibited: {type: boolean, description: 'Only if true: another alert inhibits this one. Its state is silenced, unless it is taken.'}
-        escalation:
-          type: array
-          description: One for each schedule that the alert goes to.
-          items:
-            type: object
-            required: [schedule, round, step, paused, next]
-            properties:
-              schedule: {type: string}
-              round: {type: integer, description: 'From 1; 0: none has begun.'}
-              step: {type: integer, description: 'The present one, from 1.'}
-              paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
-              can-escalate: {type: boolean, description: POST /alerts/escalate would take a further step.}
-              next:
-                type: array
-                description: The steps that are still to come in this round.
-                items:
-                  type: object
-                  required: [step, people, time]
-                  properties:
-                    step: {type: integer}
-                    people: {type: array, items: {type: string}}
-                    time: {type: string, format: date-time}
+        escalation: {$ref: '#/components/schemas/Escalations'}
         silenced-by:
           type: array
           items: {type: string}
@@ -5060,6 +5078,7 @@ components:
           required: [id, name, begun, alerts, times, open, acknowledged, silenced, open-level]
           properties:
             open: {type: integer, description: The open alerts of the row. These are only those that the query selects.}
+            ended-alerts: {type: integer, description: 'The alerts of the whole incident that have ended, whatever the query selects.'}
             acknowledged: {type: integer, description: The open alerts that are acknowledged.}
             silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
             open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}

@@ -85,6 +85,8 @@ json_t *validation_refuse(struct validation *v, const char *check, const char *m
 /* Does the same for any severity. */
 json_t *validation_add_finding(struct validation *v, const char *severity, const char *check, const char *message);
 bool validation_has_name(struct kap_strings names, struct kap_str name);
+/* Adds the error of a definition that cannot be read, with its "field" and "reason" if `err` names a field. */
+void validation_refuse_invalid(struct validation *v, const struct kap_error *err);
 /* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
 bool validation_is_listed(const struct validation *v, const char *list, const char *name);
 /* Returns true if the proposal neither replaces nor removes the stored definition `id`. `kinds` is the plural of its

@@ -74,7 +74,7 @@ void validation_check_person(struct validation *v, const json_t *body)
     if (stored)
         (void)kap_oncall_check_person(stored, check_contact, v, &err);
     else if (kap_oncall_check_person(body, check_contact, v, &err) != KAP_OK)
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
     for (size_t i = 0; i < json_array_size(json_object_get(body, "contacts")); i++)
         validation_check_empty_options(v, json_array_get(json_object_get(body, "contacts"), i));
     json_decref(stored);
@@ -93,7 +93,7 @@ void validation_check_schedule(struct validation *v, const json_t *body)
     struct kap_schedule *s;
     struct kap_error err;
     if (kap_schedule_read(body, &s, &err) != KAP_OK) {
-        validation_refuse(v, "invalid", err.msg);
+        validation_refuse_invalid(v, &err);
         return;
     }
     struct kap_map *seen = kap_map_new();

@@ -1,36 +1,45 @@
-/* Lists, creates and revokes named tokens. The secret of a new one is only in the state of this component. */
+/* Lists, creates, extends and revokes named tokens. The secret of a new one is only in the state of this component. */
+
 import { useState } from 'preact/hooks'
-import { confirm } from '../ask'
-import { Button, copy, Refusal, Section, useAction } from '../parts'
-import { path } from '../route'
-import { call, drop, useAnswer } from '../server'
-import type { Me, Responses, Schemas } from '../types'
+import { deleteResource, request } from '../api/client'
+import type { CurrentUser, Responses, Schemas } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { confirmAction, promptForText } from '../components/prompt'
+import { Section } from '../components/section'
+import { showMessage } from '../components/toast'
+import { copyToClipboard } from '../lib/clipboard'
+import { buildPath } from '../lib/router'
 
 type Token = Schemas['Token']
 
-function listPermissions(who: Me): string[] {
-  const included = [...(who['may-respond'] ? ['respond_api'] : []), 'read_api']
-  // These two allow nothing by themselves.
-  return [...new Set([...(who.rights ?? []), ...included])].filter((name) => name !== 'exec_api' && name !== 'file_api')
+const getTokenPath = (token: Token): string => `${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`
+
+function listPermissions(user: CurrentUser): string[] {
+  const included = [...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
+  // The permissions exec_api and file_api allow nothing by themselves.
+  return [...new Set([...(user.rights ?? []), ...included])].filter((name) => name !== 'exec_api' && name !== 'file_api')
 }
 
-function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => void }) {
-  const [act, error] = useAction()
+function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (token: Token) => void }) {
+  const [runAction, error] = useAction()
   const create = async (form: HTMLFormElement) => {
     const data = new FormData(form)
     const permission = data.get('permission')
     const body = { name: data.get('name'), duration: data.get('duration'), permissions: permission ? [permission] : undefined }
-    onCreated(await call<Token>('POST', '/tokens', body))
+    onCreated(await request<Token>('POST', '/tokens', body))
     form.reset()
   }
   return (
     <form
-      class="part settings"
+      class="section form-fields"
       style={{ gridTemplateColumns: 'minmax(0, 26rem)' }}
-      onSubmit={(e) => {
-        const form = e.currentTarget
-        e.preventDefault()
-        act(() => create(form))
+      onSubmit={(event) => {
+        const form = event.currentTarget
+        event.preventDefault()
+        runAction(() => create(form))
       }}
     >
       <label class="labelled">
@@ -41,18 +50,18 @@ function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => vo
         Permission
         <select class="field" name="permission">
           <option value="">All of yours</option>
-          {listPermissions(who).map((name) => (
+          {listPermissions(user).map((name) => (
             <option key={name}>{name}</option>
           ))}
         </select>
       </label>
       <label class="labelled">
         Valid for (optional)
-        <input class="field" name="duration" placeholder={who.login === 'proxy' ? 'such as 12h' : '90d'} />
+        <input class="field" name="duration" placeholder={user.login === 'proxy' ? 'such as 12h' : '90d'} />
       </label>
-      <Refusal error={error} what="Not created:" />
+      <ErrorBanner error={error} title="Not created:" />
       <div>
-        <button class="b main" type="submit">
+        <button class="button primary" type="submit">
           Create token
         </button>
       </div>
@@ -60,45 +69,52 @@ function NewToken({ who, onCreated }: { who: Me; onCreated: (token: Token) => vo
   )
 }
 
-export function Tokens({ who }: { who: Me }) {
-  const list = useAnswer<Responses['listTokens']>('/tokens')
+export function TokensSection({ user }: { user: CurrentUser }) {
+  const list = useResponse<Responses['listTokens']>('/tokens')
   const [created, setCreated] = useState<Token>()
-  const [act, error] = useAction()
-  const revoke = async (t: Token) => {
-    if (!(await confirm(`Revoke ${t.name}`, 'Programs that use this token are refused from then on.'))) return
-    await drop(`${path('tokens', t.name)}?user=${encodeURIComponent(t.user)}`)
-    if (t.name === created?.name && t.user === created.user) setCreated(undefined)
+  const [runAction, error] = useAction()
+  const extend = async (token: Token) => {
+    const duration = await promptForText(`Extend ${token.name}`, 'For how long from now, such as 90d? Its secret stays the same.')
+    if (!duration) return
+    await request('PATCH', getTokenPath(token), { duration })
+    showMessage(`${token.name} is valid for ${duration} from now, or longer if it was before.`)
+  }
+  const revoke = async (token: Token) => {
+    if (!(await confirmAction(`Revoke ${token.name}`, 'Programs that use this token are refused from then on.'))) return
+    await deleteResource(getTokenPath(token))
+    if (token.name === created?.name && token.user === created.user) setCreated(undefined)
   }
   return (
     <section aria-label="Tokens">
-      <Section name="Tokens" n={list.value?.tokens.length} />
+      <Section title="Tokens" count={list.value?.tokens.length} />
       <ul>
-        {list.value?.tokens.map((t) => (
-          <li key={`${t.user}/${t.name}/${t.created}`} class="part person">
-            <b>{t.user === who.name ? t.name : `${t.name} of ${t.user}`}</b>
-            <span class={t.expired ? 'grow bad' : 'grow'}>
-              {t.admin ? 'admin' : t.permissions.join(', ')}; {t.expired ? 'expired' : 'expires'}{' '}
-              {new Date(t.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
+        {list.value?.tokens.map((token) => (
+          <li key={`${token.user}/${token.name}/${token.created}`} class="section list-item">
+            <b>{token.user === user.name ? token.name : `${token.name} of ${token.user}`}</b>
+            <span class={token.expired ? 'grow error-text' : 'grow'}>
+              {token.admin ? 'admin' : token.permissions.join(', ')}; {token.expired ? 'expired' : 'expires'}{' '}
+              {new Date(token.expires).toLocaleString([], { dateStyle: 'medium', timeStyle: 'short', hour12: false })}
             </span>
-            <Button label={`Revoke ${t.name}…`} act={() => act(() => revoke(t))} />
+            <Button label={`Revoke ${token.name}…`} onClick={() => runAction(() => revoke(token))} />
+            <Button label={`Extend ${token.name}…`} onClick={() => runAction(() => extend(token))} />
           </li>
         ))}
       </ul>
-      <Refusal error={error ?? list.error} />
+      <ErrorBanner error={error ?? list.error} />
       <div role="status">
         {created && (
-          <div class="part settings">
+          <div class="section form-fields">
             <p>
               <b>The token {created.name} is shown only now.</b> The clients read it from KAPACITOR_TOKEN.
             </p>
             <code style={{ overflowWrap: 'anywhere' }}>{created.token}</code>
             <div>
-              <Button label="Copy token" act={() => copy(created.token ?? '', 'The token')} />
+              <Button label="Copy token" onClick={() => copyToClipboard(created.token ?? '', 'The token')} />
             </div>
           </div>
         )}
       </div>
-      <NewToken who={who} onCreated={setCreated} />
+      <NewTokenForm user={user} onCreated={setCreated} />
     </section>
   )
 }

@@ -1,6 +1,6 @@
 /* The settings that only chats have. They are on in a new handler. */
 import { useState } from 'preact/hooks'
-import { FlagField } from '../form'
+import { CheckboxField } from '../components/form'
 import type { Options } from './options'
 
 const CHATS = ['discord', 'googlechat', 'mattermost', 'rocketchat', 'slack', 'teams', 'telegram']
@@ -9,14 +9,22 @@ const SETTINGS = [
   { name: 'threads', label: 'Reply in the thread of an alert (needs a bot token)', kinds: ['slack'] }
 ]
 
-/* `stored` is undefined for a new handler. `changes` has the keys to save. */
-export function useChatSettings(kind: string, stored: Options | undefined) {
-  const [typed, setTyped] = useState<Record<string, boolean>>({})
-  const offered = SETTINGS.filter((s) => s.kinds.includes(kind))
-  const isOn = (name: string) => typed[name] ?? (!stored || !!stored[name])
-  const changes: Options = Object.fromEntries(offered.filter((s) => !stored || s.name in typed).map((s) => [s.name, isOn(s.name)]))
+/* `savedOptions` is undefined for a new handler. `changes` has the keys to save. */
+export function useChatSettings(kind: string, savedOptions: Options | undefined) {
+  const [editedValues, setEditedValues] = useState<Record<string, boolean>>({})
+  const offered = SETTINGS.filter((setting) => setting.kinds.includes(kind))
+  const isOn = (name: string) => editedValues[name] ?? (!savedOptions || !!savedOptions[name])
+  const changes: Options = Object.fromEntries(
+    offered.filter((setting) => !savedOptions || setting.name in editedValues).map((setting) => [setting.name, isOn(setting.name)])
+  )
   const fields = offered.map(({ name, label }) => (
-    <FlagField key={name} name={name} label={label} value={isOn(name)} set={(value) => setTyped({ ...typed, [name]: value })} />
+    <CheckboxField
+      key={name}
+      name={name}
+      label={label}
+      value={isOn(name)}
+      onChange={(value) => setEditedValues({ ...editedValues, [name]: value })}
+    />
   ))
   return { fields, changes }
 }

@@ -1,0 +1,56 @@
+/* Acknowledges alerts and incidents. The server stores an acknowledgement as a kind of silence, so deleting that silence undoes it. */
+
+import { askForUserName } from '../../account/author'
+import { deleteResource, request } from '../../api/client'
+import { currentUser } from '../../api/session'
+import { type AlertRow, isIncidentRow, type Silence } from '../../api/types'
+import { refetch } from '../../api/use_response'
+import { showMessage } from '../../components/toast'
+import { buildPath, route } from '../../lib/router'
+import { getAlertName } from '../alert_names'
+import { getRowKey } from '../alert_urls'
+
+/* Returns the part of a request that selects a row's alerts. For an incident, these are only the alerts that pass the list's filter. */
+export function buildAlertSelector(alert: AlertRow) {
+  if (!isIncidentRow(alert)) return { alerts: [{ topic: alert.topic, id: alert.id }] }
+  const { filter = '', level = '' } = Object.fromEntries(route.value.query)
+  return { incident: getRowKey(alert), filter, level, state: alert.state, 'taken-by': alert.by?.name ?? '' }
+}
+
+/* Two users can acknowledge an alert at the same moment on different members. The later one wins, so the other gets a message. */
+async function warnIfTakenOver(acknowledgements: Silence[], by: string): Promise<void> {
+  const first = acknowledgements[0]?.alerts?.[0]
+  if (!first) return
+  const current = await request<AlertRow>('GET', `/alerts/events${buildPath(first.topic, first.event)}`)
+  if (current.by && current.by.name !== by)
+    showMessage(`${current.by.name} acknowledged ${getAlertName(current)} at the same moment, and is now responsible for it.`)
+}
+
+export async function acknowledge(rows: AlertRow[], note?: string): Promise<void> {
+  const by = await askForUserName()
+  if (!by || !rows.length) return
+  const acknowledgements: Silence[] = []
+  for (const alert of rows) {
+    // With if-free, the server refuses the request if somebody else has acknowledged the alert meanwhile.
+    const body = {
+      ...buildAlertSelector(alert),
+      ...(currentUser.value?.['signed-in'] ? {} : { by }),
+      ...(note ? { note } : {}),
+      'if-free': !alert.by
+    }
+    try {
+      acknowledgements.push(...(await request<{ silences: Silence[] }>('POST', '/alerts/take', body)).silences)
+    } catch (error) {
+      refetch() // The list then shows who has acknowledged it first.
+      throw error
+    }
+  }
+  const name = rows.length > 1 ? 'the marked alerts' : rows[0] && getAlertName(rows[0])
+  if (note) return showMessage('Your note is saved.')
+  showMessage(`You acknowledged ${name}.`, () =>
+    Promise.all(acknowledgements.map((silence) => deleteResource(`/alerts/silences/${silence.id}`)))
+  )
+  setTimeout(() => warnIfTakenOver(acknowledgements, by).catch(() => {}), 1500)
+}
+
+export const unacknowledge = (alert: AlertRow): Promise<unknown> => request('POST', '/alerts/release', buildAlertSelector(alert))

@@ -1,0 +1,98 @@
+/* The section "Who is next?": the coming steps of an alert's escalation, with buttons to escalate it now or hand it over. */
+
+import { useState } from 'preact/hooks'
+import { askForAuthor } from '../../account/author'
+import { request } from '../../api/client'
+import { mayRespond } from '../../api/session'
+import type { AlertRow, Escalation, OnCallOverview } from '../../api/types'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { showMessage } from '../../components/toast'
+import { formatDuration, formatList, formatTime, now } from '../../lib/format'
+import { buildAlertSelector } from '../actions/acknowledge'
+import { getAlertName } from '../alert_names'
+
+const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
+
+/* Lists the coming steps of all schedules by time. If several alerts will reach a step, it has the time of the first. */
+function NextSteps({ escalations }: { escalations: Escalation[] }) {
+  const steps = escalations
+    .flatMap(({ schedule, next }) => next.map((step) => ({ ...step, schedule })))
+    .sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
+    .filter(({ schedule, step }, i, all) => all.findIndex((other) => other.schedule === schedule && other.step === step) === i)
+  const withoutSteps = [...new Set(escalations.map(({ schedule }) => schedule))].filter(
+    (schedule) => !steps.some((step) => step.schedule === schedule)
+  )
+  const isPaused = (schedule: string) => escalations.every((escalation) => escalation.schedule !== schedule || escalation.paused)
+  return (
+    <>
+      <div class="log two-columns">
+        {steps.map(({ schedule, step, people, time }) => (
+          <div key={`${schedule} ${step}`}>
+            <time dateTime={time}>{formatTime(time)}</time>
+            <span>
+              <b>{formatPeople(people)}</b> {Date.parse(time) > now() ? `in ${formatDuration(Date.parse(time) - now())}` : 'now'}{' '}
+              <span class="muted">{`step ${step} of ${schedule}`}</span>
+            </span>
+          </div>
+        ))}
+      </div>
+      {withoutSteps.map((schedule) => (
+        <p key={schedule}>{`The escalation of ${schedule} ${isPaused(schedule) ? 'is paused' : 'has no further steps'}.`}</p>
+      ))}
+    </>
+  )
+}
+
+/* For an incident, `ofIncident` has the escalations of all its alerts. The buttons act only on those of the row, which may be filtered. */
+export function EscalationSection({ alert, ofIncident }: { alert: AlertRow; ofIncident?: Escalation[] | undefined }) {
+  const escalations = alert.escalation ?? []
+  const people =
+    useResponse<OnCallOverview>(escalations.length ? '/oncall' : '').value?.people.filter((person) => person.id !== alert.by?.name) ?? []
+  const [picked, setPicked] = useState<string>()
+  const [runAction, error] = useAction()
+  if (!escalations.length && !ofIncident) return null
+  const next = escalations.flatMap((escalation) => escalation.next[0]?.people ?? [])
+  const recipient = [picked, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
+  const send = (path: string, body: object, outcome: string) =>
+    runAction(async () => {
+      const by = await askForAuthor()
+      if (!by) return
+      await request('POST', path, { ...buildAlertSelector(alert), ...by, ...body })
+      showMessage(`${getAlertName(alert)} is ${outcome}.`)
+    })
+  return (
+    <div class="section escalation">
+      <h2>Who is next?</h2>
+      <NextSteps escalations={ofIncident ?? escalations} />
+      <ErrorBanner error={error} title="The action failed." />
+      {mayRespond() && escalations.length > 0 && (
+        <div class="actions">
+          <Button
+            label="Escalate now"
+            disabled={!escalations.some((escalation) => escalation['can-escalate'])}
+            onClick={() => send('/alerts/escalate', {}, 'escalated')}
+          />
+          {recipient && (
+            <span class="group">
+              <Button label="Hand over to" onClick={() => send('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
+              <select
+                name="to"
+                class="field"
+                aria-label="Person to hand over to"
+                value={recipient}
+                onChange={(event) => setPicked(event.currentTarget.value)}
+              >
+                {people.map((person) => (
+                  <option key={person.id}>{person.id}</option>
+                ))}
+              </select>
+            </span>
+          )}
+        </div>
+      )}
+    </div>
+  )
+}

@@ -1,0 +1,30 @@
+/* Puts the server's counts into words. The console never counts rows, because a row may be an incident of many alerts. */
+
+import type { AlertList, Incident } from '../../api/types'
+import { formatNumber, LEVELS, pluralize } from '../../lib/format'
+
+/* The numbers of alerts by state and level. The state `free` means unacknowledged, and `taken` acknowledged. */
+type Counts = AlertList['counts']
+
+/* Returns the number of open alerts of a level that are not silenced. */
+export const countOpen = (counts: Counts | undefined, level: (typeof LEVELS)[number]): number =>
+  counts ? counts.free[level] + counts.taken[level] : 0
+
+/* Returns a headline about the highest level, such as "3 critical alerts, 2 not acknowledged". */
+export function formatAlertsHeadline(counts: Counts, isFiltered = false): string {
+  const level = LEVELS.find((l) => countOpen(counts, l))
+  if (!level) return isFiltered ? 'No open alert matches' : 'Nothing is wrong'
+  const unacknowledged = counts.free[level]
+  const total = countOpen(counts, level)
+  const noun = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }[level]
+  const status = !unacknowledged ? 'acknowledged' : `${unacknowledged === total ? '' : `${formatNumber(unacknowledged)} `}not acknowledged`
+  return `${pluralize(total, noun)}, ${status}`
+}
+
+/* Returns "1 of 11 acknowledged" for a partly acknowledged incident, and otherwise ''. Silenced alerts need no acknowledgement. */
+export const describeAcknowledgedShare = ({
+  open,
+  acknowledged,
+  silenced
+}: Pick<Incident, 'open' | 'acknowledged' | 'silenced'>): string =>
+  acknowledged && acknowledged < open - silenced ? `${formatNumber(acknowledged)} of ${formatNumber(open - silenced)} acknowledged` : ''

@@ -1,0 +1,60 @@
+/* Guides a new installation to its first notification, by naming what it still lacks: data, a rule or a handler. */
+
+import { currentUser } from '../api/session'
+import type { Responses } from '../api/types'
+import { useResponse } from '../api/use_response'
+import { getMemberName } from '../cluster/member_names'
+import { useMembers } from '../cluster/use_members'
+import { BASE_PATH, getUrlOnMember } from '../lib/router'
+
+const POLL_MS = 4000
+
+/* Explains how to send data. If another member has data, it links there, because a member that was just added lacks the earlier data. */
+export function NoDataHelp() {
+  const other = useMembers(POLL_MS)?.find((member) => !member.asked && member.figures?.['last-point'] && member['api-address'])
+  const token = currentUser.value?.authentication ? '\n  token = "$KAPACITOR_TOKEN"' : ''
+  if (other)
+    return (
+      <>
+        No data have arrived at this member, but at {getMemberName(other)}.{' '}
+        {/* The link drops the draft of the rule, which was not fitted to those data. */}
+        <a href={getUrlOnMember(other['api-address'] ?? '').replace(/#.*/, '')}>Open this page on {getMemberName(other)}</a>
+      </>
+    )
+  return (
+    <>
+      No data have arrived. Add this output to Telegraf:
+      <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${BASE_PATH}"]\n  organization = "any"\n  bucket = "telegraf/autogen"${token}`}</pre>
+      {token && (
+        <p>
+          Create the token under <a href="/account">Account</a>, with the permission write_points.
+        </p>
+      )}
+    </>
+  )
+}
+
+export function OnboardingStep() {
+  const stats = useMembers(POLL_MS)?.find((member) => member.asked)?.figures
+  const handlers = useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
+  if (!stats || !handlers || (stats.tasks && handlers.length)) return null
+  return (
+    <div class="section onboarding">
+      <h2>Next step</h2>
+      {stats.tasks ? (
+        <p>There is no handler, so an alert would notify nobody.</p>
+      ) : stats['last-point'] ? (
+        <p>Data arrive. A rule says when they raise an alert, and who is notified.</p>
+      ) : (
+        <div>
+          <NoDataHelp />
+        </div>
+      )}
+      <div class="actions">
+        <a class="button primary" href={stats.tasks ? '/deliveries?new=ops' : '/new'}>
+          {stats.tasks ? 'New handler' : 'New rule'}
+        </a>
+      </div>
+    </div>
+  )
+}

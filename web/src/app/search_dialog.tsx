@@ -1,0 +1,253 @@
+/* The dialog "Find". It searches alerts, tasks, handlers, people and screens, and offers actions on the alerts that it finds. */
+
+import type { ComponentChildren } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { getAlertName, getAlertSummary, getTaskId } from '../alerts/alert_names'
+import { getAlertUrl } from '../alerts/alert_urls'
+import { formatAlertId } from '../alerts/history_texts'
+import { mayRespond } from '../api/session'
+import type { AlertHistory, AlertList, AlertRow, Level, OnCallOverview, Task, WatchingTasks } from '../api/types'
+import { useResponse } from '../api/use_response'
+import { Dialog } from '../components/dialog'
+import { LevelIcon } from '../components/level_icon'
+import { describeConditions, describeDestination, getReceiverName, getTaskOfTopic, useReceivers } from '../handlers/receivers'
+import {
+  formatAge,
+  formatDuration,
+  formatLevelLowercase,
+  formatNumber,
+  formatTime,
+  LEVELS,
+  now,
+  parseDuration,
+  pluralize
+} from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { escapeGlob, escapeTagName } from '../silences/terms'
+
+const MAX_PER_GROUP = 8
+
+interface SearchResult {
+  url: string
+  name: string
+  text?: ComponentChildren
+  time?: string | undefined
+  level?: Level
+}
+
+const SCREENS: SearchResult[] = [
+  { url: '/', name: 'Alerts' },
+  { url: '/silences', name: 'Silences' },
+  { url: '/timeline', name: 'Timeline' },
+  { url: '/tasks', name: 'Tasks' },
+  { url: '/deliveries', name: 'Deliveries' },
+  { url: '/oncall', name: 'On call' },
+  { url: '/cluster', name: 'Cluster' }
+]
+
+const buildUrl = (base: string, query: Record<string, string>): string => `${base}?${new URLSearchParams(query)}`
+
+export function SearchDialog({ onClose }: { onClose: () => void }) {
+  const [text, setText] = useState('')
+  const [term, setTerm] = useState('')
+  const [cursor, setCursor] = useState(0)
+  useEffect(() => {
+    const timer = setTimeout(() => setTerm(text.trim()), 150)
+    return () => clearTimeout(timer)
+  }, [text])
+  const hasTerm = term !== ''
+  const alerts = useResponse<AlertList>(
+    hasTerm ? buildUrl('/alerts/events', { filter: term, limit: '6', state: 'free,taken,silenced' }) : ''
+  ).value
+  const tasks = useResponse<{ tasks: Task[] }>(
+    hasTerm ? buildUrl('/tasks', { pattern: `*${escapeGlob(term)}*`, fields: 'status', limit: '6' }) : ''
+  ).value
+  const history = useResponse<AlertHistory>(
+    hasTerm
+      ? buildUrl('/alerts/history', { filter: term, limit: '20', from: new Date(Math.floor(now() / 864e5 - 30) * 864e5).toISOString() })
+      : ''
+  ).value
+
+  const handlers = useReceivers().filter((receiver) => receiver.topic && !getTaskOfTopic(receiver.topic))
+  const { schedules = [], people = [] } = useResponse<OnCallOverview>('/oncall').value ?? {}
+  const keepMatches = (all: SearchResult[]) =>
+    all.filter((result) => hasTerm && `${result.name} ${result.text}`.toLowerCase().includes(term.toLowerCase())).slice(0, MAX_PER_GROUP)
+
+  const first = alerts?.events[0]
+  const tag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(term.toLowerCase()))
+  const foundTaskIds = tasks?.tasks.map((task) => task.id)
+  const watched = useResponse<WatchingTasks>(hasTerm ? buildUrl('/watching', { filter: term, limit: '20' }) : '').value
+  const watching = (watched?.tasks ?? []).filter((task) => !foundTaskIds?.includes(task.id))
+  const openAlerts = pluralize(alerts?.total ?? 0, 'open alert')
+  const groups: [string, SearchResult[]][] = [
+    [
+      'Open alerts',
+      (alerts?.events ?? []).map((alert) => ({
+        url: getAlertUrl(alert),
+        name: getAlertName(alert),
+        text: getAlertSummary(alert),
+        time: formatAge(alert['open-since']),
+        level: alert.level
+      }))
+    ],
+    [
+      'Actions',
+      [
+        ...(hasTerm && alerts?.total && mayRespond()
+          ? [
+              tag
+                ? {
+                    url: buildUrl('/silences/new', { [escapeTagName(tag[0])]: escapeGlob(tag[1]) }),
+                    name: `Silence ${tag[0]}=${tag[1]}…`,
+                    text: openAlerts
+                  }
+                : { url: buildUrl('/silences/new', { event: `*${escapeGlob(term)}*` }), name: `Silence ${term}…`, text: openAlerts }
+            ]
+          : []),
+        ...(first && getTaskId(first)
+          ? [
+              {
+                url: buildUrl(buildPath('tasks', getTaskId(first)), { why: first.id }),
+                name: `Why did ${getAlertName(first)} alert?`,
+                text: 'Shows its values and conditions'
+              }
+            ]
+          : []),
+        ...(hasTerm && alerts && alerts.total > 1
+          ? [{ url: buildUrl('/', { filter: term }), name: 'Show them all', text: openAlerts }]
+          : [])
+      ]
+    ],
+    ['Tasks', (tasks?.tasks ?? []).map((task) => ({ url: buildPath('tasks', task.id), name: task.id, text: task.status }))],
+    [
+      watching.length > MAX_PER_GROUP ? `Tasks that watch it, ${MAX_PER_GROUP} of ${formatNumber(watching.length)}` : 'Tasks that watch it',
+      watching.slice(0, MAX_PER_GROUP).map((task) => {
+        const worst = LEVELS.find((l) => task.open[l])
+        return {
+          url: buildUrl(buildPath('tasks', task.id), { about: term }),
+          name: task.id,
+          text: `${formatNumber(task.series)} series, ${worst ? `${task.series > 1 ? 'the worst is ' : ''}${formatLevelLowercase(worst)}` : 'OK'}`
+        }
+      })
+    ],
+    [
+      'Handlers',
+      keepMatches(
+        handlers.map((receiver) => ({
+          url: buildUrl('/deliveries', { topic: receiver.topic, handler: receiver.handler }),
+          name: getReceiverName(receiver),
+          text: `${describeDestination(receiver)} ${describeConditions(receiver)}`
+        }))
+      )
+    ],
+    [
+      'On call',
+      keepMatches([
+        ...schedules.map((schedule) => ({ url: '/oncall', name: schedule.id, text: 'schedule' })),
+        ...people.map((person) => ({ url: '/oncall', name: person.id, text: 'person' }))
+      ])
+    ],
+    [
+      'Resolved alerts',
+      (history?.changes ?? [])
+        .filter((change) => change.level === 'OK')
+        .slice(0, 5)
+        .map((change) => ({
+          url: getAlertUrl(change as unknown as AlertRow),
+          name: formatAlertId(change.id),
+          text: `${formatLevelLowercase(change.was ?? 'OK')} for ${formatDuration(parseDuration(change['open-for']))}`,
+          time: formatTime(change.time),
+          level: change.level
+        }))
+    ],
+    [
+      'Screens',
+      [...SCREENS, ...(mayRespond() ? [{ url: '/silences/new', name: 'New silence' }] : [])].filter((s) =>
+        s.name.toLowerCase().includes(text.trim().toLowerCase())
+      )
+    ]
+  ]
+  const results = groups.flatMap(([, group]) => group)
+  const hasMatches = groups.slice(0, -1).some(([, group]) => group.length)
+  const foundNothing = hasTerm && alerts && tasks && history && watched && !hasMatches
+  const selectedIndex = Math.min(cursor, results.length - 1)
+  const open = (result?: SearchResult) => {
+    if (!result) return
+    onClose()
+    navigate(result.url)
+  }
+  let lastIndex = -1
+  return (
+    <Dialog label="Find" onClose={onClose} wide>
+      <div class="search-box">
+        <input
+          autofocus
+          role="combobox"
+          aria-expanded="true"
+          aria-controls="hits"
+          aria-activedescendant={results.length ? `hit${selectedIndex}` : undefined}
+          aria-label="Find anything"
+          placeholder="A host, an alert, a task, a handler"
+          value={text}
+          onInput={(event) => {
+            setText(event.currentTarget.value)
+            setCursor(0)
+          }}
+          onKeyDown={(event) => {
+            const offset = { ArrowDown: 1, ArrowUp: -1 }[event.key]
+            if (offset) setCursor(Math.max(0, Math.min(results.length - 1, selectedIndex + offset)))
+            else if (event.key === 'Enter') open(results[selectedIndex])
+            else return
+            event.preventDefault()
+          }}
+        />
+        <button type="button" class="button" onClick={onClose}>
+          <span class="phone-only">Close</span>
+          <kbd>Esc</kbd>
+        </button>
+      </div>
+      {foundNothing && (
+        <p class="padded" role="status">
+          No results for <b>{term}</b>: no alert of the last 30 days, no task, and no data with that name.
+        </p>
+      )}
+      <div id="hits" role="listbox" aria-label="Found" class="search-results">
+        {groups.map(
+          ([name, group]) =>
+            group.length > 0 && (
+              <div key={name} role="group" aria-label={name}>
+                <p class="muted" aria-hidden="true">
+                  {name}
+                </p>
+                {group.map((result) => {
+                  const index = ++lastIndex
+                  return (
+                    <div
+                      key={result.url + result.name}
+                      id={`hit${index}`}
+                      role="option"
+                      tabIndex={-1}
+                      aria-selected={index === selectedIndex}
+                      class={index === selectedIndex ? 'search-result selected' : 'search-result'}
+                      onClick={() => open(result)}
+                    >
+                      <span>{result.level && <LevelIcon level={result.level} size={13} />}</span>
+                      <b>{result.name}</b>
+                      <span class="muted">{result.text}</span>
+                      <span class="muted">{result.time}</span>
+                    </div>
+                  )
+                })}
+              </div>
+            )
+        )}
+      </div>
+      <p class="footer">
+        <span>
+          <kbd>↑</kbd> <kbd>↓</kbd> choose <kbd>Enter</kbd> open
+        </span>
+        <span class="key-hints">Also: task=disk*, host=db-*</span>
+      </p>
+    </Dialog>
+  )
+}

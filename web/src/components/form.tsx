@@ -1,0 +1,156 @@
+/* The dialog and the fields with which handlers, contacts and schedules are edited. */
+
+import type { ComponentChildren } from 'preact'
+import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { ApiError, request } from '../api/client'
+import { createStore } from '../lib/store'
+import { ErrorBanner } from './banners'
+import { Dialog } from './dialog'
+import { FieldError } from './field_errors'
+
+/* Fetches a definition without the cache, because a form must not begin with an old copy and the browser must not store secrets. An
+ * empty path fetches nothing. */
+export function useFetchOnce<T>(path: string): { value?: T; error?: ApiError } {
+  const [responses, setResponses] = useState<Record<string, { value?: T; error?: ApiError }>>({})
+  useEffect(() => {
+    if (!path) return
+    request<T>('GET', path)
+      .then(
+        (value) => ({ value }),
+        (error) => ({ error })
+      )
+      .then((response) => setResponses((all) => ({ ...all, [path]: response })))
+  }, [path])
+  return responses[path] ?? {}
+}
+
+const focusFirstField = (element: HTMLElement | null): void => element?.querySelector<HTMLElement>('input, select, textarea')?.focus()
+
+/* The error that the open dialog shows at one of its fields. */
+const fieldError = createStore<FieldError | undefined>(undefined)
+
+/* The fields appear when `isReady`, and the first one gets the focus. An error is shown at the field that it names, or else below the
+ * fields. */
+export function FormDialog(props: {
+  title: string
+  isReady: boolean
+  onSubmit: () => void
+  onClose: () => void
+  children: ComponentChildren
+  footer: ComponentChildren
+  error: ApiError | undefined
+}) {
+  const form = useRef<HTMLFormElement>(null)
+  const [generalError, setGeneralError] = useState<ApiError>()
+  useLayoutEffect(() => {
+    const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
+    const { error } = props
+    const located = error instanceof FieldError ? error : undefined
+    const control = controls.find((input) => input.name === located?.field)
+    for (let details = control?.closest('details'); details; details = details.parentElement?.closest('details')) details.open = true
+    control?.focus()
+    fieldError.set(control && located)
+    setGeneralError(control ? undefined : located ? new ApiError(400, `${located.field}: ${located.message}`) : error)
+    return () => fieldError.set(undefined)
+  }, [props.error])
+  return (
+    <Dialog label={props.title} onClose={props.onClose} wide ignoresBackdropClick>
+      <form
+        ref={form}
+        class="padded form-fields"
+        onInput={(event) => (event.target as HTMLInputElement).name === fieldError.value?.field && fieldError.set(undefined)}
+        onSubmit={(event) => {
+          event.preventDefault()
+          props.onSubmit()
+        }}
+      >
+        <h2 class="headline">{props.title}</h2>
+        {props.isReady && (
+          <div class="form-fields" ref={focusFirstField}>
+            {props.children}
+          </div>
+        )}
+        <ErrorBanner error={generalError} />
+        {props.footer}
+      </form>
+    </Dialog>
+  )
+}
+
+/* Renders a control with its label and its help text, which an error of the field replaces. */
+export function LabelledControl({
+  name,
+  label,
+  help,
+  children
+}: {
+  name?: string
+  label: string
+  help?: ComponentChildren
+  children: (props: { id: string; class: string; 'aria-describedby': string; 'aria-invalid'?: boolean }) => ComponentChildren
+}) {
+  const id = useId()
+  const located = fieldError.use()
+  const error = located?.field === name && located?.message
+  return (
+    <div class="labelled">
+      <label for={id}>{label}</label>
+      {children({ id, class: 'field', 'aria-describedby': `${id}-about`, ...(error ? { 'aria-invalid': true } : {}) })}
+      <span id={`${id}-about`} class="muted">
+        {error ? (
+          <span class="error-text" role="alert">
+            {error}
+          </span>
+        ) : (
+          help
+        )}
+      </span>
+    </div>
+  )
+}
+
+interface FieldProps<T> {
+  name: string
+  label: string
+  help?: string
+  value: T
+  onChange: (value: T) => void
+}
+
+export const TextField = ({ label, help, onChange, ...inputProps }: FieldProps<string> & { required?: boolean; placeholder?: string }) => (
+  <LabelledControl name={inputProps.name} label={label} help={help}>
+    {(props) => (
+      <input
+        {...props}
+        {...inputProps}
+        autocomplete="off"
+        autocapitalize="off"
+        spellcheck={false}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    )}
+  </LabelledControl>
+)
+
+export type Choice = [value: string, label: string]
+
+export const SelectField = ({ label, help, onChange, choices, ...inputProps }: FieldProps<string> & { choices: Choice[] }) => (
+  <LabelledControl name={inputProps.name} label={label} help={help}>
+    {(props) => (
+      <select {...props} {...inputProps} onChange={(event) => onChange(event.currentTarget.value)}>
+        {choices.map(([value, text]) => (
+          <option key={value} value={value}>
+            {text}
+          </option>
+        ))}
+      </select>
+    )}
+  </LabelledControl>
+)
+
+export const CheckboxField = ({ name, label, help, value, onChange }: FieldProps<boolean>) => (
+  <label>
+    <input type="checkbox" name={name} checked={value} onChange={(event) => onChange(event.currentTarget.checked)} /> {label}{' '}
+    {help && <span class="muted">{help}</span>}
+  </label>
+)

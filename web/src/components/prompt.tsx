@@ -1,0 +1,67 @@
+/* Asks the user for a text or a confirmation in a dialog, and returns the reply as a promise. The app renders one PromptDialog. */
+
+import { useState } from 'preact/hooks'
+import { createStore } from '../lib/store'
+import { Dialog } from './dialog'
+
+interface PromptRequest {
+  title: string
+  text: string
+  requiredText?: string | undefined // The user must type this text to confirm a destructive action.
+  isYesOrNo?: boolean
+  resolve: (text?: string) => void
+}
+
+export const activePrompt = createStore<PromptRequest | undefined>(undefined)
+
+/* Resolves to the typed text, or to undefined if the user cancels. */
+export const promptForText = (title: string, text: string, requiredText?: string): Promise<string | undefined> =>
+  new Promise((resolve) => activePrompt.set({ title, text, requiredText, resolve }))
+
+/* Resolves to whether the user has confirmed the action. */
+export const confirmAction = async (title: string, text: string): Promise<boolean> =>
+  (await new Promise<string | undefined>((resolve) => activePrompt.set({ title, text, isYesOrNo: true, resolve }))) !== undefined
+
+export function PromptDialog() {
+  const prompt = activePrompt.use()
+  const [text, setText] = useState('')
+  if (!prompt) return null
+  const finish = (reply?: string) => {
+    activePrompt.set(undefined)
+    setText('')
+    prompt.resolve(reply)
+  }
+  return (
+    <Dialog label={prompt.title} onClose={() => finish()}>
+      <form
+        class="padded prompt"
+        onSubmit={(event) => {
+          event.preventDefault()
+          finish(text.trim())
+        }}
+      >
+        {prompt.isYesOrNo ? (
+          <b>{prompt.title}</b>
+        ) : (
+          <label>
+            <b>{prompt.title}</b>
+            <input class="field" value={text} onInput={(event) => setText(event.currentTarget.value)} />
+          </label>
+        )}
+        <p class="muted">{prompt.text}</p>
+        <div class="actions">
+          <button
+            class="button primary"
+            type="submit"
+            disabled={!prompt.isYesOrNo && (prompt.requiredText ? text.trim() !== prompt.requiredText : !text.trim())}
+          >
+            {prompt.requiredText || prompt.isYesOrNo ? prompt.title : 'Continue'}
+          </button>
+          <button class="button" type="button" onClick={() => finish()}>
+            Cancel
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  )
+}

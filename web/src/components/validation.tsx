@@ -1,0 +1,72 @@
+/* Has the server validate a definition while the user edits it, and shows the warnings. A proposal is a set of unsaved definitions. */
+
+import type { ComponentChildren } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { request } from '../api/client'
+import type { Item, Responses } from '../api/types'
+import { capitalize } from '../lib/format'
+import { findingToError } from './field_errors'
+import { LevelIcon } from './level_icon'
+
+const DEBOUNCE_MS = 300
+
+/* An error prevents saving. A warning is a mistake that the server accepts, and a hint is a suspicion that comes from the data. */
+export type Finding = Omit<Item<Responses['checkDefinitions']['findings']>, 'severity' | 'check'> & { severity: string; check: string }
+
+async function validateDefinitions(proposal: object): Promise<Finding[]> {
+  const { findings, hints = [] } = await request<Responses['checkDefinitions']>('POST', '/definitions/check', proposal)
+  return [...findings, ...hints]
+}
+
+/* Throws if the server would refuse the proposal. Unlike the refusal itself, the error names the invalid field. */
+export async function assertValid(proposal: object): Promise<void> {
+  const error = (await validateDefinitions(proposal)).find((finding) => finding.severity === 'error')
+  if (error) throw findingToError(error)
+}
+
+/* Returns the warnings and hints about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
+ * on. */
+export function useWarnings(proposal: object | undefined, stored?: unknown): Finding[] {
+  const [warnings, setWarnings] = useState<Finding[]>([])
+  useEffect(() => {
+    if (!proposal) return
+    let isCurrent = true
+    const check = () =>
+      validateDefinitions(proposal).then(
+        (all) => isCurrent && setWarnings(all.filter((finding) => finding.severity !== 'error')),
+        () => {} // The connection banner reports a server that does not respond.
+      )
+    const timer = setTimeout(check, DEBOUNCE_MS)
+    return () => {
+      isCurrent = false
+      clearTimeout(timer)
+    }
+  }, [JSON.stringify([proposal, stored])])
+  return warnings
+}
+
+export const Warning = ({ children }: { children: ComponentChildren }) => (
+  <div class="banner" role="status">
+    <LevelIcon level="WARNING" decorative />
+    {children}
+  </div>
+)
+
+export const Warnings = ({ findings }: { findings: Finding[] }) => (
+  <>
+    {findings.map(({ message, line }) => (
+      <Warning key={`${line} ${message}`}>
+        <span>{capitalize(message).replace(/(?<![.?])$/, '.')}</span>
+      </Warning>
+    ))}
+  </>
+)
+
+/* Returns the warnings about definitions that were just saved as sentences, or ''. */
+export async function describeWarnings(saved: object): Promise<string> {
+  const findings = await validateDefinitions(saved).catch(() => [])
+  return findings
+    .filter((finding) => finding.severity === 'warning')
+    .map((finding) => ` Warning: ${finding.message}.`)
+    .join('')
+}

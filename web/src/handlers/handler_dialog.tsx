@@ -1,0 +1,157 @@
+/* The dialog in which a handler is created, changed, tested and deleted. */
+
+import { useState } from 'preact/hooks'
+import { deleteResource, request } from '../api/client'
+import type { Handler, Responses, Schemas } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { Button } from '../components/button'
+import { FormDialog, TextField, useFetchOnce } from '../components/form'
+import { confirmAction } from '../components/prompt'
+import { showMessage } from '../components/toast'
+import { assertValid, useWarnings, Warnings } from '../components/validation'
+import { buildPath } from '../lib/router'
+import { useChatSettings } from './chat_settings'
+import { useConditions } from './conditions'
+import { useDestination } from './destination'
+import { useHandlerKinds, WEBHOOK } from './option_fields'
+import { findUnusedName, type Options } from './options'
+import { getProductName } from './products'
+import { getTaskOfTopic, type ReceiverId } from './receivers'
+import { changeReceivers } from './service_settings'
+
+/* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
+export const useTopicHandlers = (): Handler[] | undefined =>
+  useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers.filter(
+    (handler) => handler.topic && !getTaskOfTopic(handler.topic)
+  )
+
+/* Throws with the reason if the message is not accepted. */
+export async function sendTest({ topic, handler }: ReceiverId): Promise<void> {
+  const response = await request<Responses['testHandler']>('POST', `/alerts/test${buildPath(topic, handler)}`, {})
+  if (!response.success) throw new Error(`${handler} did not accept the test message: ${response.message}`)
+}
+
+const getHandlerPath = ({ topic, handler }: ReceiverId): string => buildPath('alerts', 'topics', topic, 'handlers', handler)
+
+export function HandlerDialog({
+  existing,
+  topic: wantedTopic,
+  onCreated,
+  onClose
+}: {
+  existing?: (ReceiverId & { kind: string }) | undefined // Without it, the dialog creates a handler.
+  topic?: string | undefined // This is the topic of a new handler. By default, the topic is named after the handler.
+  onCreated?: (topic: string) => void
+  onClose: () => void
+}) {
+  const usedNames = useTopicHandlers()?.flatMap((handler) => [handler.handler, handler.topic]) ?? []
+  const [created, setCreated] = useState<ReceiverId>() // If the test of a new handler fails, saving again updates that handler.
+  const [names, setNames] = useState<Partial<ReceiverId>>({})
+  const [runAction, error] = useAction()
+  const task = existing && getTaskOfTopic(existing.topic)
+  const stored = useFetchOnce<Schemas['Handler']>(existing && !task ? getHandlerPath(existing) : '')
+  const destination = useDestination(
+    useHandlerKinds(),
+    existing?.kind ?? WEBHOOK,
+    task ? undefined : (stored.value?.options ?? {}),
+    existing
+  )
+  const conditions = useConditions({ ...stored.value }, 'handler')
+  const { kind = WEBHOOK, testable, service } = destination.kind ?? {}
+  const chat = useChatSettings(kind, existing && { ...stored.value })
+  const changes = { ...conditions.changes, ...chat.changes }
+  const savedHandler = existing ?? created
+  const shownName = savedHandler?.handler ?? names.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
+  const shownTopic = savedHandler?.topic ?? names.topic ?? wantedTopic ?? shownName
+  const [topic, handler] = [shownTopic.trim(), shownName.trim()]
+  const isRead = !existing || !!task || !!stored.value
+  const canSave = isRead && destination.isLoaded
+
+  const buildProposal = () => ({
+    handlers: { [`${topic}/${handler}`]: { ...stored.value, topic, id: handler, kind, ...changes, options: destination.readOptions() } },
+    configures: [service?.section ?? ''] // The dialog saves the service too.
+  })
+  const tryBuildProposal = () => {
+    try {
+      return task || !canSave ? undefined : buildProposal()
+    } catch {
+      return undefined // Saving says which field cannot be read.
+    }
+  }
+  const warnings = useWarnings(tryBuildProposal())
+
+  const saveHandler = async (options: Options) => {
+    // A patch keeps the keys for which the form has no field.
+    const patch = Object.entries({ options, ...changes }).map(([name, value]) => ({ op: 'add', path: `/${name}`, value: value ?? null }))
+    if (savedHandler) return task || request('PATCH', getHandlerPath(savedHandler), patch)
+    await request('POST', buildPath('alerts', 'topics', topic, 'handlers'), { id: handler, kind, ...changes, options })
+    onCreated?.(topic)
+    return setCreated({ topic, handler })
+  }
+  const save = async (test: boolean) => {
+    if (!task) await assertValid(buildProposal())
+    await destination.save(handler, saveHandler)
+    if (test) await sendTest({ topic, handler })
+    showMessage(`${handler} is saved${test ? ', and accepted a test message' : ''}.`)
+    onClose()
+  }
+  const remove = async () => {
+    if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
+    await changeReceivers(() => deleteResource(getHandlerPath({ topic, handler })))
+    showMessage(`${handler} is deleted.`)
+    onClose()
+  }
+  return (
+    <FormDialog
+      title={savedHandler ? `Settings of ${handler}` : 'New handler'}
+      isReady={isRead && destination.wasLoaded}
+      onSubmit={() => runAction(() => save(!existing && !!testable))}
+      onClose={onClose}
+      error={error ?? stored.error}
+      footer={
+        <>
+          <Warnings findings={warnings} />
+          <div class="actions">
+            <button class="button primary" type="submit" disabled={!canSave}>
+              {!existing && testable ? 'Save and send a test message' : 'Save'}
+            </button>
+            {testable && (
+              <Button
+                label={existing ? 'Save and send a test message' : 'Only save'}
+                disabled={!canSave}
+                onClick={() => runAction(() => save(!!existing))}
+              />
+            )}
+            {savedHandler && !task && <Button label="Delete…" disabled={!canSave} onClick={() => runAction(remove)} />}
+            <Button label={created ? 'Close' : 'Cancel'} onClick={onClose} />
+          </div>
+        </>
+      }
+    >
+      {savedHandler ? (
+        <p class="muted">
+          {getProductName(kind)}, {task ? <a href={buildPath('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
+        </p>
+      ) : (
+        destination.kindField
+      )}
+      {destination.fields}
+      {!savedHandler && (
+        <div class="field-row">
+          <TextField name="id" label="Name" required value={shownName} onChange={(text) => setNames({ ...names, handler: text })} />
+          <TextField
+            name="topic"
+            label="Topic"
+            help="It gets the alerts of all rules with this topic."
+            required
+            value={shownTopic}
+            onChange={(text) => setNames({ ...names, topic: text })}
+          />
+        </div>
+      )}
+      {!task && conditions.fields}
+      {!task && chat.fields}
+    </FormDialog>
+  )
+}

@@ -1,0 +1,235 @@
+/* The pane with the result of a backtest: what the edited rule would have sent, compared with the saved rule. An alert is "lost" if the
+ * saved rule raises it, and the edited one does not, or at a lower level. */
+
+import { useState } from 'preact/hooks'
+import { ErrorBanner } from '../../components/banners'
+import { Button } from '../../components/button'
+import { LevelIcon } from '../../components/level_icon'
+import { formatDuration, formatNumber, formatTime, pluralize } from '../../lib/format'
+import { trimFloat } from '../values/rule_values'
+import { BacktestAlertDialog } from './alert_dialog'
+import { AlertStrips } from './alert_strips'
+import { BacktestChart, type LimitControls } from './backtest_chart'
+import { formatRange, RangePicker, type TimeRange } from './range_picker'
+import type { Backtest, BacktestAlert, BacktestResult } from './use_backtest'
+
+/* Results are compared by their notifications, or by their alerts if no handler is notified. */
+const chooseMetric = ({ rules }: BacktestResult): 'notifications' | 'alerts' =>
+  rules.some((r) => r?.notifications) ? 'notifications' : 'alerts'
+
+/* Returns a headline such as "66 fewer notifications in 7 days". */
+export function formatBacktestHeadline(result: BacktestResult, requestedRange: TimeRange): string {
+  const [rule, savedRule] = result.rules
+  const metric = chooseMetric(result)
+  const fewer = savedRule ? savedRule[metric] - rule[metric] : 0
+  const from = result['data-from'] ?? (result['shortened-from'] && result.from)
+  const range = `in ${from ? formatDuration(Date.parse(result.to) - Date.parse(from)) : formatRange(requestedRange)}`
+  if (!fewer) return `${pluralize(rule[metric], metric.slice(0, -1))} ${range}${savedRule ? ', as before' : ''}`
+  return `${pluralize(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${metric.slice(0, -1)}`)} ${range}`
+}
+
+export function formatBacktestSummary(result: BacktestResult): string {
+  const [rule, savedRule] = result.rules
+  if (!savedRule) return `${pluralize(rule.alerts, 'alert')}, ${formatNumber(rule.long)} of 5 min or longer.`
+  const lost = result['long-lost'] ?? 0
+  const long = lost
+    ? ` ${pluralize(lost, 'alert')} of 5 min or longer would not be raised, or at a lower level.`
+    : savedRule.long
+      ? ' Every alert of 5 min or longer is still raised, at its level.'
+      : ''
+  const metric = chooseMetric(result)
+  return `${rule[metric] === savedRule[metric] ? '' : `${formatNumber(rule[metric])} instead of ${formatNumber(savedRule[metric])}.`}${long}`.trim()
+}
+
+/* The value of the rule for which the backtest also tries higher and lower alternatives. */
+export interface VariedValue {
+  name: string // This is the name of its var in the request.
+  label: string
+  saved: string
+  onSelect: (text: string) => void
+}
+
+/* Shows a bar for each alternative. Clicking a bar puts its value into the rule. */
+function AlternativeValues({ result, texts, saved, label, onSelect }: VariedValue & { result: BacktestResult; texts: string[] }) {
+  const values = result.values ?? []
+  const metric = chooseMetric(result)
+  const max = Math.max(1, ...values.map((alternative) => alternative[metric]))
+  if (values.length < 2) return null
+  return (
+    <section class="section">
+      <h2>
+        <span>
+          {label} <span class="muted">{metric} at other values. “Lost” counts missed alerts of 5 min or longer.</span>
+        </span>
+      </h2>
+      <ul class="alternatives scroll">
+        {values.map((alternative, i) => {
+          const text = texts[i] ?? ''
+          return (
+            <li key={text}>
+              <button type="button" aria-pressed={!!alternative.present} onClick={() => onSelect(text)}>
+                <span class="visually-hidden">{trimFloat(text)}: </span>
+                <span>
+                  {formatNumber(alternative[metric])}
+                  <span class="visually-hidden"> {metric}</span>
+                </span>
+                <i class={text === saved ? 'saved' : ''} style={{ height: `${Math.max(1, (alternative[metric] / max) * 96)}px` }} />
+                <b aria-hidden="true">{trimFloat(text)}</b>
+                <small>
+                  {alternative['long-lost'] ? <b>{formatNumber(alternative['long-lost'])} lost</b> : text === saved ? 'saved' : ''}
+                </small>
+              </button>
+            </li>
+          )
+        })}
+      </ul>
+    </section>
+  )
+}
+
+function NotifiedHandlers({ result }: { result: BacktestResult }) {
+  const [rule, savedRule] = result.rules
+  const names = [...new Set([...Object.keys(savedRule?.handlers ?? {}), ...Object.keys(rule.handlers)])]
+  return (
+    <section class="section">
+      <h2>Who is notified</h2>
+      {names.length ? (
+        <dl>
+          {names.map((name) => (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>
+                {savedRule && `${formatNumber(savedRule.handlers[name] ?? 0)} → `}
+                {formatNumber(rule.handlers[name] ?? 0)}
+              </dd>
+            </div>
+          ))}
+        </dl>
+      ) : (
+        <p class="muted">No handler: the rule has none, and its topic has none.</p>
+      )}
+    </section>
+  )
+}
+
+/* Says how well the backtest reproduces the alerts that were really raised, and which nodes it had to leave out. */
+function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: () => void }) {
+  const [found = 0, all = 0] = result['found-again'] ?? []
+  const failed = result.rules[0]
+  return (
+    <section class="section">
+      <h2>How exact is this?</h2>
+      {all > 0 && (
+        <p>
+          {found < 0.95 * all && <LevelIcon level="WARNING" decorative />} The backtest finds {formatNumber(found)} of the{' '}
+          {pluralize(all, 'alert')} that the server raised.
+        </p>
+      )}
+      <p class="muted">
+        {pluralize(result.points, 'point')} from {result.source}. Nothing is sent or written.
+      </p>
+      {failed.errors > 0 && (
+        <p class="error-text">
+          {pluralize(failed.errors, 'error')}, the first one: {failed.error}
+        </p>
+      )}
+      {result['left-out'].map((omission) => (
+        <p key={`${omission.line} ${omission.why}`}>
+          {omission.line > 0 && `Line ${omission.line}, `}
+          <b>{omission.node}</b>: {omission.why}.
+        </p>
+      ))}
+      <Button label="Read the data again" onClick={refresh} />
+    </section>
+  )
+}
+
+export function BacktestPane({
+  backtest,
+  range,
+  setRange,
+  staleReason,
+  lacksVars,
+  hasLimit,
+  variedValue,
+  limits
+}: {
+  backtest: Backtest
+  range: TimeRange
+  setRange: (range: TimeRange) => void
+  staleReason?: string | undefined // This says why the result does not belong to the current script.
+  lacksVars?: boolean
+  hasLimit?: boolean // If so, the result has a curve unless no value reaches the alert node.
+  variedValue?: VariedValue | undefined
+  limits?: LimitControls
+}) {
+  const [openedAlert, setOpenedAlert] = useState<BacktestAlert>()
+  const fails = backtest.error?.message.includes('fails for each point')
+  const isEmpty = backtest.error?.message.includes('no points')
+  const result = fails || isEmpty ? undefined : backtest.result // An earlier result would hide these errors.
+  const withoutResult = fails
+    ? 'The rule fails for each point'
+    : isEmpty
+      ? 'No data in this range'
+      : backtest.error
+        ? 'The backtest failed'
+        : staleReason
+          ? 'No backtest yet'
+          : 'Backtesting…'
+  const [name, texts = ''] = backtest.parameters?.values.split('=') ?? []
+  return (
+    <section class="pane backtest" aria-label="Backtest" aria-busy={backtest.isRunning}>
+      {staleReason && result && (
+        <p class="banner">
+          From {formatDuration(Date.now() - backtest.receivedAt)} ago, before {staleReason}
+        </p>
+      )}
+      <div class="padded">
+        <div role="status">
+          <h2 class="headline">{result ? formatBacktestHeadline(result, backtest.range) : withoutResult}</h2>
+        </div>
+        {result ? (
+          <p class="muted">
+            {formatBacktestSummary(result)} {result['data-from'] && `There are values only since ${formatTime(result['data-from'])}.`}
+          </p>
+        ) : (
+          staleReason && <p class="muted">It waits for {lacksVars ? 'the missing values' : `the correction of ${staleReason}`}.</p>
+        )}
+        {result && hasLimit && !result.curve && <p>No value reached the alert in this range, so the limit is not tested.</p>}
+        <RangePicker range={range} onChange={setRange} />
+        {backtest.isRunning && <progress aria-label="Progress" {...(backtest.progress ? { value: backtest.progress } : {})} />}
+      </div>
+      {!isEmpty && <ErrorBanner error={backtest.error} />}
+      {backtest.error && !fails && <p class="padded muted">The rule can be saved without a backtest.</p>}
+      {result && (
+        <>
+          {result.curve && (
+            <section class="section">
+              <BacktestChart
+                curve={result.curve}
+                limits={limits}
+                alerts={result.alerts.filter((alert) => alert.change !== 'lost')}
+                onOpenAlert={setOpenedAlert}
+                setRange={setRange}
+              />
+            </section>
+          )}
+          {openedAlert && backtest.parameters && (
+            <BacktestAlertDialog
+              alert={openedAlert}
+              allAlerts={result.alerts}
+              parameters={backtest.parameters}
+              limits={limits}
+              onOpenAlert={setOpenedAlert}
+              setRange={setRange}
+            />
+          )}
+          {variedValue && variedValue.name === name && <AlternativeValues result={result} texts={texts.split(',')} {...variedValue} />}
+          <AlertStrips result={result} onOpenAlert={setOpenedAlert} />
+          <NotifiedHandlers result={result} />
+          <AccuracyNotes result={result} refresh={backtest.refresh} />
+        </>
+      )}
+    </section>
+  )
+}

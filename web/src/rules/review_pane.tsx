@@ -1,0 +1,154 @@
+/* The last step before a rule is saved. It shows the changes, asks for a reason, and resolves a conflict with another user's version. */
+
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { askForAuthor } from '../account/author'
+import { ApiError, request } from '../api/client'
+import { currentUser } from '../api/session'
+import { useAction } from '../api/use_action'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { showMessage } from '../components/toast'
+import { type Finding, Warnings } from '../components/validation'
+import { formatAge } from '../lib/format'
+import { buildPath, navigate } from '../lib/router'
+import { NoHandlerWarning } from './notify_section'
+import type { Rule, Version } from './values/rule_values'
+import { mergeRules, RuleDiff } from './versions/diff'
+
+export const getVersionAuthor = (version: Version): string => version.user || version.program || 'Somebody'
+
+export const loadLatestVersion = async (id: string): Promise<Version> => {
+  const versionsPath = `${buildPath('tasks', id)}/versions`
+  const [first] = (await request<{ versions: Version[] }>('GET', versionsPath)).versions
+  return request('GET', `${versionsPath}/${first?.version}`)
+}
+
+/* Two users can save at the same moment on different members. Only one version is then in use, so the other user gets a message. */
+async function warnIfOverwritten(id: string, author: string, note: string): Promise<void> {
+  const latest = await loadLatestVersion(id)
+  if (latest.user === author && latest.note === note.trim()) return
+  showMessage(`${getVersionAuthor(latest)} saved ${id} at the same moment, and that version is in use. Yours is in the list of versions.`)
+}
+
+export function ReasonField({ note, onChange }: { note: string; onChange: (note: string) => void }) {
+  const ref = useRef<HTMLInputElement>(null)
+  // The user may type as soon as the field is drawn.
+  useLayoutEffect(() => ref.current?.focus(), [])
+  return (
+    <label class="reason">
+      <b>Why?</b>
+      <input ref={ref} class="field" value={note} maxLength={300} onInput={(event) => onChange(event.currentTarget.value)} />
+      <span class="muted">Others see it in the list of versions.</span>
+    </label>
+  )
+}
+
+export function ReviewPane({
+  id,
+  name,
+  extraProperties,
+  unhandledTopic,
+  warnings,
+  disabled,
+  base,
+  rule,
+  setBase,
+  setRule,
+  onClose
+}: {
+  id: string // It is empty for a new rule.
+  name: string
+  extraProperties: object // These are added to the definition of a new task.
+  unhandledTopic: string | undefined // It is set if nobody would be notified.
+  warnings: Finding[]
+  disabled: boolean
+  base: Version
+  rule: Rule
+  setBase: (base: Version) => void
+  setRule: (rule: Rule) => void
+  onClose: () => void
+}) {
+  const [note, setNote] = useState('')
+  const [newer, setNewer] = useState<Version>()
+  const [runAction, error] = useAction()
+  const save = async () => {
+    const by = !disabled && (await askForAuthor())
+    if (!by) return
+    const { script, vars } = rule
+    if (!id) {
+      const template = base['template-id']
+      const definition = template ? { 'template-id': template } : { script }
+      await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...by })
+      showMessage(`${name} runs.`)
+      return navigate(buildPath('tasks', name.trim()))
+    }
+    const definition = base['template-id'] ? { vars } : { script, vars }
+    try {
+      await request('PATCH', buildPath('tasks', id), { ...definition, ...by, note, 'if-version': base.version, reload: true })
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 409) throw error
+      return setNewer(await loadLatestVersion(id))
+    }
+    const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...by }
+    showMessage(`${id} is saved.`, () => request('PATCH', buildPath('tasks', id), undo))
+    setTimeout(() => warnIfOverwritten(id, by.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
+    navigate(buildPath('tasks', id))
+  }
+  const continueWith = (next: Rule) => {
+    if (newer) setBase(newer)
+    setRule({ script: next.script, vars: next.vars })
+    setNewer(undefined)
+  }
+  const discard = () => {
+    if (newer) continueWith(newer)
+    onClose()
+  }
+  const merged = newer && mergeRules(rule, base, newer)
+  return (
+    <section class="pane" aria-label="Review">
+      {newer && (
+        <div class="banner banner-error" role="alert">
+          <span>
+            <b>
+              {getVersionAuthor(newer)} saved another version {formatAge(newer.time)} ago
+            </b>
+            {newer.note && `: “${newer.note}”`}. Yours is not saved.{' '}
+            {merged ? 'The two changes are in different lines.' : 'Both change the same lines.'}
+          </span>
+          {merged && <Button primary label="Combine both changes" onClick={() => continueWith(merged)} />}
+          <Button label="Replace it with mine" onClick={() => continueWith(rule)} />
+          <Button label="Discard mine" onClick={discard} />
+        </div>
+      )}
+      {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
+      <Warnings findings={warnings} />
+      <div class="section">
+        <h2>{newer ? `What ${getVersionAuthor(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
+        {id ? <RuleDiff from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
+      </div>
+      {!newer && (
+        <form
+          class="section"
+          onSubmit={(event) => {
+            event.preventDefault()
+            runAction(save)
+          }}
+        >
+          <ReasonField note={note} onChange={setNote} />
+          {id && <p class="muted">The task is reloaded. Nodes that do not change keep their state.</p>}
+          <ErrorBanner error={error} title="Not saved." />
+          <div class="actions">
+            <Button
+              primary
+              shortcut="Ctrl Enter"
+              label={id ? 'Save' : 'Save and enable'}
+              disabled={disabled || (!id && !name.trim())}
+              onClick={() => runAction(save)}
+            />
+            <Button label="Back" onClick={onClose} />
+          </div>
+        </form>
+      )}
+    </section>
+  )
+}

@@ -1,0 +1,94 @@
+/* Converts between the terms that people type (terms.ts) and the conditions of a silence. */
+
+import { formatAlertId } from '../alerts/history_texts'
+import type { Matcher, Silence } from '../api/types'
+import { escapeGlob, escapeRegex, escapeTagName, TAG_PREFIX, type Term } from './terms'
+
+export const parseTerm = (text: string): Term | undefined => {
+  const match = /^\s*([^=!\s]+)\s*(=~|!~|!=|=)\s*"?(.*?)"?\s*$/.exec(text)
+  return match ? { name: match[1] as string, op: match[2] as '=', value: match[3] as string } : undefined
+}
+
+export const globToRegex = (glob: string): string =>
+  glob.replace(/\\(.)|[.*+?^${}()|[\]\\]/g, (char, escaped) =>
+    escaped ? escapeRegex(escaped) : char === '*' ? '.*' : char === '?' ? '.' : escapeRegex(char)
+  )
+
+/* Matchers refer to the properties of an alert by these label names. */
+const MATCHER_LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
+
+/* The first term with "=" for the topic, the event or a tag becomes a glob. All other terms become matchers, as in Alertmanager. */
+export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {
+  const patterns: { topic?: string; event?: string } = {}
+  const tags: Record<string, string> = {}
+  const matchers: Matcher[] = []
+  for (const { name, op, value } of terms) {
+    const isTopicOrEvent = name === 'topic' || name === 'event'
+    const [target, key] = isTopicOrEvent ? [patterns, name] : [tags, name.startsWith(TAG_PREFIX) ? name.slice(TAG_PREFIX.length) : name]
+    if (op === '=' && value && name !== 'task' && !(key in target)) {
+      Object.assign(target, { [key]: value })
+      continue
+    }
+    const regex = op[1] === '~' || /[*?[\\]/.test(value)
+    matchers.push({
+      name: MATCHER_LABELS[name] ?? name,
+      value: op[1] === '~' || !regex ? value : globToRegex(value),
+      isRegex: regex,
+      isEqual: op[0] === '='
+    })
+  }
+  return { ...patterns, ...(Object.keys(tags).length ? { tags } : {}), ...(matchers.length ? { matchers } : {}) }
+}
+
+const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
+
+/* Decodes the terms that appendTermsToQuery() has put into a URL. */
+export const readTermsFromQuery = (query: URLSearchParams): Term[] =>
+  [...query]
+    .filter(([name]) => !FORM_PARAMETERS.includes(name))
+    .map(([name, value]) => {
+      const [isNegated, regex] = [name.endsWith('!'), value.startsWith('~')]
+      return {
+        name: isNegated ? name.slice(0, -1) : name,
+        op: regex ? (isNegated ? '!~' : '=~') : isNegated ? '!=' : '=',
+        value: regex ? value.slice(1) : value
+      }
+    })
+
+/* Returns the conditions of a silence as the terms that a user would type. */
+export function describeSilence(silence: Silence): string {
+  const parts = [
+    silence.topic && `topic=${silence.topic}`,
+    silence.event && `event=${silence.event}`,
+    ...Object.entries(silence.tags ?? {}).map(([k, v]) => `${escapeTagName(k)}=${v}`)
+  ]
+  const toTermName = (label: string): string => Object.keys(MATCHER_LABELS).find((name) => MATCHER_LABELS[name] === label) ?? label
+  for (const matcher of silence.matchers ?? [])
+    parts.push(
+      toTermName(matcher.name) +
+        (matcher.isEqual === false ? '!' : '=') +
+        (matcher.isRegex ? '~' : matcher.isEqual === false ? '=' : '') +
+        matcher.value
+    )
+  const terms = parts.filter(Boolean)
+  if (!terms.length && silence.alerts)
+    terms.push(
+      ...silence.alerts.slice(0, 3).map((a) => formatAlertId(a.event)),
+      silence.alerts.length > 3 ? `${silence.alerts.length - 3} more` : ''
+    )
+  return terms.filter(Boolean).join(', ') || 'everything'
+}
+
+/* Reads the terms of a link that was made for Alertmanager, such as #/silences/new?filter={alertname="Down", job=~"db.*"}. */
+export function readAlertmanagerFilter(hash: string): Term[] {
+  const filter = new URLSearchParams(hash.slice(hash.indexOf('?'))).get('filter') ?? ''
+  const matchers = [...filter.matchAll(/([^\s{,=!]+)\s*(=~|!~|!=|=)\s*(?:"((?:\\.|[^"\\])*)"|([^,}]*))/g)]
+  return matchers.map(([, label = '', op = '=', quoted, bare = '']) => {
+    const value = quoted?.replace(/\\(["\\])/g, '$1') ?? bare.trim()
+    return {
+      name: label === 'alertname' ? 'task' : escapeTagName(label),
+      op: op as Term['op'],
+      value: op[1] === '~' ? value : escapeGlob(value)
+    }
+  })
+}

@@ -1,0 +1,150 @@
+/* Tests the parsing of silence terms, and the formatting of times, headlines and nodes. Run it with: node --test web/test */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { build } from 'esbuild'
+
+const here = new URL('..', import.meta.url).pathname
+const contents =
+  "export * from './src/silences/terms'; export * from './src/silences/conditions'; export * from './src/lib/format'; export { formatAlertsHeadline } from './src/alerts/list/headline'; export * from './src/tasks/node_arguments'; export { compareMembers } from './src/cluster/compare_members'"
+const { outputFiles } = await build({ stdin: { contents, resolveDir: here }, bundle: true, write: false, format: 'esm' })
+const {
+  appendTermsToQuery,
+  formatFilterTerm,
+  formatTime,
+  termsToConditions,
+  describeSilence,
+  compareMembers,
+  parseDuration,
+  escapeGlob,
+  describeNodeArguments,
+  now,
+  parseTerm,
+  formatTerm,
+  formatDuration,
+  readTermsFromQuery,
+  buildTermsForRows,
+  formatLatency,
+  formatAlertsHeadline
+} = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+
+const silence = (...texts) => termsToConditions(texts.map(parseTerm))
+
+test('the address of the form keeps terms as they are', () => {
+  const rows = [{ tags: { host: '~a "b"', topic: 'orders', level: 'x' }, id: 'a', level: 'WARNING' }]
+  const terms = [...buildTermsForRows(rows), ...['host!=b', 'event=~a|b', 'event!~c', 'a='].map(parseTerm)]
+  const query = new URLSearchParams({ level: 'warning' })
+  appendTermsToQuery(query, terms)
+  assert.deepEqual(readTermsFromQuery(new URLSearchParams(query.toString())), terms)
+  assert.deepEqual(termsToConditions(terms).tags, { host: '\\~a "b"', topic: 'orders', level: 'x' })
+})
+
+test('a term is read as it is shown', () => {
+  for (const text of ['host=db-*', 'host!=db-1', 'host=~db-[12]', 'host!~a|b', 'event=db-07:/var', 'a="two words"'])
+    assert.equal(formatTerm(parseTerm(text)), text.replaceAll('"', ''))
+  assert.equal(parseTerm('db-07'), undefined)
+  assert.equal(parseTerm('=x'), undefined)
+})
+
+test('a word of a filter has quotes where it needs them', () => {
+  assert.equal(formatFilterTerm('host', 'db-07:/var'), 'host=db-07:/var')
+  assert.equal(formatFilterTerm('host', 'a "b"\\'), 'host="a \\"b\\"\\\\"')
+})
+
+test('patterns go where they are understood, all else becomes a condition on labels', () => {
+  assert.deepEqual(silence('topic=disk', 'event=db-*', 'host=db-?'), { topic: 'disk', event: 'db-*', tags: { host: 'db-?' } })
+  assert.deepEqual(silence('host!=db-1').matchers, [{ name: 'host', value: 'db-1', isRegex: false, isEqual: false }])
+  assert.deepEqual(silence('task=disk*').matchers, [{ name: 'alertname', value: 'disk.*', isRegex: true, isEqual: true }])
+  assert.deepEqual(silence('event!~a|b').matchers, [{ name: 'kapacitor_id', value: 'a|b', isRegex: true, isEqual: false }])
+  assert.deepEqual(silence('event=').matchers, [{ name: 'kapacitor_id', value: '', isRegex: false, isEqual: true }])
+  assert.deepEqual(silence('tag.topic=orders', 'topic=kafka', 'tag.id!=7'), {
+    topic: 'kafka',
+    tags: { topic: 'orders' },
+    matchers: [{ name: 'tag.id', value: '7', isRegex: false, isEqual: false }]
+  })
+  const twice = silence('host=a*', 'host=*b')
+  assert.deepEqual(twice.tags, { host: 'a*' })
+  assert.deepEqual(twice.matchers, [{ name: 'host', value: '.*b', isRegex: true, isEqual: true }])
+})
+
+test('a text from data means itself, whatever is in it', () => {
+  const signs = 'ab1*?[]\\.+^$(){}|/ -"'
+  let seed = 7
+  const random = (n) => {
+    seed = (seed * 48271) % 2147483647
+    return seed % n
+  }
+  for (let i = 0; i < 2000; i++) {
+    const text = Array.from({ length: 1 + random(8) }, () => signs[random(signs.length)]).join('')
+    const [m] = termsToConditions([{ name: 'host', op: '!=', value: escapeGlob(text) }]).matchers
+    const fits = (other) => (m.isRegex ? new RegExp(`^(?:${m.value})$`).test(other) : m.value === other)
+    assert.ok(fits(text), text)
+    assert.ok(!fits(`${text}x`) && !fits(`x${text}`), text)
+  }
+})
+
+test('silences are described by what they hit', () => {
+  assert.equal(describeSilence({ topic: 'disk', tags: { host: 'db-*' } }), 'topic=disk, host=db-*')
+  assert.equal(describeSilence({ matchers: [{ name: 'host', value: 'a|b', isRegex: true, isEqual: false }] }), 'host!~a|b')
+  assert.equal(describeSilence({ alerts: ['a', 'b', 'c', 'd'].map((event) => ({ topic: 't', event })) }), 'a, b, c, 1 more')
+})
+
+test('times', () => {
+  const minute = 60_000
+  assert.deepEqual([0, 59_000, 31 * minute, 89 * minute, 125 * minute, 24 * 60 * minute].map(formatDuration), [
+    '0 s',
+    '59 s',
+    '31 min',
+    '89 min',
+    '2 h',
+    '1 d'
+  ])
+  assert.equal(parseDuration('1h26m40.5s'), 5_200_500)
+  assert.equal(formatLatency('187ms'), '0.2 s')
+  assert.equal(formatLatency('3.2ms'), '4 ms')
+  assert.match(formatTime(now()), /^\d\d:\d\d$/)
+  assert.match(formatTime(now() - 30 * 24 * 60 * minute), /^\d+ \w+$/)
+})
+
+test('the head is the answer', () => {
+  const none = { CRITICAL: 0, WARNING: 0, INFO: 0 }
+  const head = (free, taken, isFiltered) =>
+    formatAlertsHeadline({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, isFiltered)
+  assert.equal(head({ CRITICAL: 2, WARNING: 1 }, { CRITICAL: 1 }), '3 critical alerts, 2 not acknowledged')
+  assert.equal(head({ CRITICAL: 1 }), '1 critical alert, not acknowledged')
+  assert.equal(head({}, { CRITICAL: 2 }), '2 critical alerts, acknowledged')
+  assert.equal(head({ WARNING: 1 }), '1 warning, not acknowledged')
+  assert.equal(head(), 'Nothing is wrong')
+  assert.equal(head({}, {}, true), 'No open alert matches')
+  assert.equal(head({ CRITICAL: 2859 }, { CRITICAL: 1 }), '2,860 critical alerts, 2,859 not acknowledged')
+})
+
+test('a node says what it was made with', () => {
+  const script = `var data = stream
+    |from()
+        .measurement('disk')
+        // all but these
+        .where(lambda: "path" != 'a)b' AND "x" > 1)
+        .groupBy('host', 'dc')
+var other = data
+    |window().period(2m).every(10s)
+    |mean('used').as('used')
+    |alert().crit(lambda: "used" > 95).topic('disk')`
+  const at = (text) => {
+    const before = script.slice(0, script.indexOf(text)).split('\n')
+    return [before.length, before.at(-1).length + 1]
+  }
+  assert.equal(describeNodeArguments(script, ...at('from()')), `measurement disk, where "path" != a)b AND "x" > 1, groupBy host, dc`)
+  assert.equal(describeNodeArguments(script, ...at('window()')), 'period 2m, every 10s')
+  assert.equal(describeNodeArguments(script, ...at('mean(')), 'used, as used')
+  assert.equal(describeNodeArguments(script, ...at('alert()'), 'topic'), 'topic disk')
+  assert.equal(describeNodeArguments('', 1, 1), '')
+  assert.equal(describeNodeArguments(script), '')
+})
+
+test('members that see the same agree', () => {
+  const a = { id: 'a', reaches: ['b', 'c'], open: { CRITICAL: 1 } }
+  assert.equal(compareMembers(a, { id: 'b', reaches: ['c', 'a'], open: { CRITICAL: 1 } }), '')
+  assert.equal(compareMembers(a, { id: 'b' }), '')
+  assert.notEqual(compareMembers(a, { id: 'b', reaches: ['c'], open: { CRITICAL: 1 } }), '')
+  assert.notEqual(compareMembers(a, { id: 'b', reaches: ['a', 'c'], open: { CRITICAL: 2 } }), '')
+})
