@@ -4,12 +4,12 @@
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "base/version.h"
-#include "client/completion.h"
-#include "client/ctl.h"
-#include "client/help.h"
+#include "client/command_line/completion.h"
+#include "client/command_line/help.h"
+#include "client/ctl/ctl.h"
 #include "client/names.h"
+#include "client/output/terminal.h"
 #include "client/program.h"
-#include "client/terminal.h"
 
 #include <stdio.h>
 

@@ -5,9 +5,9 @@
 #ifndef KAP_CMD_KAPACITOR_COMMANDS_H
 #define KAP_CMD_KAPACITOR_COMMANDS_H
 
-#include "client/format.h"
+#include "client/command_line/syntax.h"
+#include "client/output/format.h"
 #include "client/program.h"
-#include "client/syntax.h"
 
 /* The command tables of the source files. Each ends with an entry whose name is NULL. */
 extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_check_commands[], kap_test_commands[],

@@ -5,11 +5,11 @@
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "base/time/gotime.h"
-#include "client/completion.h"
-#include "client/ctl.h"
-#include "client/help.h"
+#include "client/command_line/completion.h"
+#include "client/command_line/help.h"
+#include "client/ctl/ctl.h"
 #include "client/names.h"
-#include "client/terminal.h"
+#include "client/output/terminal.h"
 #include "commands.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * A form that acts on a kind of object is a noun in the singular and a verb. The verbs are the same for all nouns:
  * list, show, delete, define (create or change) and add (create). The positional fields are the name, the summary, the
  * arguments, an example, and the command that runs. */
-#include "client/ctl.h"
+#include "client/ctl/ctl.h"
 #include "commands.h"
 
 #define PATTERNS "ID-OR-PATTERN..."

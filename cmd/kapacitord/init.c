@@ -12,7 +12,7 @@
 #include "base/numbers/random.h"
 #include "base/system/files.h"
 #include "base/text/text.h"
-#include "client/flags.h"
+#include "client/command_line/flags.h"
 #include "config/config.h"
 #include "config/definitions/users.h"
 #include "config/editions.h"

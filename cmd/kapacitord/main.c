@@ -6,7 +6,7 @@
  * "accept-loss" lets it start without the definitions that were lost through damage. "import" makes it import the store
  * of Kapacitor 1.x at its next start. */
 #include "base/system/files.h"
-#include "client/flags.h"
+#include "client/command_line/flags.h"
 #include "commit.h"
 #include "base/memory/mem.h"
 #include "base/version.h"

@@ -4,7 +4,7 @@
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "base/text/text.h"
-#include "client/flags.h"
+#include "client/command_line/flags.h"
 #include "lang/tick/tick.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
 #ifndef KAP_CLIENT_NAMES_H
 #define KAP_CLIENT_NAMES_H
 
-#include "client/syntax.h"
+#include "client/command_line/syntax.h"
 
 /* Returns a new set with the names of this kind, which is empty if the kind is unknown or the request fails. `topic` is
  * used only for "<handlers>". */

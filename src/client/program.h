@@ -3,7 +3,7 @@
 #ifndef KAP_CLIENT_PROGRAM_H
 #define KAP_CLIENT_PROGRAM_H
 
-#include "client/flags.h"
+#include "client/command_line/flags.h"
 #include "client/http.h"
 
 /* Exit codes: wrong usage, missing or invalid arguments, a failed command, failure to create the HTTP client, and an

@@ -10,7 +10,7 @@
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
 #include "config/definitions/definitions.h"
-#include "oncall/absence.h"
+#include "oncall/calendars/absence.h"
 
 #include <strings.h>
 #include <unicode/uchar.h>

@@ -6,7 +6,7 @@
 #ifndef KAP_ONCALL_DIRECTORY_H
 #define KAP_ONCALL_DIRECTORY_H
 
-#include "oncall/calendar.h"
+#include "oncall/calendars/calendar.h"
 
 struct kap_directory;
 

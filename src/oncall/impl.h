@@ -17,11 +17,11 @@
 
 #include "base/threads/lock.h"
 #include "base/containers/map.h"
-#include "oncall/calendar.h"
+#include "oncall/calendars/calendar.h"
 #include "oncall/oncall.h"
 #include "oncall/roster.h"
 #include "oncall/schedule.h"
-#include "oncall/calendar_source.h"
+#include "oncall/calendars/calendar_source.h"
 #include "config/definitions/files.h"
 
 /* One way to reach a person. */

@@ -4,7 +4,7 @@
 #include "oncall/migrate.h"
 
 #include "oncall/read.h"
-#include "oncall/calendar_source.h"
+#include "oncall/calendars/calendar_source.h"
 #include "alerts/silences/time_window.h"
 #include "base/memory/mem.h"
 #include "base/text/text.h"

@@ -13,7 +13,7 @@
  * that looks them up takes the lock itself. */
 #include "oncall/impl.h"
 
-#include "oncall/feed.h"
+#include "oncall/calendars/feed.h"
 #include "oncall/read.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"

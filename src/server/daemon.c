@@ -12,8 +12,8 @@
 #include "cluster/membership/cluster_api.h"
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
-#include "server/backup.h"
-#include "server/kafka_inputs.h"
+#include "server/backup/backup.h"
+#include "server/kafka/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
 #include "server/site_origin.h"
@@ -22,7 +22,7 @@
 #include "storage/damage.h"
 #include "storage/restore.h"
 #include "stream/engine/ordered_input.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "stream/engine/silent_groups.h"
 #include <malloc.h>
 #include <sys/resource.h>

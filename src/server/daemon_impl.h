@@ -15,7 +15,7 @@
 
 #include "api/v1/api.h"
 #include "server/audit/audit.h"
-#include "api/http/auth.h"
+#include "api/http/authentication/auth.h"
 #include "api/http/origin.h"
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"

@@ -6,13 +6,13 @@
  * definitions would be newer and would replace them. */
 #include "server/daemon_impl.h"
 
-#include "api/http/first_admin.h"
+#include "api/http/authentication/first_admin.h"
 #include "base/daemon/actor.h"
 #include "base/daemon/problems.h"
 #include "base/memory/mem.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/admin_reset.h"
-#include "tasks/load.h"
+#include "tasks/load_directory/load.h"
 
 /* Raises or ends the problem that says that the load directory has errors. `err` is NULL if the directory could be
  * read. The error of a single file may quote a secret, so it appears only in the server's log. */

@@ -8,9 +8,9 @@
 #include "server/daemon_impl.h"
 #include "base/threads/pool.h"
 #include "base/threads/thread.h"
-#include "inputs/listeners/subscriptions.h"
+#include "inputs/listeners/subscriptions/subscriptions.h"
 #include "cluster/membership/cluster_api.h"
-#include "net/influxdb/queues.h"
+#include "net/influxdb/write_queue/queues.h"
 #include "net/rpc/rpc.h"
 #include <semaphore.h>
 

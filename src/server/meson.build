@@ -1,7 +1,6 @@
 sources += files(
     'admin_reset.c',
     'backtest.c',
-    'backup.c',
     'daemon.c',
     'daemon_parts.c',
     'daemon_setup.c',
@@ -11,15 +10,16 @@ sources += files(
     'daemon_wiring.c',
     'input_log.c',
     'inputs.c',
-    'kafka_inputs.c',
     'registry.c',
     'routes.c',
     'services.c',
     'site_origin.c',
     'stats.c',
     'systemd_notify.c',
-    'top_sync.c',
     'udf.c',
+    'backup/backup.c',
+    'kafka/kafka_inputs.c',
+    'kafka/top_sync.c',
 )
 subdir('audit')
 subdir('crash')

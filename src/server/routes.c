@@ -7,7 +7,7 @@
 #include "api/v1/validation.h"
 #include "cluster/membership/cluster_api.h"
 #include "server/audit/audit.h"
-#include "server/backup.h"
+#include "server/backup/backup.h"
 #include "server/crash/crashes.h"
 #include "server/input_log.h"
 #include "base/memory/mem.h"

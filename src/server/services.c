@@ -24,7 +24,7 @@
 #include "base/numbers/size.h"
 #include "base/threads/timer.h"
 #include "config/service_settings.h"
-#include "net/influxdb/queues.h"
+#include "net/influxdb/write_queue/queues.h"
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
 #include "alerts/state/lifecycle/succession.h"

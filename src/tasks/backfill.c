@@ -30,7 +30,7 @@
 #include "inputs/log/log.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/lookback.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 
 #include <assert.h>
 #include <stdatomic.h>

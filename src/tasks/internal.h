@@ -26,7 +26,7 @@
 #include "base/containers/map.h"
 #include "config/definitions/files.h"
 #include "stream/engine/engine.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "tasks/failing.h"
 #include "tasks/lifecycle.h"
 #include "tasks/task.h"

@@ -12,7 +12,7 @@
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/point_set.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "tasks/outlines.h"
 
 #include <assert.h>

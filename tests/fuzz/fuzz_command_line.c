@@ -1,6 +1,6 @@
 /* Any arguments, one in each line of the input, select either no form or one whose command exists. */
 #include "base/memory/mem.h"
-#include "client/ctl.h"
+#include "client/ctl/ctl.h"
 
 #include <assert.h>
 

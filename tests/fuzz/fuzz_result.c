@@ -1,7 +1,7 @@
 /* Answers of InfluxDB: however the text is cut, the same series come out or the same mistake is found. */
 #include "base/memory/mem.h"
-#include "net/influxdb/rejected_lines.h"
-#include "net/influxdb/split_lines.h"
+#include "net/influxdb/write_queue/rejected_lines.h"
+#include "net/influxdb/write_queue/split_lines.h"
 #include "net/influxdb/query.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Rule files: a refusal names the file, and each accepted rule has a valid ID and script. */
 #include "config/definitions/definitions.h"
 #include "server/registry.h"
-#include "tasks/rule_files.h"
+#include "tasks/prometheus_rules/rule_files.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
  * input is taken as it is, and as the content of a record whose sum is right. */
 #include "base/encoding/gzip.h"
 #include "base/data/binary.h"
-#include "net/influxdb/spool_record.h"
+#include "net/influxdb/write_queue/spool_record.h"
 
 #include <stdlib.h>
 

@@ -11,7 +11,7 @@
 #include "lang/lambda/lambda.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/offline_runner.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/files.h"
 #include "lang/template/template.h"
 #include "lang/tick/tick.h"
 

@@ -3,7 +3,7 @@
  * open alerts and audit log, which the members of a cluster share. */
 #include "base/memory/mem.h"
 #include "base/system/files.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 
 #include <errno.h>

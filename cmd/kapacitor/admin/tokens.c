@@ -3,8 +3,8 @@
  * subcommand calls the API below /tokens, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "client/output/table.h"
 #include "client/program.h"
-#include "client/table.h"
 #include "commands.h"
 
 #include <stdio.h>

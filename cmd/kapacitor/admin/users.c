@@ -4,8 +4,8 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "client/names.h"
+#include "client/output/table.h"
 #include "client/program.h"
-#include "client/table.h"
 #include "commands.h"
 
 #include <stdio.h>

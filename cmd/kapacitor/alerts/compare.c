@@ -13,7 +13,7 @@
 #include "base/memory/mem.h"
 #include "base/network/url.h"
 #include "alerts/level_changes.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 #include "lang/pipeline/bind.h"
 #include "lang/tick/tick.h"

@@ -5,7 +5,7 @@
  * deletes them. Both commands cover all members of a cluster, through the member that -url names. */
 #include "base/memory/mem.h"
 #include "base/encoding/json_member.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 
 static const struct kap_flag json_flags[] = { KAP_JSON_FLAG, { 0 } };

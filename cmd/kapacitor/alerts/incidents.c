@@ -8,7 +8,7 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
-#include "client/table.h"
+#include "client/output/table.h"
 
 /* Returns the RFC 3339 time under `key` in nanoseconds, or 0 if it is missing or invalid. */
 static int64_t get_time(const json_t *object, const char *key)

@@ -9,7 +9,7 @@
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 #include "definitions/findings.h"
 

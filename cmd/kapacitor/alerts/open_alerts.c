@@ -11,7 +11,7 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "client/names.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "alerts/incidents.h"
 #include "alerts/retire.h"
 #include "alerts/state/lifecycle/succession.h"

@@ -11,7 +11,7 @@
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 
 #include <stdio.h>

@@ -19,9 +19,9 @@
 #include "definitions/findings.h"
 #include "definitions/rules.h"
 #include "definitions/secrets.h"
-#include "tasks/compare.h"
-#include "tasks/file_keys.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/compare.h"
+#include "tasks/load_directory/file_keys.h"
+#include "tasks/load_directory/files.h"
 
 #include <stdio.h>
 

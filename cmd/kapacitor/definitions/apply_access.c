@@ -18,7 +18,7 @@
 #include "oncall/read.h"
 #include "definitions/secrets.h"
 #include "server/registry.h"
-#include "tasks/compare.h"
+#include "tasks/load_directory/compare.h"
 
 #include <dirent.h>
 #include <stdio.h>

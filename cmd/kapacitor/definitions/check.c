@@ -27,7 +27,7 @@
 #include "lang/tick/tick.h"
 #include "site_config.h"
 #include "stream/nodes/alert/missing_data_warnings.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/files.h"
 
 #include <dirent.h>
 #include <stdio.h>

@@ -14,7 +14,7 @@
 #include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "tasks/dbrp.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/files.h"
 
 #include <stdio.h>
 

@@ -22,8 +22,8 @@
 #include "server/registry.h"
 #include "stream/nodes/sources/query_prom.h"
 #include "lang/pipeline/handler.h"
-#include "tasks/compare.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/compare.h"
+#include "tasks/load_directory/files.h"
 #include "lang/tick/tick.h"
 
 #include <dirent.h>

@@ -7,7 +7,7 @@
 #define KAP_CMD_KAPACITOR_RULES_H
 
 #include "definitions/definitions.h"
-#include "tasks/rule_files.h"
+#include "tasks/prometheus_rules/rule_files.h"
 
 /* Adds the tasks and the warnings of a rule file to `all`. A broken file is added as one task with an error. Call
  * definitions_sort() after the last file. */

@@ -11,7 +11,7 @@
 #include "base/network/url.h"
 #include "config/definitions/references.h"
 #include "server/audit/hide.h"
-#include "tasks/compare.h"
+#include "tasks/load_directory/compare.h"
 
 json_t *secrets_find_part(const struct definition *d)
 {

@@ -9,12 +9,12 @@
 #include "base/time/duration.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "client/format_backtest.h"
+#include "client/output/format_backtest.h"
 #include "commands.h"
 #include "server/registry.h"
 #include "config/definitions/definitions.h"
 #include "lang/tick/tick.h"
-#include "tasks/rule_files.h"
+#include "tasks/prometheus_rules/rule_files.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
  * tasks/offline/test/task_test.h run each of them, and prints the summary. */
 #include "base/time/clock.h"
 #include "base/memory/mem.h"
-#include "client/terminal.h"
+#include "client/output/terminal.h"
 #include "commands.h"
 #include "config/config.h"
 #include "server/registry.h"

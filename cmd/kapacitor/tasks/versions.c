@@ -4,7 +4,7 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
-#include "client/table.h"
+#include "client/output/table.h"
 #include "commands.h"
 
 static struct {

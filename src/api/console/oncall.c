@@ -14,7 +14,7 @@
 #include "api/v1/validation.h"
 #include "base/daemon/author.h"
 #include "oncall/read.h"
-#include "oncall/calendar_source.h"
+#include "oncall/calendars/calendar_source.h"
 #include "oncall/schedule.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"

@@ -18,7 +18,7 @@
 #include "cluster/membership/cluster_api.h"
 #include "config/config.h"
 #include "config/definitions/sessions.h"
-#include "api/http/cookie.h"
+#include "api/http/authentication/cookie.h"
 #include "api/http/request.h"
 #include "api/console/routes.h"
 

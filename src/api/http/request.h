@@ -10,7 +10,7 @@
 #include "api/http/admission.h"
 #include "api/http/bodies.h"
 #include "api/http/connections.h"
-#include "api/http/password_checks.h"
+#include "api/http/authentication/password_checks.h"
 #include "api/http/http_thread.h"
 #include "api/http/httpd.h"
 #include "base/numbers/uuid.h"

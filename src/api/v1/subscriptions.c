@@ -2,7 +2,7 @@
  * each write to a database here; inputs/listeners/subscriptions.h manages them. This file also implements
  * kap_api_subscription_count() of resource.h. */
 #include "api/v1/resource.h"
-#include "inputs/listeners/subscriptions.h"
+#include "inputs/listeners/subscriptions/subscriptions.h"
 
 size_t kap_api_subscription_count(const struct kap_api *api)
 {

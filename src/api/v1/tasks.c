@@ -15,7 +15,7 @@
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
 #include "tasks/offline/replay/replay.h"
-#include "tasks/file_keys.h"
+#include "tasks/load_directory/file_keys.h"
 #include "tasks/task.h"
 
 /* The keys that the JSON body of a template may have. */

@@ -12,7 +12,7 @@
 #include "inputs/log/survey.h"
 #include "net/prometheus/client.h"
 #include "storage/disk.h"
-#include "tasks/rule_files.h"
+#include "tasks/prometheus_rules/rule_files.h"
 #include "tasks/task.h"
 
 #define MAX_BODY_BYTES (32 << 20) /* This is enough for 10,000 tasks with scripts of 3 KB. */

@@ -10,7 +10,7 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "inputs/log/feed.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 
 /* The name of the checkpoint that holds the stored window. */
 #define WINDOW_NAME KAP_STR("known-points")

@@ -11,8 +11,8 @@
 #include "base/threads/timer.h"
 #include "base/time/duration.h"
 #include "cluster/membership/http_client.h"
-#include "net/influxdb/queues.h"
-#include "net/influxdb/standby.h"
+#include "net/influxdb/write_queue/queues.h"
+#include "net/influxdb/write_queue/standby.h"
 
 #include <stdatomic.h>
 

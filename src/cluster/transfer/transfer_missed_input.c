@@ -16,7 +16,7 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "net/rpc/wire.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 
 #include <assert.h>
 

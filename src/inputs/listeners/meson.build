@@ -5,7 +5,7 @@ sources += files(
     'intake.c',
     'opentsdb.c',
     'reading.c',
-    'subscriptions.c',
     'tcp.c',
     'udp.c',
+    'subscriptions/subscriptions.c',
 )

@@ -5,7 +5,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/content/sent_content.h"
 #include "base/network/url.h"
-#include "oncall/calendar_source.h"
+#include "oncall/calendars/calendar_source.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "lang/pipeline/bind.h"

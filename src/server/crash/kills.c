@@ -10,7 +10,7 @@
 #include "base/threads/timer.h"
 #include "inputs/log/log.h"
 #include "stream/engine/recovery.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "tasks/task.h"
 
 #include <sys/resource.h>

@@ -3,7 +3,7 @@
  * that were not refreshed, and posts the changes in the Alertmanager format. */
 #include "server/monitor/monitor.h"
 
-#include "api/compat/alertmanager.h"
+#include "api/compat/alertmanager/alertmanager.h"
 #include "api/v1/health/problem_checks.h"
 #include "base/containers/map.h"
 #include "base/encoding/json_member.h"

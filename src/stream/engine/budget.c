@@ -16,7 +16,7 @@
 #include "base/system/memory_size.h"
 #include "base/time/duration.h"
 #include "stream/engine/control_entries.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* The shortest interval between two reports that a task refuses groups. */
 #define REPORT_NS (5 * KAP_S)

@@ -4,7 +4,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/engine/core.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* Calls `visit` for each task of this worker that gets live input. The calls need no lock, because only this worker
  * removes its tasks. */

@@ -3,7 +3,7 @@
 #define KAP_STREAM_ENGINE_SILENT_GROUPS_H
 
 #include "stream/engine/engine.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* Makes all tasks look for retired groups soon. Any thread may call it, and it does not wait. */
 void kap_engine_check_retirements(struct kap_engine *e);

@@ -20,7 +20,7 @@
 #include "base/threads/activity.h"
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 #include <assert.h>
 #include <stdatomic.h>

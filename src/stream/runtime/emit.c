@@ -15,8 +15,8 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 #include <stdatomic.h>
 

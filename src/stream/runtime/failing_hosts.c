@@ -2,7 +2,7 @@
 #include "stream/runtime/failing_hosts.h"
 
 #include "base/memory/mem.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* A host is reported when its points have failed for this long. */
 #define REPORT_AFTER_NS (30 * KAP_S)

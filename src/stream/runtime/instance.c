@@ -6,7 +6,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 /* Orders timers by their time, and those with equal times by when they were set. */
 static int compare_timers(const void *a, const void *b)

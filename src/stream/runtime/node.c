@@ -10,7 +10,7 @@
 #include "base/memory/small_alloc.h"
 #include "base/data/line.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

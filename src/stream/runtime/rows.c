@@ -13,7 +13,7 @@
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/timing.h"
 #include "stream/runtime/failing_hosts.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 #include <stdatomic.h>
 

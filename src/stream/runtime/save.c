@@ -14,7 +14,7 @@
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/plan.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 #include <time.h>
 

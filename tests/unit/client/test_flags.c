@@ -1,7 +1,7 @@
 #include "test.h"
 
 #include "base/memory/mem.h"
-#include "client/flags.h"
+#include "client/command_line/flags.h"
 
 static bool flag;
 static const char *name;

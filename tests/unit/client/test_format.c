@@ -1,8 +1,8 @@
 #include "test.h"
 
-#include "client/flags.h"
-#include "client/format.h"
-#include "client/table.h"
+#include "client/command_line/flags.h"
+#include "client/output/format.h"
+#include "client/output/table.h"
 
 static void check(void (*format)(const json_t *, struct kap_buf *), const char *json, const char *want)
 {

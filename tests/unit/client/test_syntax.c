@@ -2,8 +2,8 @@
 #include "seeded.h"
 
 #include "base/memory/mem.h"
-#include "client/ctl.h"
-#include "client/terminal.h"
+#include "client/ctl/ctl.h"
+#include "client/output/terminal.h"
 
 static const struct kap_syntax_group groups[] = { { "Cluster", kap_ctl_forms }, { 0 } };
 static const struct kap_command *const commands[] = { kap_ctl_commands, NULL };

@@ -4,7 +4,7 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
-#include "oncall/calendar.h"
+#include "oncall/calendars/calendar.h"
 
 #define HEAD "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Test//EN\r\n"
 #define EVENT(lines) "BEGIN:VEVENT\n" lines "\nEND:VEVENT\n"

@@ -1,8 +1,8 @@
 /* A schedule as a calendar to subscribe to. */
 #include "test.h"
 
-#include "oncall/calendar.h"
-#include "oncall/feed.h"
+#include "oncall/calendars/calendar.h"
+#include "oncall/calendars/feed.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
 

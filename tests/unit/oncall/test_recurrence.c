@@ -1,7 +1,7 @@
 /* Recurrence rules. */
 #include "seeded.h"
 
-#include "oncall/recurrence.h"
+#include "oncall/calendars/recurrence.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/memory/mem.h"

@@ -5,12 +5,12 @@
 
 #include "base/system/files.h"
 #include "base/time/duration.h"
-#include "net/influxdb/spool.h"
+#include "net/influxdb/write_queue/spool.h"
 #include "storage/db.h"
 #include "storage/redo.h"
 #include "storage/seglog.h"
 #include "storage/write_behind.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -7,7 +7,7 @@
 #include "stream/engine/engine.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/instance.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
 

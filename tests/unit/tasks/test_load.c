@@ -7,8 +7,8 @@
 #include "stream/engine/engine.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
-#include "tasks/files.h"
-#include "tasks/load.h"
+#include "tasks/load_directory/files.h"
+#include "tasks/load_directory/load.h"
 #include "tasks/task.h"
 
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "lang/tick/tick.h"
 #include "seeded.h"
 #include "server/registry.h"
-#include "tasks/rule_files.h"
+#include "tasks/prometheus_rules/rule_files.h"
 
 #define GROUP "groups:\n- name: g\n  rules:\n"
 #define RULE GROUP "  - alert: A\n    expr: up\n"

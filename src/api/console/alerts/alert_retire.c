@@ -14,7 +14,7 @@
 #include "config/definitions/retirements.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/silent_groups.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* For how long the points of a retired host are ignored by default, which leaves it time to shut down, and at most. */
 #define SHUTDOWN_NS (10 * KAP_MINUTE)

@@ -20,7 +20,7 @@
 #include "api/console/routes.h"
 #include "config/definitions/action_links.h"
 #include "config/definitions/silences.h"
-#include "api/http/cookie.h"
+#include "api/http/authentication/cookie.h"
 
 #include <stdio.h>
 

@@ -13,7 +13,7 @@
 #include "cluster/membership/open_port.h"
 #include "config/certificates.h"
 #include "inputs/log/log.h"
-#include "net/influxdb/queues.h"
+#include "net/influxdb/write_queue/queues.h"
 #include "storage/damage.h"
 #include "storage/disk.h"
 #include "tasks/task.h"

@@ -9,7 +9,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/runtime/plan.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/services.h"
 
 /* For flapping, changes in the history are weighted from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */

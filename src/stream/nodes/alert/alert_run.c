@@ -7,8 +7,8 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/rows.h"
 #include "base/encoding/json_member.h"
-#include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 static const char *const counters[] = { "alerts_triggered",
                                         "alerts_inhibited",

@@ -7,8 +7,8 @@
 
 #include "alerts/state/lifecycle/succession.h"
 #include "base/memory/mem.h"
-#include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/nodes/deadman/stats_edits.h"
 
 /* Asks the alert table to assign the alerts of `former` to the group. An empty `id` stands for all event IDs. */

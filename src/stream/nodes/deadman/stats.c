@@ -7,8 +7,8 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 #include "stream/nodes/deadman/stats_edits.h"
-#include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 struct config {
     int64_t interval_ns;

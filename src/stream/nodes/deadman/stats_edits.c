@@ -3,7 +3,7 @@
 
 #include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
-#include "stream/runtime/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/util.h"
 
 /* --- Comparing a group with the script --- */

@@ -5,8 +5,8 @@
 
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
-#include "stream/runtime/group_lifecycle.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/query.h"

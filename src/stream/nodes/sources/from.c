@@ -11,7 +11,7 @@
 #include "stream/nodes/sources/lateness.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
-#include "stream/runtime/group_tracker.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 /* Node-wide state. */
 struct state {

@@ -2,11 +2,11 @@
  * log says. All other ways to get in or not are in tests/e2e/test_auth.py. */
 #include "client.h"
 
-#include "api/http/auth.h"
+#include "api/http/authentication/auth.h"
 #include "base/time/duration.h"
 #include "base/logging/log.h"
 #include "config/definitions/sessions.h"
-#include "api/http/cookie.h"
+#include "api/http/authentication/cookie.h"
 #include "api/http/request.h"
 
 #include <openssl/evp.h>

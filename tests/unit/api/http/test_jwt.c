@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "api/http/jwt.h"
+#include "api/http/authentication/jwt.h"
 #include "base/memory/mem.h"
 
 #include <openssl/evp.h>

@@ -1,6 +1,6 @@
 #include "test.h"
 
-#include "api/http/password_checks.h"
+#include "api/http/authentication/password_checks.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 

@@ -1,6 +1,6 @@
 #include "net/influxdb/influxdb.h"
 #include "net/influxdb/query.h"
-#include "net/influxdb/queues.h"
+#include "net/influxdb/write_queue/queues.h"
 #include "base/time/duration.h"
 #include "base/time/steady_clock.h"
 #include "base/logging/log.h"

@@ -1,8 +1,8 @@
 /* Which lines a refusal of InfluxDB 2 or 3 blames. */
 #include "seeded.h"
 
-#include "net/influxdb/rejected_lines.h"
-#include "net/influxdb/verdict.h"
+#include "net/influxdb/write_queue/rejected_lines.h"
+#include "net/influxdb/write_queue/verdict.h"
 
 #define NUMBERED(number, why) \
     "{\"error\":\"line protocol parsing error\",\"data\":{\"line_number\":" number ",\"error_message\":\"" why "\"}}"

@@ -1,4 +1,4 @@
-#include "net/influxdb/spool.h"
+#include "net/influxdb/write_queue/spool.h"
 #include "base/memory/mem.h"
 #include "base/numbers/random.h"
 #include "test.h"

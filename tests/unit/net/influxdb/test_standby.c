@@ -1,4 +1,4 @@
-#include "net/influxdb/standby.h"
+#include "net/influxdb/write_queue/standby.h"
 
 #include "base/memory/mem.h"
 #include "base/threads/completion.h"

@@ -1,6 +1,6 @@
-#include "net/influxdb/split_lines.h"
+#include "net/influxdb/write_queue/split_lines.h"
 #include "net/influxdb/influxdb.h"
-#include "net/influxdb/write_queue.h"
+#include "net/influxdb/write_queue/write_queue.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/numbers/random.h"

@@ -1,0 +1,355 @@
+/* Lists our alerts in Alertmanager's format, for GET /api/v2/alerts and /api/v2/alerts/groups, and implements the
+ * general helpers of alertmanager.h. An alert is an event ID whose level is not OK, and alerts/silences/matcher.h
+ * defines its labels. Each topic is shown as one receiver and one group. */
+#include "api/compat/alertmanager/alertmanager.h"
+
+#include "alerts/state/inhibition/inhibitions.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "config/definitions/silences.h"
+#include "api/compat/routes.h"
+
+void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_cstr(&j, why);
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_alertmanager_refuse_invalid(struct kap_request *rq, int status, int code, const char *why)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_member_i64(&j, "code", code);
+    kap_json_member_cstr(&j, "message", why);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_alertmanager_write_time(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_format(&text, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
+    kap_json_member_str(j, key, kap_buf_str(&text));
+}
+
+/* --- Selecting alerts --- */
+
+void kap_filter_done(struct kap_filter *f)
+{
+    for (size_t i = 0; i < f->n; i++)
+        kap_matcher_done(&f->v[i]);
+}
+
+/* The array has one extra slot, for the matcher of add_receiver(). */
+bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret)
+{
+    const struct kap_str *texts;
+    const size_t n = kap_request_query_all(rq, "filter", &texts);
+    struct kap_error err;
+    *ret = (struct kap_filter){ .v = KAP_ARENA_ARRAY(kap_request_arena(rq), struct kap_matcher, n + 1) };
+    for (size_t i = 0; i < n; i++) {
+        if (kap_matcher_parse(texts[i], kap_request_arena(rq), &ret->v[ret->n++], &err) == KAP_OK)
+            continue;
+        kap_filter_done(ret);
+        kap_alertmanager_refuse(rq, 400, err.msg);
+        return false;
+    }
+    return true;
+}
+
+/* The parameters of a request for alerts. */
+struct query {
+    const struct kap_api *api;
+    struct kap_arena *arena;
+    struct kap_filter filter;
+    /* Which states of alerts the request includes. */
+    bool active, silenced, inhibited;
+    int64_t now_ns;
+};
+
+/* Adds the parameter `receiver` to the filter. It is a regular expression for the topic, since a topic is the receiver
+ * of its alerts. */
+static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *filter, struct kap_error *err)
+{
+    const struct kap_str receiver = kap_request_query(rq, "receiver");
+    if (receiver.n == 0)
+        return KAP_OK;
+    if (kap_matcher_make(KAP_STR(KAP_TOPIC_LABEL), receiver, true, true, kap_request_arena(rq), &filter->v[filter->n++],
+                         err))
+        return kap_wrap(err, "failed to parse receiver param");
+    return KAP_OK;
+}
+
+/* Reads a boolean parameter as Alertmanager does: it is true if it is absent or a word for yes, and false for anything
+ * else. */
+static bool read_bool_parameter(struct kap_request *rq, const char *parameter)
+{
+    static const char *const yes[] = { "", "true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled" };
+    for (size_t i = 0; i < KAP_COUNT(yes); i++)
+        if (kap_str_is_nocase(kap_request_query(rq, parameter), yes[i]))
+            return true;
+    return false;
+}
+
+/* Parses the parameters of the request. Returns false after responding with an error. */
+static bool read_query(const struct kap_api *api, struct kap_request *rq, struct query *q)
+{
+    struct kap_error err;
+    *q = (struct query){ .api = api, .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
+    q->active = read_bool_parameter(rq, "active");
+    q->silenced = read_bool_parameter(rq, "silenced");
+    q->inhibited = read_bool_parameter(rq, "inhibited");
+    if (!kap_filter_read(rq, &q->filter))
+        return false;
+    if (add_receiver(rq, &q->filter, &err) == KAP_OK)
+        return true;
+    kap_filter_done(&q->filter);
+    kap_alertmanager_refuse(rq, 400, err.msg);
+    return false;
+}
+
+static bool matches_filter(const struct query *q, const struct kap_event *ev)
+{
+    for (size_t i = 0; i < q->filter.n; i++)
+        if (!kap_matcher_matches(&q->filter.v[i], ev))
+            return false;
+    return true;
+}
+
+/* --- Writing one alert --- */
+
+/* Collects the silences that mute an alert. */
+struct silencers {
+    struct kap_json *j; /* Receives their IDs. If it is NULL, they are only counted. */
+    size_t n;
+};
+
+static void add_silencer(void *ctx, const struct kap_silence *s)
+{
+    struct silencers *found = ctx;
+    found->n++;
+    if (found->j)
+        kap_json_str(found->j, s->id);
+}
+
+/* Returns the number of silences that mute an alert, and writes their IDs to `j` unless that is NULL. */
+static size_t list_silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    struct silencers found = { .j = j };
+    struct kap_alert_timestamps timestamps;
+    (void)kap_topics_get_timestamps(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &timestamps);
+    kap_silences_each_matching(kap_stored_silences_registry(q->api->silences), ev, &timestamps, q->now_ns, add_silencer,
+                               &found);
+    return found.n;
+}
+
+static void write_label(void *ctx, struct kap_str name, struct kap_str value)
+{
+    kap_json_keyn(ctx, name);
+    kap_json_str(ctx, value);
+}
+
+static void write_receivers(struct kap_json *j, struct kap_str topic)
+{
+    kap_json_member_array(j, "receivers");
+    kap_json_object(j);
+    kap_json_member_str(j, "name", topic);
+    kap_json_object_end(j);
+    kap_json_array_end(j);
+}
+
+/* Writes the members annotations, endsAt, fingerprint, generatorURL and labels for the alert of a task. */
+static void write_task_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    char key[KAP_EVENT_KEY_LEN + 1];
+    /* The fingerprint is computed from only the parts that stay the same while the alert is open. */
+    struct kap_event stable = kap_event_borrow(ev);
+    stable.time_ns = 0;
+    stable.nth = 0;
+    stable.level = KAP_LEVEL_OK;
+    kap_event_format_key(&stable, key);
+    kap_json_member_object(j, "annotations");
+    /* This annotation is what amtool and Grafana show in their lists. */
+    kap_json_member_str(j, "summary", ev->message);
+    kap_json_object_end(j);
+    kap_alertmanager_write_time(j, "endsAt", q->now_ns + ALERT_ENDS_AHEAD_NS);
+    kap_json_member_str(j, "fingerprint", kap_strn(key, 16));
+    kap_json_member_str(j, "generatorURL", KAP_STR(""));
+    kap_json_member_object(j, "labels");
+    kap_event_labels(ev, write_label, j);
+    kap_json_object_end(j);
+}
+
+/* Writes the fingerprint of an alert that inhibits `ev`, if there is one. To get the same fingerprint as in the list,
+ * it renders that alert. Alertmanager also names only one. */
+static void write_inhibitor(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    struct kap_event *source = kap_topics_find_inhibitor(q->api->topics, ev);
+    struct kap_json_tree tree;
+    struct kap_json listed;
+    if (!source)
+        return;
+    kap_json_tree_init(&listed, &tree);
+    kap_json_object(&listed);
+    if (kap_event_has_labels(source))
+        kap_posted_alert_json(source, q->now_ns, &listed);
+    else
+        write_task_alert(q, source, &listed);
+    kap_json_object_end(&listed);
+    json_t *alert = kap_json_tree_done(&listed);
+    kap_json_str(j, kap_json_get_str(alert, "fingerprint"));
+    json_decref(alert);
+    kap_event_unref(source);
+}
+
+static void write_status(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    kap_json_member_object(j, "status");
+    kap_json_member_array(j, "inhibitedBy");
+    write_inhibitor(q, ev, j);
+    kap_json_array_end(j);
+    kap_json_member_array(j, "mutedBy");
+    kap_json_array_end(j);
+    kap_json_member_array(j, "silencedBy");
+    const bool is_suppressed = list_silencers(q, ev, j) || kap_topics_is_inhibited(q->api->topics, ev);
+    kap_json_array_end(j);
+    kap_json_member_str(j, "state", is_suppressed ? KAP_STR("suppressed") : KAP_STR("active"));
+    kap_json_object_end(j);
+}
+
+static void write_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    kap_json_object(j);
+    if (kap_event_has_labels(ev)) {
+        kap_posted_alert_json(ev, q->now_ns, j);
+    } else {
+        kap_alertmanager_write_time(j, "updatedAt", ev->time_ns);
+        write_task_alert(q, ev, j);
+    }
+    kap_alertmanager_write_time(j, "startsAt", ev->time_ns - ev->duration_ns);
+    write_receivers(j, ev->topic);
+    write_status(q, ev, j);
+    kap_json_object_end(j);
+}
+
+/* --- Listing alerts --- */
+
+/* Copies of encoded events, each after its 64-bit length. They let the alert table be unlocked while the events are
+ * processed. */
+struct events {
+    struct kap_buf encoded;
+    size_t n;
+};
+
+static void copy_event(void *ctx, struct kap_str encoded)
+{
+    struct events *e = ctx;
+    const uint64_t n = encoded.n;
+    kap_buf_addn(&e->encoded, &n, sizeof n);
+    kap_buf_add(&e->encoded, encoded);
+    e->n++;
+}
+
+void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx)
+{
+    struct events e = { 0 };
+    kap_topics_each_event(api->topics, KAP_LEVEL_INFO, copy_event, &e);
+    uint64_t n;
+    for (size_t at = 0; at < e.encoded.n; at += n) {
+        struct kap_event *ev;
+        memcpy(&n, e.encoded.p + at, sizeof n);
+        at += sizeof n;
+        if (kap_event_decode(kap_strn(e.encoded.p + at, n), &ev, NULL) != KAP_OK)
+            continue;
+        fn(ctx, ev);
+        kap_event_unref(ev);
+    }
+    kap_buf_done(&e.encoded);
+}
+
+struct listing {
+    const struct query *q;
+    struct kap_json *j;
+    /* The topic of the group that is being written. */
+    struct kap_str group;
+    /* Whether the alerts are grouped by topic, and whether a group has been opened. */
+    bool is_grouped, has_open_group;
+};
+
+/* Ends the current group, if there is one, and begins that of the event's topic. */
+static void open_group(struct listing *l, const struct kap_event *ev)
+{
+    if (l->has_open_group) {
+        kap_json_array_end(l->j);
+        kap_json_object_end(l->j);
+    }
+    l->has_open_group = true;
+    l->group = kap_arena_str(l->q->arena, ev->topic);
+    kap_json_object(l->j);
+    kap_json_member_object(l->j, "labels");
+    write_label(l->j, KAP_STR("topic"), ev->topic);
+    kap_json_object_end(l->j);
+    kap_json_member_object(l->j, "receiver");
+    write_label(l->j, KAP_STR("name"), ev->topic);
+    kap_json_object_end(l->j);
+    kap_json_member_array(l->j, "alerts");
+}
+
+/* Returns true if the request includes the state of the alert. One that is both silenced and inhibited needs both
+ * parameters. */
+static bool has_wanted_state(const struct query *q, const struct kap_event *ev)
+{
+    const bool is_silenced = list_silencers(q, ev, NULL), is_inhibited = kap_topics_is_inhibited(q->api->topics, ev);
+    return is_silenced || is_inhibited ? (q->silenced || !is_silenced) && (q->inhibited || !is_inhibited) : q->active;
+}
+
+static void list_alert(void *ctx, const struct kap_event *ev)
+{
+    struct listing *l = ctx;
+    if (!matches_filter(l->q, ev) || !has_wanted_state(l->q, ev))
+        return;
+    if (l->is_grouped && (!l->has_open_group || !kap_str_eq(l->group, ev->topic)))
+        open_group(l, ev);
+    write_alert(l->q, ev, l->j);
+}
+
+static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool grouped)
+{
+    struct query q;
+    struct kap_json j;
+    if (!read_query(api, rq, &q))
+        return;
+    struct listing l = { .q = &q, .j = &j, .is_grouped = grouped };
+    kap_reply_json(rq, &j);
+    kap_json_array(&j);
+    kap_each_alert(api, list_alert, &l);
+    if (grouped && l.has_open_group) {
+        kap_json_array_end(&j);
+        kap_json_object_end(&j);
+    }
+    kap_json_array_end(&j);
+    kap_filter_done(&q.filter);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void show_alerts(void *ctx, struct kap_request *rq)
+{
+    list_alerts(ctx, rq, false);
+}
+
+static void show_groups(void *ctx, struct kap_request *rq)
+{
+    list_alerts(ctx, rq, true);
+}
+
+#define FILTERS "filter active silenced inhibited unprocessed receiver"
+
+const struct kap_route kap_routes_alertmanager[] = {
+    { "GET", "//api/v2/alerts", show_alerts, KAP_FOR_API, 0, FILTERS },
+    { "GET", "//api/v2/alerts/groups", show_groups, KAP_FOR_API, 0, FILTERS },
+    { 0 },
+};

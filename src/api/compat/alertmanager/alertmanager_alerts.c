@@ -1,0 +1,336 @@
+/* Implements POST /api/v2/alerts, which receives alerts from Prometheus, Loki, Grafana, amtool and other clients of an
+ * Alertmanager. Each alert becomes an event, and is sent as a command to the leader, which applies it to the alert
+ * table. Its label "alertname" becomes the event's name, the other labels its tags, and the annotations its fields.
+ *
+ * The event goes to the topic that the label "topic" names, or else to the default topic KAP_POSTED_TOPIC;
+ * choose_topic() has the rule. */
+#include "api/compat/alertmanager/alertmanager.h"
+
+#include "alerts/state/events/labels.h"
+#include "alerts/state/topics/topics.h"
+#include "base/time/gotime.h"
+#include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "base/data/point.h"
+#include "api/compat/routes.h"
+#include "cluster/alerts/alerts.h"
+#include "cluster/input/writes.h"
+#include "cluster/alerts/alerts_api.h"
+#include "config/config.h"
+
+#include <jansson.h>
+
+/* --- Labels and annotations --- */
+
+/* The limits of one alert. The bytes include the names. */
+enum { MAX_PAIRS = 1000, MAX_LABEL_BYTES = 128 << 10, MAX_ANNOTATION_BYTES = 1 << 20, MAX_URL_BYTES = 256 << 10 };
+
+/* Fails if the alert's member `key`, its labels or its annotations, is beyond the limits. */
+static enum kap_status check_pairs(const json_t *alert, const char *key, size_t max_bytes, struct kap_error *err)
+{
+    json_t *pairs = json_object_get(alert, key);
+    size_t bytes = 0;
+    if (json_object_size(pairs) > MAX_PAIRS)
+        return kap_fail(err, KAP_ELIMIT, "it has %zu %s: at most %d", json_object_size(pairs), key, MAX_PAIRS);
+    for (void *it = json_object_iter(pairs); it; it = json_object_iter_next(pairs, it))
+        bytes += strlen(json_object_iter_key(it)) + json_string_length(json_object_iter_value(it));
+    return bytes <= max_bytes ? KAP_OK
+                              : kap_fail(err, KAP_ELIMIT, "its %s have %zu bytes: at most %zu", key, bytes, max_bytes);
+}
+
+static enum kap_status check_limits(const json_t *alert, struct kap_error *err)
+{
+    KAP_TRY(check_pairs(alert, "labels", MAX_LABEL_BYTES, err));
+    KAP_TRY(check_pairs(alert, "annotations", MAX_ANNOTATION_BYTES, err));
+    const size_t bytes = kap_json_get_str(alert, "generatorURL").n;
+    return bytes <= MAX_URL_BYTES
+               ? KAP_OK
+               : kap_fail(err, KAP_ELIMIT, "its generatorURL has %zu bytes: at most %d", bytes, MAX_URL_BYTES);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Sets `*ret` to the sorted member names of a JSON object, and returns their number. Members with an empty value are
+ * left out unless `with_empty` is set. */
+static size_t get_sorted_names(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
+{
+    const char *name;
+    json_t *v;
+    size_t n = 0;
+    *ret = KAP_ARENA_ARRAY(arena, const char *, json_object_size(object) + 1);
+    json_object_foreach(object, name, v)
+    {
+        if (kap_json_text(v).n || with_empty)
+            (*ret)[n++] = name;
+    }
+    qsort(*ret, n, sizeof **ret, compare_names);
+    return n;
+}
+
+/* Sets the tags, the ID and the group of an event from the labels. The event's topic must be set already. The label
+ * "topic" becomes a tag only if the event is in the default topic. */
+static void set_labels(struct kap_event *ev, json_t *labels)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
+    const char **names;
+    const size_t n = get_sorted_names(labels, false, ev->arena, &names);
+    struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
+    size_t ntags = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str name = kap_str(names[i]), value = kap_json_get_str(labels, names[i]);
+        if (kap_str_is(name, "alertname") || (kap_str_is(name, "topic") && !kap_str_is(ev->topic, KAP_POSTED_TOPIC)))
+            continue;
+        tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
+        if (kap_str_is(name, "topic") && kap_str_eq(value, ev->topic))
+            continue;
+        kap_buf_addf(&group, "%s%s=%.*s", group.n ? "," : "", names[i], KAP_STR_ARG(value));
+    }
+    kap_tags_unref(ev->tags);
+    ev->tags = kap_tags_new(tags, ntags);
+    kap_labels_write_id(ev->task, ev->tags, ev->topic, &id);
+    ev->id = kap_arena_str(ev->arena, kap_buf_str(&id));
+    ev->group = kap_arena_str(ev->arena, group.n ? kap_buf_str(&group) : KAP_STR("nil"));
+}
+
+/* Sets the fields of an event, which templates see as .Fields: the annotations, and generatorURL and endsAt unless an
+ * annotation has that name. Also adds the event's data row. */
+static void set_fields(struct kap_event *ev, json_t *alert)
+{
+    static const char *const extra_members[] = { "generatorURL", "endsAt" };
+    json_t *annotations = json_object_get(alert, "annotations");
+    const char **names;
+    const size_t n = get_sorted_names(annotations, true, ev->arena, &names);
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(extra_members));
+    for (size_t i = 0; i < n + KAP_COUNT(extra_members); i++) {
+        const char *name = i < n ? names[i] : extra_members[i - n];
+        const struct kap_str value = kap_json_get_str(i < n ? annotations : alert, name);
+        if (i < n || (value.n && !json_object_get(annotations, name)))
+            ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
+                                                            kap_value_s(kap_arena_str(ev->arena, value)) };
+    }
+    const struct kap_point p = { .time_ns = ev->time_ns,
+                                 .name = kap_sym(ev->name),
+                                 .tags = ev->tags,
+                                 .nfields = (uint32_t)ev->nfields,
+                                 .fields = ev->fields };
+    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
+    ev->rows[ev->nrows++] = kap_row_from_point(&p);
+}
+
+/* --- One alert --- */
+
+/* A parsed alert. */
+struct posted {
+    struct kap_event *event;
+    /* When the alert began, or 0 if the sender did not say, and when it ends unless it is posted again. */
+    int64_t starts_ns, ends_ns;
+};
+
+/* Parses a time member of an alert. Leaves `*ret_ns` unchanged if the member is absent. */
+static enum kap_status read_time(const json_t *alert, const char *key, int64_t *ret_ns, struct kap_error *err)
+{
+    const struct kap_str text = kap_json_get_str(alert, key);
+    /* Go encodes an unset time as the year 1. */
+    if (text.n == 0 || kap_str_has_prefix(text, KAP_STR("0001-01-01T00:00:00")))
+        return KAP_OK;
+    return kap_time_parse_rfc3339(text, ret_ns, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
+}
+
+/* Reads the times of an alert, and sets the time and the duration of its event. Without endsAt, the alert ends after
+ * `timeout_ns`. The end is written back to `alert`. */
+static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout_ns, struct posted *ret,
+                                  struct kap_error *err)
+{
+    int64_t starts_ns = 0;
+    KAP_TRY(read_time(alert, "startsAt", &starts_ns, err));
+    KAP_TRY(read_time(alert, "endsAt", &ret->ends_ns, err));
+    KAP_TRY(read_time(alert, "updatedAt", &now_ns, err));
+    if (starts_ns && ret->ends_ns && ret->ends_ns < starts_ns)
+        return kap_fail(err, KAP_EINVAL, "start time must be before end time");
+    ret->starts_ns = starts_ns; /* A missing start stays 0, so that such posts count as repeats of each other. */
+    if (starts_ns == 0)
+        starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
+    if (ret->ends_ns == 0)
+        ret->ends_ns = KAP_MIN(now_ns, INT64_MAX - timeout_ns) + timeout_ns;
+    kap_json_set_time(alert, "endsAt", ret->ends_ns);
+    ret->event->time_ns = now_ns;
+    ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
+    return KAP_OK;
+}
+
+/* Returns the topic for an alert whose label "topic" has the value `label`. Many rules use that label for something
+ * else, such as a Kafka topic. So it counts only if that topic has handlers, if the default topic has none, or if it
+ * names the topic of the server's own alerts. */
+static struct kap_str choose_topic(const struct kap_api *api, struct kap_str label)
+{
+    const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) || kap_topics_has_handlers(api->topics, label) ||
+                          !kap_topics_has_handlers(api->topics, KAP_STR(KAP_POSTED_TOPIC));
+    return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
+}
+
+/* Puts the event into `topic`, which also sets its ID and tags. Returns true if an alert with that ID is open there. */
+static bool set_topic_and_check_open(const struct kap_api *api, struct kap_str topic, struct kap_event *ev,
+                                     json_t *labels)
+{
+    struct kap_event_state state;
+    ev->topic = kap_arena_str(ev->arena, topic);
+    set_labels(ev, labels);
+    return kap_topics_get_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
+}
+
+bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels)
+{
+    struct kap_event *ev = kap_event_new();
+    ev->task = kap_json_get_str(labels, "alertname");
+    const bool is_open = set_topic_and_check_open(api, kap_json_get_str(labels, "topic"), ev, labels);
+    kap_event_unref(ev);
+    return is_open;
+}
+
+/* Sets the topic, the ID and the tags of an event. If the alert is already open in the other possible topic, it stays
+ * there, so that defining or removing handlers does not move it. */
+static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t *labels)
+{
+    const struct kap_str label = kap_json_get_str(labels, "topic"), topic = choose_topic(api, label);
+    if (label.n == 0 ||
+        !set_topic_and_check_open(api, kap_str_eq(topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label, ev, labels))
+        (void)set_topic_and_check_open(api, topic, ev, labels);
+}
+
+/* Validates the JSON of one alert, and fills in `ret` and its event. An alert whose end has passed gets the level
+ * OK. */
+static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
+                                  struct kap_error *err)
+{
+    json_t *labels = json_object_get(alert, "labels"), *v;
+    struct kap_event *ev = ret->event;
+    const char *name;
+    size_t nlabels = 0;
+    if (!json_is_object(labels))
+        return kap_fail(err, KAP_EINVAL, "the labels of an alert are an object");
+    json_object_foreach(labels, name, v)
+    {
+        if (!json_is_string(v))
+            return kap_fail(err, KAP_EINVAL, "the label \"%s\" is no text", name);
+        nlabels += json_string_length(v) > 0;
+    }
+    if (nlabels == 0)
+        return kap_fail(err, KAP_EINVAL, "at least one label pair required");
+    const struct kap_config_alert *settings = kap_config_section(api->config, "alert");
+    KAP_TRY(read_times(alert, now_ns, settings->resolve_timeout_ns, ret, err));
+    const struct kap_str alertname = kap_json_get_str(labels, "alertname");
+    if (check_limits(alert, err) != KAP_OK)
+        return kap_wrap(err, "the alert \"%.*s\" is too large", KAP_STR_ARG(kap_utf8_cut(alertname, 100)));
+    ev->task = ev->name = kap_arena_str(ev->arena, alertname);
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    ev->category = KAP_STR("");
+    ev->recoverable = ev->reports_all_changes = true;
+    assign_topic(api, ev, labels);
+    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : kap_labels_get_level(ev->tags);
+    set_fields(ev, alert);
+    kap_labels_set_texts(ev);
+    return KAP_OK;
+}
+
+/* --- The request --- */
+
+/* Returns whether a cell repeats an alert that a user has ended here. The cell needs some seconds to learn of that
+ * (server/top_sync.h). A new failure has a later start. */
+static bool repeats_ended_alert(const struct kap_api *api, const struct posted *alert)
+{
+    const struct kap_event *ev = alert->event;
+    struct kap_event_state state;
+    return alert->starts_ns && kap_labels_are_from_cell(ev->tags, ev->fields, ev->nfields) &&
+           kap_topics_get_state(api->topics, ev->topic, ev->id, &state, ev->arena) && state.level == KAP_LEVEL_OK &&
+           kap_labels_find_ending_user(ev->id, state.message).n &&
+           alert->starts_ns <= state.time_ns - state.duration_ns;
+}
+
+/* Parses one alert and sends it to the leader, without waiting. */
+static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
+{
+    struct posted alert = { .event = kap_event_new() };
+    const enum kap_status st = read_alert(api, json, now_ns, &alert, err);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (st == KAP_OK && !repeats_ended_alert(api, &alert)) {
+        kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
+        kap_alerts_send_command(api->alerts, kap_buf_str(&command));
+    }
+    kap_event_unref(alert.event);
+    return st;
+}
+
+/* Checks that all alerts have the member "labels", as Alertmanager's OpenAPI document requires, before any is
+ * submitted. Returns false after responding with an error. */
+static bool check_required_members(struct kap_request *rq, const json_t *alerts)
+{
+    for (size_t i = 0; i < json_array_size(alerts); i++) {
+        if (json_object_get(json_array_get(alerts, i), "labels"))
+            continue;
+        const char *why = kap_arena_printf(kap_request_arena(rq), "%zu.labels in body is required", i);
+        kap_alertmanager_refuse_invalid(rq, 422, 602, why);
+        return false;
+    }
+    return true;
+}
+
+/* Submits all valid alerts, and appends the errors of the others to `errors`. */
+static void submit_alerts(const struct kap_api *api, json_t *alerts, struct kap_buf *errors)
+{
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    struct kap_error err;
+    for (size_t i = 0; i < json_array_size(alerts); i++)
+        if (submit_alert(api, json_array_get(alerts, i), now_ns, &err) != KAP_OK)
+            kap_buf_addf(errors, "%s%s", errors->n ? "; " : "", err.msg);
+}
+
+void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
+{
+    KAP_AUTO_BUF struct kap_buf errors = { 0 };
+    submit_alerts(api, alerts, &errors);
+}
+
+/* Submits the alerts, waits for the leader's confirmation, and responds. */
+static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
+{
+    KAP_AUTO_BUF struct kap_buf errors = { 0 };
+    submit_alerts(api, alerts, &errors);
+    if (!kap_alerts_await_commands(api->alerts))
+        kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
+    else if (errors.n)
+        kap_alertmanager_refuse(rq, 400, errors.p); /* The valid alerts were accepted nevertheless. */
+    else
+        kap_reply(rq, 200);
+}
+
+static void post_alerts(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_auto_t *alerts = json_loadb(body.p, body.n, 0, NULL);
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    const struct kap_api *api = ctx;
+    if (api->cluster_input)
+        kap_cluster_input_note_offered_alerts(api->cluster_input);
+    if (kap_api_is_waiting(api, true, &problem)) {
+        kap_alertmanager_refuse_invalid(rq, 503, 503, problem.p);
+    } else if (json_is_array(alerts)) {
+        if (check_required_members(rq, alerts))
+            submit_and_respond(ctx, rq, alerts);
+    } else if (alerts) {
+        kap_alertmanager_refuse_invalid(rq, 400, 400, "a list of alerts is wanted");
+    } else if (body.n == 0) {
+        kap_alertmanager_refuse_invalid(rq, 422, 602, "alerts in body is required");
+    } else {
+        kap_buf_adds(&problem, "invalid json: ");
+        kap_json_describe_error(body, &problem);
+        kap_alertmanager_refuse_invalid(rq, 400, 400, problem.p);
+    }
+}
+
+const struct kap_route kap_routes_alertmanager_alerts[] = {
+    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

@@ -1,0 +1,162 @@
+/* The records of the group tracker (group_tracker.h), which the files of the life cycle of groups share. Times are
+ * timestamps of the data unless a comment names the task's clock. The parameter `n` is the tracker's node. */
+#ifndef KAP_STREAM_RUNTIME_GROUP_RECORDS_H
+#define KAP_STREAM_RUNTIME_GROUP_RECORDS_H
+
+#include "base/containers/table.h"
+#include "base/memory/mem.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
+
+#include <sys/queue.h>
+
+/* Times and durations are limited to these, so that sums cannot overflow. */
+#define TIME_MAX_NS (INT64_MAX / 4 * 3)
+#define GAP_MAX_NS (KAP_HOUR * 24 * 365)
+/* A group is silent after it has missed MISSED_REPORTS, but not before this time. */
+#define SILENCE_MIN_NS (5 * KAP_MINUTE)
+/* A silent group keeps its state for at least this time, which covers weekly jobs. */
+#define KEPT_NS (KAP_HOUR * 24 * 8)
+/* Reports may be this much early or late. */
+#define JITTER_NS (2 * KAP_S)
+
+enum {
+    MISSED_REPORTS = 3,
+    /* A group with this many similar gaps in a row reports regularly, whatever it did before. */
+    REGULAR_STREAK = 10,
+};
+
+/* The part of a record that only [task] end-vanished-alerts needs. Its times are those of the host's clock. */
+struct vanishing {
+    /* The host, or NULL if the group cannot vanish. */
+    struct host *host;
+    /* When the group last reported, and when it was found overdue. The latter is 0 if it is not overdue, and
+     * TIME_MAX_NS if it has vanished. */
+    int64_t seen_ns, overdue_ns;
+    LIST_ENTRY(record) link;
+};
+
+/* The tracker's state for one group. */
+struct record {
+    /* The time of the newest report, and its distance from the one before, or 0 if there was none. */
+    int64_t last_ns, gap_ns;
+    /* The longest recent time between two reports, or 0 if it is unknown. */
+    int64_t interval_ns;
+    /* The tracker's `elapsed_ns` at the group's latest point. */
+    int64_t seen_ns;
+    /* The time of the first point, or of the return with which the group became a successor. */
+    int64_t first_ns;
+    /* References to the other groups of pending successions, or NULL. */
+    struct kap_group *predecessor, *successor;
+    /* The key in `by_identity`, or 0 if the record is not there. */
+    uint32_t identity;
+    /* The index of the node that first emitted the group. It is 0 while the record is being created. */
+    uint32_t source : 24;
+    /* The number of similar gaps in a row, up to REGULAR_STREAK. */
+    uint32_t streak : 4;
+    bool is_silent : 1;
+    /* The succession with which the group began is confirmed. */
+    bool is_confirmed : 1;
+    /* Has one element with end-vanished-alerts, and none otherwise. */
+    struct vanishing vanishing[];
+};
+
+/* The node-wide state. */
+struct tracker {
+    /* The time that has passed according to all groups together. A jump of one sender's clock does not advance it. */
+    int64_t elapsed_ns;
+    /* The longest period of the task's windows, queries and deadmen. Cron schedules do not count. */
+    int64_t period_ns;
+    /* How far the task looks back. It is INT64_MAX if it never forgets a point. */
+    int64_t lookback_ns;
+    /* How long a replaced group may go on beside its successor, because queries still find its past points. */
+    int64_t overlap_ns;
+    /* The script says that its data are rare, so no group is replaced or vanishes. */
+    bool has_rare_data;
+    bool ends_vanished_alerts;
+    /* The records by a hash of their source and of the event IDs that their tags give. */
+    struct kap_table by_identity;
+    /* Each struct host, by the hash of its name. */
+    struct kap_table hosts;
+    struct kap_node_run run;
+};
+
+static inline int64_t clamp_time(int64_t ns, int64_t max_ns)
+{
+    return KAP_MIN(KAP_MAX(ns, 0), max_ns);
+}
+
+static inline int64_t round_up_to_minute(int64_t ns)
+{
+    return (ns + KAP_MINUTE - 1) / KAP_MINUTE * KAP_MINUTE;
+}
+
+static inline bool are_gaps_similar(int64_t a_ns, int64_t b_ns)
+{
+    return KAP_MAX(a_ns, b_ns) <= MISSED_REPORTS * KAP_MIN(a_ns, b_ns) + JITTER_NS;
+}
+
+/* Returns whether the group has left out a report before this time. */
+static inline bool has_skipped_report(const struct record *r, int64_t time_ns)
+{
+    return r->gap_ns && time_ns - r->last_ns > r->gap_ns * 3 / 2;
+}
+
+/* Returns the group whose state the record is. */
+static inline struct kap_group *get_group(const struct record *r)
+{
+    const char *state = (const char *)r - offsetof(struct kap_group_state, data);
+    return ((const struct kap_group_state *)(const void *)state)->group;
+}
+
+/* Returns when the group's latest point arrived, by the task's clock. */
+static inline int64_t get_arrival(const struct kap_node *n, const struct record *r)
+{
+    return n->arrivals_s[get_group(r)->index] * KAP_S;
+}
+
+/* Returns the record of the group, or NULL. Both arguments may be NULL. */
+static inline struct record *find_record(const struct kap_node *n, const struct kap_group *g)
+{
+    return n && g ? kap_node_find_state(n, g) : NULL;
+}
+
+/* Returns whether the task has just resumed after a pause, which explains why no data arrived since `arrival_ns`. */
+static inline bool is_gap_of_pause(const struct kap_instance *s, int64_t arrival_ns)
+{
+    return arrival_ns + KAP_MINUTE <= s->resumed_ns && llabs(s->arrival_s * KAP_S - s->resumed_ns) < SILENCE_MIN_NS;
+}
+
+/* --- group_tracker.c --- */
+/* Marks the group's alerts if it is silent at `now_ns`, by the task's clock. Returns when to call it again. */
+int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64_t now_ns);
+/* Returns for how long the group keeps its state without data. */
+int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g);
+/* Returns whether the alert table has an open alert of the group. Without a table, the alert nodes decide. */
+bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g);
+
+/* --- group_succession.c --- */
+/* These two add a record to the candidates for successions, and remove it from them and from its successions. */
+void kap_succession_add(struct kap_node *n, struct record *r);
+void kap_succession_remove(struct kap_node *n, struct record *r);
+/* Looks for the group that a new or returning one replaces with its point at `time_ns`. */
+void kap_succession_propose(struct kap_node *n, struct record *r, int64_t time_ns);
+/* Cancels the replacement of a group whose point at `time_ns` shows that it goes on. */
+void kap_succession_cancel_if_alive(struct kap_node *n, struct record *r, int64_t time_ns);
+/* Confirms, carries out or cancels the succession of a group that has a predecessor, after a point was recorded. */
+void kap_succession_advance(struct kap_node *n, struct record *r);
+/* Stops waiting for a succession that makes no progress. `now_ns` is the task's clock. */
+void kap_succession_expire(struct kap_node *n, struct record *r, int64_t now_ns);
+
+/* --- group_vanishing.c, only with end-vanished-alerts --- */
+/* These two add a record to its host, and remove it. */
+void kap_vanishing_add(struct kap_node *n, struct record *r);
+void kap_vanishing_remove(struct kap_node *n, struct record *r);
+/* Returns whether a point that advances the group's time by `gap_ns` calls for kap_vanishing_check(). */
+bool kap_vanishing_is_due(const struct record *r, int64_t gap_ns);
+/* Records such a point. */
+void kap_vanishing_note(const struct tracker *t, struct record *r, int64_t gap_ns);
+/* Ends the alerts of the vanished groups of the host. */
+void kap_vanishing_check(struct kap_node *n, struct host *host);
+
+#endif

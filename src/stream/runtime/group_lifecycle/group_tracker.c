@@ -1,0 +1,357 @@
+/* Implements the group tracker (group_tracker.h): learns the intervals of groups, notices when they fall silent and
+ * return, and saves their records (group_records.h). */
+#include "stream/runtime/group_lifecycle/group_records.h"
+
+#include "base/memory/mem.h"
+#include "stream/runtime/lookback.h"
+#include "stream/runtime/rows.h"
+#include "stream/runtime/snapshot.h"
+#include "stream/runtime/util.h"
+
+/* Points that are closer than this belong to one report, like those for the processors of a host. */
+#define REPORT_NS (100 * KAP_MS)
+
+/* --- Silence --- */
+
+/* Returns after how long without data a group is silent. `r` is NULL for a group that a node below the sources has
+ * made, as by deleting a tag. */
+static int64_t get_silence_limit(const struct tracker *t, const struct record *r)
+{
+    if (!r || !r->interval_ns)
+        return KAP_MAX(KAP_HOUR, MISSED_REPORTS * t->period_ns);
+    return KAP_MAX(SILENCE_MIN_NS, KAP_MIN(MISSED_REPORTS * r->interval_ns, r->interval_ns + KEPT_NS));
+}
+
+int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g)
+{
+    const struct tracker *t = n->state;
+    const int64_t limit_ns = get_silence_limit(t, find_record(n, g));
+    return KAP_MAX(KEPT_NS, KAP_MIN(t->lookback_ns, INT64_MAX / 4) + limit_ns);
+}
+
+static struct kap_group_alerts find_alerts(const struct kap_instance *s, const struct kap_group *g)
+{
+    const struct kap_services *sv = s->services;
+    return sv->alert_find_group ? sv->alert_find_group(sv->ctx, s->task, kap_group_id(g))
+                                : (struct kap_group_alerts){ .last_ns = INT64_MIN };
+}
+
+bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g)
+{
+    const struct kap_instance *s = n->instance;
+    return s->services->alert_find_group ? find_alerts(s, g).last_ns != INT64_MIN : kap_lifecycle_has_open_alert(s, g);
+}
+
+static void notify_alert_nodes(struct kap_instance *s, struct kap_group *g, struct kap_group_silence silence)
+{
+    silence.last_event_ns = find_alerts(s, g).last_ns;
+    for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
+        if (n->run->note_silence)
+            n->run->note_silence(n, n->state, g, &silence);
+}
+
+int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64_t now_ns)
+{
+    struct kap_instance *s = n->instance;
+    struct record *r = find_record(n, g);
+    const int64_t arrival_ns = r ? get_arrival(n, r) : kap_lifecycle_get_arrival(s, g);
+    if (!arrival_ns)
+        return INT64_MAX;
+    const int64_t silent_ns = arrival_ns + get_silence_limit(n->state, r);
+    const bool is_silent = silent_ns <= now_ns;
+    bool has_changed = r && is_silent && !r->is_silent;
+    if (has_changed) {
+        kap_node_prepare_change(n, g);
+        r->is_silent = true;
+    } else if (is_silent) { /* The table may have missed a change, as in a crash or a partition. */
+        has_changed = find_alerts(s, g).has_reporting;
+    } else {
+        has_changed = kap_lifecycle_has_open_alert(s, g) && find_alerts(s, g).has_silent;
+    }
+    if (has_changed)
+        notify_alert_nodes(s, g, (struct kap_group_silence){ .since_ns = is_silent ? arrival_ns : 0 });
+    if (r && r->predecessor)
+        kap_succession_expire(n, r, now_ns);
+    if (is_silent) /* The checks become rarer, so that a task without data is mostly idle. */
+        return now_ns + KAP_MIN(now_ns - arrival_ns, GAP_MAX_NS);
+    return KAP_MIN(silent_ns, now_ns + (r && r->predecessor ? KAP_MINUTE : SILENCE_MIN_NS));
+}
+
+/* Reports the return of a silent group. A backlog is processed too quickly for the task's clock to show a silence. So a
+ * gap in the timestamps counts too, if other groups have gone on meanwhile. */
+static void report_if_returned(struct kap_node *n, struct record *r, int64_t time_ns, int64_t arrival_ns)
+{
+    const struct tracker *t = n->state;
+    if (!r->is_silent && KAP_MIN(time_ns - r->last_ns, t->elapsed_ns - r->seen_ns) < get_silence_limit(t, r))
+        return;
+    if (!r->is_silent)
+        notify_alert_nodes(n->instance, get_group(r), (struct kap_group_silence){ .since_ns = arrival_ns });
+    notify_alert_nodes(n->instance, get_group(r), (struct kap_group_silence){ .returned_ns = time_ns });
+    r->is_silent = false;
+    kap_lifecycle_schedule_check_in(n->instance, SILENCE_MIN_NS);
+}
+
+/* --- Points --- */
+
+/* Learns from a point that has arrived `waited_ns` after the previous one. */
+static inline void note_time(const struct kap_node *n, struct record *r, int64_t time_ns, int64_t waited_ns)
+{
+    struct tracker *t = n->state;
+    const int64_t gap_ns = time_ns - r->last_ns < REPORT_NS ? 0 : KAP_MIN(time_ns - r->last_ns, GAP_MAX_NS);
+    if (gap_ns) {
+        t->elapsed_ns = KAP_MAX(t->elapsed_ns, KAP_MIN(r->seen_ns + KAP_MIN(gap_ns, r->gap_ns), TIME_MAX_NS));
+        const bool is_similar = r->gap_ns && are_gaps_similar(gap_ns, r->gap_ns);
+        r->streak = is_similar ? KAP_MIN(r->streak + 1U, (unsigned)REGULAR_STREAK) & 0xf : 0;
+        r->gap_ns = gap_ns;
+        r->last_ns = time_ns;
+    } else if (kap_was_far_ahead(n, r->last_ns, time_ns)) {
+        r->first_ns = r->last_ns = time_ns;
+    }
+    r->seen_ns = t->elapsed_ns;
+    /* The interval shrinks with time and not with points, so the retries of a nightly job hardly change it. */
+    const int64_t passed_ns = KAP_MAX(gap_ns, waited_ns > JITTER_NS ? KAP_MIN(waited_ns, GAP_MAX_NS) : 0);
+    r->interval_ns = KAP_MAX(passed_ns, r->interval_ns - passed_ns / 2);
+    if (t->ends_vanished_alerts)
+        kap_vanishing_note(t, r, gap_ns);
+}
+
+/* Records a point that needs no decision. Returns false, and does nothing, for any other. */
+static inline bool note_routine_point(struct kap_node *n, const struct kap_group *g, int64_t time_ns)
+{
+    const struct tracker *t = n->state;
+    struct record *r = kap_node_find_state(n, g);
+    if (!r || r->predecessor || r->successor || r->is_silent)
+        return false;
+    const int64_t gap_ns = time_ns - r->last_ns;
+    const int64_t waited_ns = ((int64_t)n->instance->arrival_s - n->arrivals_s[g->index]) * KAP_S;
+    if (KAP_MAX(gap_ns, waited_ns) >= SILENCE_MIN_NS || (r->identity && has_skipped_report(r, time_ns)) ||
+        (t->ends_vanished_alerts && kap_vanishing_is_due(r, gap_ns)))
+        return false;
+    kap_node_prepare_change(n, g);
+    kap_node_note_arrival(n, g);
+    note_time(n, r, time_ns, waited_ns);
+    return true;
+}
+
+static void index_record(struct kap_node *n, struct record *r)
+{
+    const struct tracker *t = n->state;
+    r->seen_ns = t->elapsed_ns;
+    kap_succession_add(n, r);
+    if (t->ends_vanished_alerts)
+        kap_vanishing_add(n, r);
+}
+
+static void note_first_point(struct kap_node *n, const struct kap_node *source, struct kap_group *g, int64_t time_ns)
+{
+    struct record *r = kap_node_group_state(n, g);
+    r->source = source->gn->index & 0xffffff;
+    r->first_ns = r->last_ns = time_ns;
+    index_record(n, r);
+    kap_succession_propose(n, r, time_ns);
+    kap_lifecycle_schedule_check_in(n->instance, SILENCE_MIN_NS);
+}
+
+static void note_later_point(struct kap_node *n, struct record *r, int64_t time_ns)
+{
+    const struct kap_instance *s = n->instance;
+    const struct tracker *t = n->state;
+    const int64_t arrival_ns = get_arrival(n, r);
+    const bool has_skipped = has_skipped_report(r, time_ns);
+    const bool is_excused = has_skipped && !r->is_silent && is_gap_of_pause(s, arrival_ns);
+    (void)kap_node_group_state(n, get_group(r));
+    if (!is_excused)
+        report_if_returned(n, r, time_ns, arrival_ns);
+    if (r->successor)
+        kap_succession_cancel_if_alive(n, r, time_ns);
+    if (has_skipped && !r->predecessor && !r->successor)
+        kap_succession_propose(n, r, time_ns);
+    if (is_excused)
+        r->last_ns = time_ns;
+    note_time(n, r, time_ns, is_excused ? 0 : s->arrival_s * KAP_S - arrival_ns);
+    if (r->predecessor && !s->is_backfilling)
+        kap_succession_advance(n, r);
+    if (t->ends_vanished_alerts && !s->is_backfilling && kap_vanishing_is_due(r, 0))
+        kap_vanishing_check(n, r->vanishing->host);
+}
+
+void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time_ns)
+{
+    struct kap_instance *s = source->instance;
+    time_ns = clamp_time(time_ns, TIME_MAX_NS);
+    if (!s->arrival_s || note_routine_point(s->tracker, g, time_ns))
+        return;
+    if (s->next_check_ns) /* After a pause, a point may come before the overdue timer. */
+        kap_lifecycle_note_pause(s, s->next_check_ns);
+    struct record *r = find_record(s->tracker, g);
+    if (r)
+        note_later_point(s->tracker, r, time_ns);
+    else
+        note_first_point(s->tracker, source, g, time_ns);
+}
+
+uint32_t kap_tracker_note_rows(struct kap_node *source, const struct kap_rows *rows)
+{
+    uint32_t k = 0;
+    while (k < rows->n && note_routine_point(source->instance->tracker, rows->points->groups[rows->at[k]],
+                                             clamp_time(rows->points->time_ns[rows->at[k]], TIME_MAX_NS)))
+        k++;
+    return k;
+}
+
+void kap_tracker_note_substitute(struct kap_instance *s, const struct kap_group *g)
+{
+    struct record *r = find_record(s->tracker, g);
+    if (r)
+        r->streak = 0;
+}
+
+/* --- Snapshots --- */
+
+/* A record of release 0.5.0 has OUTER_VERSION and the lineage of its source. Later ones have a lineage of 0 there, and
+ * then their own version. That release skips a record with an unknown lineage, so it can still load the snapshot. */
+enum { OUTER_VERSION = 1, RECORD_VERSION = 2 };
+/* The byte of flags has the streak in its lower half. */
+enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20 };
+
+static void save_link(struct kap_snap *w, const struct kap_group *g)
+{
+    kap_snap_byte(w, g != NULL);
+    if (g)
+        kap_snap_group(w, g);
+}
+
+/* Reads a link of a succession, and sets `*link` to it unless that is set already. */
+static void load_link(struct kap_node *n, struct kap_snap *in, struct kap_group **link)
+{
+    struct kap_group *g = kap_snap_get_byte(in) ? kap_snap_get_group(in, kap_node_groups(n)) : NULL;
+    if (!*link)
+        *link = g;
+    else if (g)
+        kap_group_unref(kap_node_groups(n), g);
+}
+
+static void save_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+{
+    const struct tracker *t = state;
+    const struct record *r = gs;
+    const struct vanishing v = t->ends_vanished_alerts ? *r->vanishing : (struct vanishing){ 0 };
+    const int64_t times[] = { r->first_ns, r->last_ns, v.overdue_ns, r->gap_ns, r->interval_ns, v.seen_ns };
+    struct kap_snap w = kap_snap_writer(out, OUTER_VERSION);
+    kap_snap_u64(&w, 0);
+    kap_snap_byte(&w, RECORD_VERSION);
+    kap_snap_u64(&w, n->instance->nodes[r->source].gn->lineage);
+    kap_snap_words(&w, times, KAP_COUNT(times));
+    kap_snap_byte(&w, (uint8_t)(r->streak | (r->is_silent ? IS_SILENT : 0) | (r->is_confirmed ? IS_CONFIRMED : 0)));
+    save_link(&w, r->predecessor);
+    save_link(&w, r->successor);
+}
+
+/* Reads all of a record but its links. The result has the source 0 if that node is no longer in the script. */
+static void read_record(const struct kap_instance *s, struct kap_snap *in, struct record *r, struct vanishing *v)
+{
+    uint64_t lineage = kap_snap_get_u64(in);
+    const bool is_old = lineage != 0;
+    if (!is_old) {
+        const uint8_t version = kap_snap_get_byte(in);
+        in->bad |= version != RECORD_VERSION;
+        lineage = kap_snap_get_u64(in);
+    }
+    for (size_t i = 0; i < s->n && !r->source; i++)
+        if (s->nodes[i].is_tracked && s->nodes[i].gn->lineage == lineage)
+            r->source = i & 0xffffff;
+    r->first_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
+    r->last_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
+    const int64_t overdue_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
+    r->gap_ns = clamp_time(kap_snap_get_i64(in), GAP_MAX_NS);
+    r->interval_ns = clamp_time(kap_snap_get_i64(in), GAP_MAX_NS);
+    if (!is_old)
+        *v = (struct vanishing){ .seen_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS), .overdue_ns = overdue_ns };
+    const uint8_t flags = kap_snap_get_byte(in);
+    r->streak = is_old ? r->gap_ns != 0 : flags & 0xf;
+    r->is_silent = flags & IS_SILENT;
+    r->is_confirmed = flags & IS_CONFIRMED;
+}
+
+/* Loads a record. A merged snapshot may have a second one for the group, from the backfill after an edit. That adds its
+ * successions, because the backfill has also brought their predecessors back. */
+static enum kap_status load_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                                   struct kap_error *err)
+{
+    const struct tracker *t = state;
+    struct record *r = gs, saved = { 0 };
+    struct vanishing vanishing = { 0 };
+    struct kap_snap in;
+    const enum kap_status status = kap_snap_reader(&in, data, OUTER_VERSION, err);
+    if (status == KAP_OK)
+        read_record(n->instance, &in, &saved, &vanishing);
+    if (!saved.source) {
+        if (!r->source)
+            kap_node_forget_group(n, g);
+        return status;
+    }
+    if (!r->source) {
+        *r = saved;
+        if (t->ends_vanished_alerts)
+            *r->vanishing = vanishing;
+        index_record(n, r);
+    }
+    load_link(n, &in, &r->predecessor);
+    load_link(n, &in, &r->successor);
+    return kap_snap_end(&in, err);
+}
+
+/* --- Opening and closing --- */
+
+static void close_record(struct kap_node *n, void *state, void *gs, struct kap_group *g)
+{
+    kap_succession_remove(n, gs);
+    if (((const struct tracker *)state)->ends_vanished_alerts)
+        kap_vanishing_remove(n, gs);
+}
+
+static void close_tracker(struct kap_node *n, void *state)
+{
+    struct tracker *t = state;
+    kap_table_done(&t->hosts);
+    kap_table_done(&t->by_identity);
+}
+
+bool kap_tracker_is_needed(const struct kap_graph *g)
+{
+    bool has_alert = false;
+    for (size_t i = 0; g->defaults.follow_hosts && i < g->n; i++) {
+        if (g->nodes[i]->type->survives_edits) /* A Prometheus rule ends its alerts itself. */
+            return false;
+        has_alert |= g->nodes[i]->type->has_handlers;
+    }
+    return has_alert;
+}
+
+void kap_tracker_open(struct kap_instance *s)
+{
+    struct tracker *t = KAP_NEW(struct tracker);
+    const struct kap_graph_lookback lookback = kap_graph_lookback_all(s->graph, 0);
+    const int64_t period_ns = kap_lifecycle_find_longest_period(s->graph);
+    t->period_ns = s->graph->type == KAP_TASK_BATCH && period_ns == INT64_MAX ? 0 : clamp_time(period_ns, GAP_MAX_NS);
+    t->lookback_ns = lookback.unlimited_node ? INT64_MAX : lookback.ns;
+    for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++) {
+        const struct kap_node_run *run = n->gn->type->run;
+        const int64_t range_ns = run->query_range ? clamp_time(run->query_range(n->gn).period_ns, GAP_MAX_NS) : 0;
+        n->is_tracked = run->grouping || run->query_range;
+        t->has_rare_data |= run->has_rare_data && run->has_rare_data(n->gn);
+        t->overlap_ns = KAP_MAX(t->overlap_ns, range_ns ? range_ns + JITTER_NS : 0);
+    }
+    t->ends_vanished_alerts = s->graph->defaults.end_vanished_alerts && !t->has_rare_data;
+    t->run = (struct kap_node_run){
+        .group_size = sizeof(struct record) + (t->ends_vanished_alerts ? sizeof(struct vanishing) : 0),
+        .close = close_tracker,
+        .group_close = close_record,
+        .save = save_record,
+        .load = load_record,
+    };
+    s->tracker = &s->nodes[s->n];
+    *s->tracker = (struct kap_node){
+        .run = &t->run, .instance = s, .state = t, .gn = s->graph->nodes[0], .has_group_states = true, .is_open = true
+    };
+}
