@@ -1,6 +1,6 @@
 /* The entry point of `kapacitor-ctl`, which forms, grows and shrinks a cluster and shows its state. It offers only the
- * cluster commands (client/ctl.h), which `kapacitor` has too. Here all flags may also come before the command, and an
- * unknown flag gives the exit code 1. */
+ * cluster commands (client/ctl/ctl.h), which `kapacitor` has too. Here all flags may also come before the command, and
+ * an unknown flag gives the exit code 1. */
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 #include "base/version.h"

@@ -1,5 +1,5 @@
 /* The commands `kapacitor list`, `show`, `show-template`, `show-topic` and `show-topic-handler`. Each fetches objects
- * from the server's API, and prints them as JSON or as text, which client/format.h formats.
+ * from the server's API, and prints them as JSON or as text, which client/output/format.h formats.
  *
  * `list` lists tasks, templates, recordings, replays, topics, topic handlers or service tests. `show` prints one task,
  * `show-template` one template, `show-topic` one topic with its events, and `show-topic-handler` one handler. In a

@@ -1,4 +1,4 @@
-/* The command line of `kapacitor`: each form that users can type, with its help (see client/syntax.h).
+/* The command line of `kapacitor`: each form that users can type, with its help (see client/command_line/syntax.h).
  *
  * A form that acts on a kind of object is a noun in the singular and a verb. The verbs are the same for all nouns:
  * list, show, delete, define (create or change) and add (create). The positional fields are the name, the summary, the

@@ -222,7 +222,7 @@ struct kap_config_auth {
     int64_t cache_expiration_ns, bcrypt_cost;
     struct kap_str meta_addr, meta_username, meta_password, meta_internal_shared_secret, meta_ca, meta_cert, meta_key;
     bool meta_use_tls, meta_insecure_skip_verify;
-    /* An admin who is created at the start if there is none yet (api/http/first_admin.h). */
+    /* An admin who is created at the start if there is none yet (api/http/authentication/first_admin.h). */
     struct kap_str first_admin, first_admin_password;
 };
 

@@ -1,5 +1,6 @@
 /* The section [sso] of kapacitor.conf, for single sign-on: a trusted proxy authenticates users, and passes their names
- * and groups in headers. The section maps these groups to permissions. api/http/sso.h applies it to requests. */
+ * and groups in headers. The section maps these groups to permissions. api/http/authentication/sso.h applies it to
+ * requests. */
 #ifndef KAP_CONFIG_SECTION_SSO_H
 #define KAP_CONFIG_SECTION_SSO_H
 

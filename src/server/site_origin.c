@@ -16,7 +16,8 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Returns whether the header of a checkpoint (tasks/checkpoint.h) names 0.4.0 or a later release as its writer. */
+/* Returns whether the header of a checkpoint (tasks/checkpoints/checkpoint.h) names 0.4.0 or a later release as its
+ * writer. */
 static bool is_recent_checkpoint(const char *path)
 {
     json_auto_t *header = json_load_file(path, JSON_DISABLE_EOF_CHECK, NULL);

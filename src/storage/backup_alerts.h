@@ -1,6 +1,6 @@
 /* Stores the open alerts in a backup. A backup is a copy of catalog.db, the SQLite database of the definitions, and the
- * alerts go into its extra table `open_alert`. When a server starts on a restored backup, server/backup.c moves them
- * into alert.db.
+ * alerts go into its extra table `open_alert`. When a server starts on a restored backup, server/backup/backup.c moves
+ * them into alert.db.
  *
  * The functions block on the disk. One thread at a time may use a file. */
 #ifndef KAP_STORAGE_BACKUP_ALERTS_H

@@ -1,5 +1,5 @@
 /* Stores the audit log in a backup, and restores it. A backup is a copy of catalog.db, the SQLite database of the
- * definitions, and the records of the audit journal go into its extra table `audit`. server/backup.c calls these
+ * definitions, and the records of the audit journal go into its extra table `audit`. server/backup/backup.c calls these
  * functions.
  *
  * They block on the disk. One thread at a time may use a file. */

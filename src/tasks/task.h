@@ -113,8 +113,8 @@ struct kap_tasks_options {
     /* The folder for checkpoints. They are written by kap_tasks_stop(), at a reload and periodically, and read at a
      * task's next start. The string is borrowed. If NULL, states are not saved. */
     const char *checkpoint_dir;
-    /* The folder for the file with the tasks' positions (tasks/positions.c). The string is borrowed. If NULL, they are
-     * not stored. */
+    /* The folder for the file with the tasks' positions (tasks/checkpoints/positions.c). The string is borrowed. If
+     * NULL, they are not stored. */
     const char *data_dir;
     /* Time between periodic checkpoints, or 0 for none. */
     int64_t checkpoint_interval_ns;

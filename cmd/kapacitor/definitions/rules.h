@@ -1,8 +1,8 @@
 /* Prometheus rule files as definitions (definitions.h), for the commands `apply`, `check` and `export`.
  *
- * Each alerting rule of a file becomes one task with a generated TICKscript (tasks/rule_files.h). This module adds
- * those tasks to a set of definitions, has their PromQL checked, and restores rule files from a server's generated
- * tasks. A "finding" is an error or a warning of the validation (findings.h). The program has one thread. */
+ * Each alerting rule of a file becomes one task with a generated TICKscript (tasks/prometheus_rules/rule_files.h). This
+ * module adds those tasks to a set of definitions, has their PromQL checked, and restores rule files from a server's
+ * generated tasks. A "finding" is an error or a warning of the validation (findings.h). The program has one thread. */
 #ifndef KAP_CMD_KAPACITOR_RULES_H
 #define KAP_CMD_KAPACITOR_RULES_H
 

@@ -277,7 +277,7 @@ void kap_request_restrict(struct kap_request *rq, struct kap_str db);
  * else. */
 bool kap_request_may_write(const struct kap_request *rq, struct kap_str db);
 /* For the access check: the first function names the user whose password the deferred check will verify. The second
- * records that the password was wrong, which delays the response (api/http/password_checks.h). */
+ * records that the password was wrong, which delays the response (api/http/authentication/password_checks.h). */
 void kap_request_try_password(struct kap_request *rq, struct kap_str name);
 void kap_request_set_wrong_password(struct kap_request *rq);
 /* For the access check: records why the credentials were refused, when the request continues without a login. */

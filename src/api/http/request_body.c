@@ -13,8 +13,8 @@
 enum { JOINED_BYTES = 16000 };
 
 /* Parsed points can take many times the memory of their text. So if a body may still turn out to be too large, only its
- * first EAGER_BYTES go to the intake at once. The rest is deferred in blocks, each of which is freed once it is parsed.
- */
+ * first EAGER_BYTES go to the intake at once. The rest is deferred in blocks, each of which is freed once it is
+ * parsed. */
 enum { EAGER_BYTES = 1 << 20, DEFERRED_BLOCK_BYTES = (1 << 18) - 64 };
 
 /* Starts the route's intake, if it has one. The body is buffered instead if access has not been granted yet, or if it

@@ -1,6 +1,6 @@
 /* /storage/stores: exists for compatibility with clients of Kapacitor 1.5.7. It lists the names of that program's
  * internal stores, and accepts the action "rebuild" for them without doing anything. /storage/backup is in
- * server/backup.c. */
+ * server/backup/backup.c. */
 #include "api/v1/resource.h"
 
 #include "base/encoding/json_member.h"

@@ -1,5 +1,5 @@
 /* POST /subscriptions: updates this server's subscriptions at InfluxDB. A subscription makes InfluxDB send a copy of
- * each write to a database here; inputs/listeners/subscriptions.h manages them. This file also implements
+ * each write to a database here; inputs/listeners/subscriptions/subscriptions.h manages them. This file also implements
  * kap_api_subscription_count() of resource.h. */
 #include "api/v1/resource.h"
 #include "inputs/listeners/subscriptions/subscriptions.h"

@@ -5,7 +5,7 @@
  * - alerts/notify/dispatcher/dispatch_run.c, for notifications
  * - stream/runtime/shadow_services.c, for the external effects of tasks
  * - net/influxdb, for queries and write queues
- * - inputs/listeners/subscriptions.c, for InfluxDB subscriptions
+ * - inputs/listeners/subscriptions/subscriptions.c, for InfluxDB subscriptions
  *
  * The flag is set once at startup, before other threads exist. After that, any thread may read it. */
 #ifndef KAP_BASE_SHADOW_H

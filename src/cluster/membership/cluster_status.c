@@ -216,8 +216,8 @@ static void raise_problem(struct status_query *l, enum kap_problem_kind kind, co
     va_start(ap, fmt);
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
-    /* The others are a working majority, so the fault is here. An alert about them would page when this member returns.
-     */
+    /* The others are a working majority, so the fault is here. An alert about them would page when this member
+     * returns. */
     if (m && l->c->condition == KAP_MEMBER_STANDS_BACK)
         m = kap_members_at(l->c->members, 0);
     kap_problem_raise(kind, m ? m->rpc_address : KAP_STR(""), "%s", b.p);
@@ -349,8 +349,8 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
  * kind add up to 15 s, so `status` reports them within 30 s. */
 #define APART_TO_REPORT_NS (15 * KAP_S)
 
-/* Raises a problem if a connected member stays outside of this member's view, and the replicated log knows no reason.
- */
+/* Raises a problem if a connected member stays outside of this member's view, and the replicated log knows no
+ * reason. */
 static void check_view(struct status_query *l, const struct kap_member_info *m)
 {
     const struct kap_cluster_link *link = kap_cluster_find_link(l->c, kap_str(m->id));

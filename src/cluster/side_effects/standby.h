@@ -1,6 +1,6 @@
 /* Makes a cluster write each point to InfluxDB once, although all replicas of a task (its copies on several members)
  * produce it. The member that ranks first among these writes the points, and reports their hashes to the others. These
- * buffer their own points until the report arrives, and write them if it does not (net/influxdb/standby.h).
+ * buffer their own points until the report arrives, and write them if it does not (net/influxdb/write_queue/standby.h).
  *
  * During a partition, the points of a member without a majority are called doubted: they might overwrite those that the
  * other side has computed from more data. A minority buffers them until the sides have merged. Half of a cluster may be

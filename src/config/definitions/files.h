@@ -1,8 +1,9 @@
 /* Reads definitions (tasks, handlers, silences and so on) from YAML or JSON files, for the command line client and the
  * server's load directory. In YAML, names are read as strings even if they look like numbers (`id: 100`).
  *
- * The load directory ([load] in the configuration) is scanned by tasks/load.h. Each kind of definition describes its
- * folders there with the structs below. The caller owns the returned JSON trees. All functions are thread-safe. */
+ * The load directory ([load] in the configuration) is scanned by tasks/load_directory/load.h. Each kind of definition
+ * describes its folders there with the structs below. The caller owns the returned JSON trees. All functions are
+ * thread-safe. */
 #ifndef KAP_CONFIG_DEFINITIONS_FILES_H
 #define KAP_CONFIG_DEFINITIONS_FILES_H
 

@@ -1,6 +1,6 @@
 /* Login sessions of the web console. A session is identified by a random token, which the browser keeps in a cookie
- * (api/http/cookie.h). It is stored as an entry of struct kap_users, so every member accepts it and it survives a
- * restart. Only the SHA-256 of the token is stored, so a backup gives no access.
+ * (api/http/authentication/cookie.h). It is stored as an entry of struct kap_users, so every member accepts it and it
+ * survives a restart. Only the SHA-256 of the token is stored, so a backup gives no access.
  *
  * A session ends when it expires, at logout, when its user's password changes, or when the user is deleted. While the
  * store refuses changes, as with a full disk, sessions begin and end only in the memory of this member.

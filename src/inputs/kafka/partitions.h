@@ -15,11 +15,11 @@
 
 /* A partition is unreachable after this time without a successful probe. */
 #define KAP_PARTITION_SILENT_NS (2500 * KAP_MS)
-/* Longest wait for the next message of a partition that is unreachable or stuck. The others then continue without it.
- */
+/* Longest wait for the next message of a partition that is unreachable or stuck. The others then continue without
+ * it. */
 #define KAP_PARTITION_WAIT_NS (5 * KAP_S)
-/* The same for a healthy partition. The queues of the others are full long before, so it has had all fetches to itself.
- */
+/* The same for a healthy partition. The queues of the others are full long before, so it has had all fetches to
+ * itself. */
 #define KAP_PARTITION_STALL_NS (30 * KAP_S)
 #define KAP_PARTITION_LAG_NS (10 * KAP_S) /* A partition counts as lagging from this delay on. */
 

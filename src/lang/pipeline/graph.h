@@ -29,7 +29,8 @@ struct kap_node_defaults {
     bool keep_level_on_error;
     /* Queries of counts fill in absent groups by default, as with fillAbsent(). */
     bool fill_absent_counts;
-    /* Tasks notice that a group has fallen silent or has changed a tag (stream/runtime/group_lifecycle.h). */
+    /* Tasks notice that a group has fallen silent or has changed a tag
+     * (stream/runtime/group_lifecycle/group_lifecycle.h). */
     bool follow_hosts;
     /* With `follow_hosts`, the alert of a group that has vanished ends. */
     bool end_vanished_alerts;

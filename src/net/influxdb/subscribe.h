@@ -1,6 +1,6 @@
 /* Subscriptions make InfluxDB 1.x forward the writes of a database and retention policy to us. This module reads the
  * existing subscriptions, and computes a plan, which lists those to keep, drop and create. Only the reading uses the
- * network; inputs/listeners/subscriptions.c carries out the plan.
+ * network; inputs/listeners/subscriptions/subscriptions.c carries out the plan.
  *
  * A "receiver" is a server that is to get the writes. Each has its own subscriptions, under its own name and with one
  * destination. InfluxDB serves all destinations of a subscription with the same writers, so one that does not respond

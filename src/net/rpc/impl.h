@@ -91,8 +91,8 @@ struct conn {
     struct kap_buf in, out, on_wire;
     /* Number of received requests that await our response. */
     size_t open_requests;
-    /* Times at which the connection was created, resolved or opened, last showed a sign of life, and was last pinged.
-     */
+    /* Times at which the connection was created, resolved or opened, last showed a sign of life, and was last
+     * pinged. */
     int64_t opened_ns, active_ns, pinged_ns;
     /* Size of libuv's write queue at the previous check. */
     size_t unsent_bytes;

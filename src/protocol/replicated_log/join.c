@@ -16,8 +16,8 @@
  * the winner computes itself (retraction.c).
  *
  * internal/join.h describes the exported functions. join_ask() takes step 1 and join_admit() step 5, and the
- * join_on_*() functions handle the messages in between. put_record() and get_record() encode and decode source records.
- */
+ * join_on_*() functions handle the messages in between. put_record() and get_record() encode and decode source
+ * records. */
 #include "protocol/replicated_log/impl.h"
 
 /* An event that a member has sent arrives at most this long after the member stopped. */

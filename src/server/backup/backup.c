@@ -254,8 +254,8 @@ static bool is_own_backup(const char *catalog, const char *server_id, const stru
     return is_own;
 }
 
-/* Deletes the members and gossip keys of the backup, because members that have changed since would split the cluster.
- */
+/* Deletes the members and gossip keys of the backup, because members that have changed since would split the
+ * cluster. */
 static enum kap_status delete_membership(const char *catalog, bool is_own, const struct kap_member_file *present,
                                          struct kap_error *err)
 {

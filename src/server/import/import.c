@@ -54,7 +54,7 @@ struct kap_import {
     struct kap_replay *replays;
     size_t nrecordings, recordings_cap, nreplays, replays_cap;
     /* The names of the definitions that came from files of the load directory, in the format of load.json
-     * (tasks/load.h). */
+     * (tasks/load_directory/load.h). */
     json_t *loaded;
 };
 

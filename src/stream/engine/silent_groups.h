@@ -1,4 +1,4 @@
-/* Applies retirements of hosts to all tasks of the engine (stream/runtime/group_lifecycle.h). */
+/* Applies retirements of hosts to all tasks of the engine (stream/runtime/group_lifecycle/group_lifecycle.h). */
 #ifndef KAP_STREAM_ENGINE_SILENT_GROUPS_H
 #define KAP_STREAM_ENGINE_SILENT_GROUPS_H
 

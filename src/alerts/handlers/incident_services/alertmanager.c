@@ -135,8 +135,8 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
         set_label(&labels, r->arena, kap_sym_str(ev.tags->v[i].key), ev.tags->v[i].val);
     set_label(&labels, r->arena, KAP_STR("alertname"), kap_or(o->alert_name, kap_or(ev.task, ev.id)));
     set_label(&labels, r->arena, KAP_STR(KAP_ALERT_ID_LABEL), ev.id);
-    /* By default the cell is only an annotation, so that an alert stays the same when its host moves to another cell.
-     */
+    /* By default the cell is only an annotation, so that an alert stays the same when its host moves to another
+     * cell. */
     const struct kap_cell_identity *cell = kap_cell_identity_get();
     if (cell->has_other_cells)
         set_label(&annotations, r->arena, KAP_STR(KAP_CELL_KEY), kap_str(cell->number));

@@ -1,5 +1,5 @@
 /* Gives other modules the server of the [alertmanager] section, whose struct is private to the handler. A cell uses it
- * to call the API of its top (server/top_sync.h). Any thread may call the function. */
+ * to call the API of its top (server/kafka/top_sync.h). Any thread may call the function. */
 #ifndef KAP_ALERTS_HANDLERS_ALERTMANAGER_H
 #define KAP_ALERTS_HANDLERS_ALERTMANAGER_H
 

@@ -81,8 +81,8 @@ static int compare_by_order(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
-/* Orders the ID queues of retries by urgency, and then by when they became ready, so that each of them gets its turn.
- */
+/* Orders the ID queues of retries by urgency, and then by when they became ready, so that each of them gets its
+ * turn. */
 static int compare_by_readiness(const void *a, const void *b)
 {
     const uint64_t x = ((const struct id_queue *)a)->ready_seq, y = ((const struct id_queue *)b)->ready_seq;

@@ -148,8 +148,8 @@ void dispatch_check_pages(struct kap_dispatch *d, struct job *j)
     }
     j->n = n;
     /* Without this wait, a warning that has become critical would miss the call that it has waited for. An alert may
-     * have several outdated events. The waits are limited, so that one that keeps changing cannot hold the others back.
-     */
+     * have several outdated events. The waits are limited, so that one that keeps changing cannot hold the others
+     * back. */
     if (has_replaced && sq->nreplacement_waits < REPLACEMENT_WAITS_MAX) {
         sq->nreplacement_waits++;
         sq->retry_after_ns = dispatch_now(d) + REPLACEMENT_NS;

@@ -34,8 +34,8 @@ static bool escalates_despite_silences(const struct kap_topic *t)
     return false;
 }
 
-/* An acknowledgement stops only a call. An SMS still informs the person, for example of a further host of the outage.
- */
+/* An acknowledgement stops only a call. An SMS still informs the person, for example of a further host of the
+ * outage. */
 static enum kap_page_state check_contact_page(struct kap_reconcile *v, const struct kap_event *ev,
                                               const struct kap_handler *h, int64_t waited_ns)
 {

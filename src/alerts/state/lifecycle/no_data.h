@@ -1,8 +1,9 @@
 /* Records in the alert table (table.h) which open alerts have no data, and keeps them from hiding new problems.
  *
- * A task reports when a group with an open alert falls silent, and when it returns (stream/runtime/group_lifecycle.h).
- * The alert stays open. It is *renewed* if the group returns in a bad state, or if another group fails while only
- * silent ones have kept the row open. A renewal ends the acknowledgement, and sends the alert again without a recovery.
+ * A task reports when a group with an open alert falls silent, and when it returns
+ * (stream/runtime/group_lifecycle/group_lifecycle.h). The alert stays open. It is *renewed* if the group returns in a
+ * bad state, or if another group fails while only silent ones have kept the row open. A renewal ends the
+ * acknowledgement, and sends the alert again without a recovery.
  *
  * Threads: the caller holds the lock of the topics, except where noted. */
 #ifndef KAP_ALERTS_STATE_NO_DATA_H

@@ -1,6 +1,6 @@
 /* The set of *retirements*. A retirement says that a host, or anything else that tags name, was switched off on
  * purpose: tasks drop its groups unless their data have arrived after a certain time
- * (stream/runtime/group_lifecycle.h).
+ * (stream/runtime/group_lifecycle/group_lifecycle.h).
  *
  * A retirement is a stored definition (config/definitions/retirements.h) and not an entry of the input. So it also
  * holds for a task that finds the host again in an old checkpoint or a backfill, and for a member that was away.

@@ -588,8 +588,8 @@ static void reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *
     if (h && r->destination.address == 0)
         r->destination = get_present_destination(v, h);
     const bool is_present = h && kap_due_has_destination(v, h, r);
-    /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is due.
-     */
+    /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is
+     * due. */
     const bool waits = is_present &&
                        ((is_phone_contact(h) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h));
     if (!kap_due_is_refused(r, is_present ? h : NULL) && !waits) {

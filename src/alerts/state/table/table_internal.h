@@ -244,8 +244,8 @@ struct kap_nflog_entry *kap_nflog_find_latest(const struct kap_active_alert *o, 
 /* Returns whether a contact's latest notification was part of a call or SMS that was made in the second after
  * `made_ns`. One that is pending counts if it was queued before. */
 bool kap_nflog_was_in_message(const struct kap_nflog_entry *r, int64_t made_ns);
-/* Returns whether the receiver (receivers.h) was sent the row's alert or has it queued, in any of the alert's topics.
- */
+/* Returns whether the receiver (receivers.h) was sent the row's alert or has it queued, in any of the alert's
+ * topics. */
 bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str receiver);
 
 /* --- escalation.c: what is due to people on call --- */

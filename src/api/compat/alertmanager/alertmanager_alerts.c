@@ -238,7 +238,7 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
 /* --- The request --- */
 
 /* Returns whether a cell repeats an alert that a user has ended here. The cell needs some seconds to learn of that
- * (server/top_sync.h). A new failure has a later start. */
+ * (server/kafka/top_sync.h). A new failure has a later start. */
 static bool repeats_ended_alert(const struct kap_api *api, const struct posted *alert)
 {
     const struct kap_event *ev = alert->event;

@@ -1,5 +1,5 @@
-/* The admin API for the queues of points that wait to be written to InfluxDB (net/influxdb/queues.h). Each member has
- * its own queues. The member that gets a request includes the others, except for the export.
+/* The admin API for the queues of points that wait to be written to InfluxDB (net/influxdb/write_queue/queues.h). Each
+ * member has its own queues. The member that gets a request includes the others, except for the export.
  *
  *    GET    /influxdb/queues              Lists them: {"queues": [{"cluster": "main", "database": "telegraf", ..}]}
  *    POST   /influxdb/queues/NAME         Runs {"action": "retry"}, "pause" or "resume". Responds with 204.

@@ -1,7 +1,7 @@
 /* The access check of the HTTP server, which authenticates each request and checks its permissions before the route's
  * handler runs. It accepts basic authentication, the parameters `u` and `p`, named tokens, JSON web tokens, tokens of
- * InfluxDB subscriptions (user "~subscriber"), session cookies (api/http/cookie.h) and single sign-on (api/http/sso.h).
- * Its error messages match Kapacitor 1.5.7.
+ * InfluxDB subscriptions (user "~subscriber"), session cookies (api/http/authentication/cookie.h) and single sign-on
+ * (api/http/authentication/sso.h). Its error messages match Kapacitor 1.5.7.
  *
  * As long as there is no admin, a client on this machine can create one without credentials, by POST /users. Requests
  * from web pages and proxies cannot, because they may originate elsewhere.

@@ -3,8 +3,8 @@
  *
  * health.c owns the measurement of this member's health, and chooses the successor of an impaired leader.
  * standing_back.c owns the beacons (status messages that gossip carries when the log does not reach a peer), and the
- * decision to leave the work to other members. Neither changes the view itself: they call view.c, or are asked by it.
- */
+ * decision to leave the work to other members. Neither changes the view itself: they call view.c, or are asked by
+ * it. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_HEALTH_H
 

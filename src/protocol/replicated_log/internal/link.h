@@ -2,8 +2,8 @@
  *
  * link.c owns the queue of packets for each peer (struct link), and what the peer's messages have shown about it
  * (struct contact). relay.c sends messages through a third member when the direct connection fails. congestion.c finds
- * the links that cannot carry the log. Other files queue their requests with link_add_part(), and read struct contact.
- */
+ * the links that cannot carry the log. Other files queue their requests with link_add_part(), and read struct
+ * contact. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_LINK_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_LINK_H
 

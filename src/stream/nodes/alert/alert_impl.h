@@ -391,8 +391,8 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
 
 /* --- alert_succession.c --- */
 
-/* These three implement the callbacks `hash_event_id`, `settle_succession` and `adopt_alerts` of struct kap_node_run.
- */
+/* These three implement the callbacks `hash_event_id`, `settle_succession` and `adopt_alerts` of struct
+ * kap_node_run. */
 uint64_t alert_hash_event_id(struct kap_node *n, void *state, struct kap_group *kg);
 void alert_settle_succession(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
 void alert_adopt_alerts(struct kap_node *n, void *state, struct kap_node *stats);

@@ -42,7 +42,7 @@ uint64_t alert_hash_event_id(struct kap_node *n, void *state, struct kap_group *
     return hash ? hash : kap_str_hash(kap_group_id(kg));
 }
 
-/* --- A series that changes a tag (stream/runtime/group_succession.c) --- */
+/* --- A series that changes a tag (stream/runtime/group_lifecycle/group_succession.c) --- */
 
 struct held_message *alert_find_held(const struct state *s, const struct kap_group *kg)
 {
@@ -127,8 +127,8 @@ bool alert_hold_message(struct kap_node *n, struct state *s, struct group *g, co
     return true;
 }
 
-/* Moves the open alert of `former` to a successor that has shown the same event ID, in a held message or in an event.
- */
+/* Moves the open alert of `former` to a successor that has shown the same event ID, in a held message or in an
+ * event. */
 static void move_alert(struct kap_node *n, struct state *s, struct kap_group *former, struct kap_group *successor)
 {
     struct group *from = find_movable_alert(n, s, former), *to = kap_node_find_state(n, successor);
