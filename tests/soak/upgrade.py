@@ -18,7 +18,7 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
 from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
-from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4  # noqa: E402
+from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SUM = '''dbrp "d"."r"
@@ -101,7 +101,13 @@ class Upgrade(unittest.TestCase):
             self.fail(self.status(member)[1])
 
     def test_escalations_and_posted_alerts_continue(self):
-        self.begin(RELEASE_2)
+        self.check_escalation(RELEASE_2, self.replace_all_at_once)
+
+    def test_an_escalation_continues_member_by_member_from_release_5(self):
+        self.check_escalation(RELEASE_5, self.replace_members)
+
+    def check_escalation(self, commit, replace_programs):
+        self.begin(commit)
         first, people = self.cluster.members[0], {'ann': Sink(), 'ben': Sink(), 'eva': Sink()}
         for name, sink in people.items():
             self.addCleanup(sink.close)
@@ -114,7 +120,7 @@ class Upgrade(unittest.TestCase):
         alert = {'labels': {'alertname': 'Full', 'topic': 'paged'}, 'endsAt': '2100-01-01T00:00:00Z'}
         self.assertEqual(first.request('POST', '/api/v2/alerts', [alert])[0], 200)
         wait_for('two steps', lambda: people['ben'].all(), 30)
-        self.replace_all_at_once()
+        replace_programs()
         last = self.cluster.members[-1]
         wait_for('the third step is next', lambda: last.get('/alerts/events/paged/Full')['escalation'][0]['step'] == 2)
         last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
