@@ -5386,7 +5386,7 @@ components:
         kind: {type: string}
         id: {type: string}
         severity: {type: string, enum: [hint]}
-        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals or failed.'}
+        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals, cells or failed.'}
         message: {type: string}
         line: {type: integer}
         character: {type: integer}

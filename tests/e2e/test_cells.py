@@ -170,7 +170,6 @@ class Top(Site):
         self.expect('CRITICAL', 'host_busy', 0)
 
 
-@soak_only
 class Growth(Site):
     def grow(self, while_stopped):
         count = len(self.cells)
@@ -224,9 +223,21 @@ class Growth(Site):
         self.expect_later('CRITICAL', 'host_busy', *range(6))
         self.expect('CRITICAL', 'dead', 15, 41)
 
+    def test_a_new_cell_continues_and_ends_the_alerts_of_its_hosts(self):
+        self.start(cells=1)
+        self.usage |= {0: 95, 1: 95, 3: 95, 5: 5}
+        self.expect('CRITICAL', 'host_busy', 0, 1, 3)
+        self.grow(lambda: self.usage.update({3: 5, 5: 95}))
+        self.expect_later('OK', 'host_busy', 3)
+        self.expect('CRITICAL', 'host_busy', 5)
+        self.usage |= {0: 5, 1: 5}
+        self.expect('OK', 'host_busy', 0, 1)
+
+    @soak_only
     def test_one_server_becomes_two_cells_and_then_three(self):
         self.check_growth(1)
 
+    @soak_only
     def test_one_cluster_becomes_two_cells_and_then_three(self):
         self.check_growth(3)
 
