@@ -3,6 +3,7 @@
 
 usage: test_hosts.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import itertools
 import json
 import pathlib
 import sys
@@ -15,6 +16,7 @@ from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one
 from influxdb import SharedServers  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
 CONFIG = '[alert]\n  single-messages = 0\n[task]\n  follow-hosts = true\n'
 DISK = """dbrp "machine"."autogen"
 stream|from().measurement('disk').groupBy('team', 'host', 'path')
@@ -160,13 +162,27 @@ class Batches(SharedServers, Site):
 
 
 class Button(Site):
+    @unittest.skipUnless(FAKETIME, 'needs the package faketime')
     def test_the_console_shows_and_ends_the_alerts_without_data(self):
-        self.begin(1, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
+        self.begin(1, '  end-vanished-alerts = false\n')
+        clock = self.member.folder / 'clock'
+        clock.write_text('+0')
+        self.member.stop()
+        command = ['env', f'LD_PRELOAD={FAKETIME}', f'FAKETIME_TIMESTAMP_FILE={clock}', 'FAKETIME_CACHE_DURATION=1',
+                   'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', *self.member.command()]
+        self.member.command = lambda: command
+        self.member.start()
+        self.addCleanup(self.member.stop)  # After a kill, libfaketime would leave its files in /dev/shm.
         self.define('disk', DISK)
-        start = int(time.time()) - 80 * 60
-        self.member.write(make_disk_lines(start, range(10), 'db', root=99, mnt=99), precision='s')
-        self.member.write(make_disk_lines(start, range(10, 81), 'db', root=99), precision='s')
-        wait_for('the data have stopped', lambda: self.member.get('/alerts/events?filter=no-data%3Dtrue')['total'])
+        self.member.write(make_disk_lines(int(time.time()) - 240, range(5), 'db', root=99, mnt=99), precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL')
+        minutes = itertools.count(1)
+
+        def pass_a_minute():
+            clock.write_text(f'+{next(minutes)}m')
+            self.member.write('disk,host=a,team=db,path=root v=99')
+            return self.member.get('/alerts/events?filter=no-data%3Dtrue')['total']
+        wait_for('the data of one volume have stopped', pass_a_minute, 40, 1)
         browser = Browser()
         self.addCleanup(browser.end)
         browser.screen(1440, 900, False)
