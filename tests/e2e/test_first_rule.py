@@ -540,11 +540,11 @@ class Receivers(Page):
         for team, phone in ('db', phones['ann']), ('web', new_phone):
             self.write_load(team, 99)
             wait_for('the person on call', phone.all, 30)
-        self.assert_chat(new_chat, 'CRITICAL: web-1: usage_user is 99.0')
-        problem = 'Test message db-chat', 'CRITICAL: db-1: usage_user is 99.0'
+        self.assert_chat(new_chat, 'CRITICAL: cpu_limit:web-1, usage_user is 99')
+        problem = 'Test message db-chat', 'CRITICAL: cpu_limit:db-1, usage_user is 99'
         self.assert_chat(chats['db'], *problem)
         self.write_load('db', 10)
-        self.assert_chat(chats['db'], *problem, 'Resolved: db-1: usage_user is 10.0')
+        self.assert_chat(chats['db'], *problem, 'Resolved: cpu_limit:db-1, usage_user is 10')
         self.open('/alerts/ops/cpu_limit:web-1', 'End…')
         self.shown('teams-alert')
         self.click('End…')
