@@ -60,7 +60,7 @@ function App() {
           </main>
         )}
         {hasShownScreen.current && (
-          <div class="screen" hidden={showsLoginPage}>
+          <div class={needsLogin ? 'screen invisible' : 'screen'} hidden={showsLoginPage}>
             <CurrentScreen isWide={isWide} />
           </div>
         )}

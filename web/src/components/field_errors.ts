@@ -23,7 +23,9 @@ export function findingToError({ field, reason, message }: Finding): Error {
   if (!key || isIndex(key) || !reason) return new Error(message)
   if (key === 'match') return new FieldError(key, MATCH_HELP)
   const row = 1 + Number(segments.find(isIndex) ?? 0)
-  const sentence = capitalize(reason).replace(/(?<![.?])$/, '.')
+  // The form shows labels instead of keys, so a reason that begins with its key says "This".
+  const subject = [`${key} `, `"${key}" `].find((prefix) => reason.startsWith(prefix))
+  const sentence = capitalize(subject ? reason.replace(subject, 'This ') : reason).replace(/(?<![.?])$/, '.')
   return new FieldError(getFieldName(key, row), key === 'zone' ? `${sentence} Use a name such as Europe/Berlin.` : sentence)
 }
 

@@ -49,11 +49,11 @@ export function useDestination(
   // The first option is the destination, and is always shown. Kinds that send nothing themselves, such as aggregate, show all options.
   const allOptions = (savedOptions && kind?.options.filter((option) => option.name !== service.elementOption)) || []
   const destinationOption = allOptions.find((option) => option.name !== kind?.service?.['named-by'])
-  const isRequired = (name: string) => kind?.service?.options.some((setting) => setting.needed && setting.name === name)
+  const isMailSender = (name: string) => kind?.kind === 'smtp' && name === 'from'
   const prominent = allOptions.filter(
     (option) =>
       option === destinationOption ||
-      isRequired(option.name) ||
+      isMailSender(option.name) ||
       option.name === 'call' ||
       !kind?.testable ||
       savedOptions?.[option.name] !== undefined

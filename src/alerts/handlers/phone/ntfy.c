@@ -68,7 +68,8 @@ static enum kap_status check_options(const void *options, const struct kap_handl
 {
     const int64_t priority = ((const struct options *)options)->priority;
     return priority < 0 || priority > 5
-               ? kap_fail(err, KAP_EINVAL, "ntfy: priority must be 1 to 5, not %lld", (long long)priority)
+               ? KAP_FAIL_AT_KEY(err, "options/priority", "ntfy: priority must be 1 to 5, not %lld",
+                                 (long long)priority)
                : KAP_OK;
 }
 

@@ -138,9 +138,11 @@ static enum kap_status check_number(const void *options, struct kap_error *err)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     if (normalize_number(o->to, arena).n)
         return KAP_OK;
-    return kap_fail(err, KAP_EINVAL,
-                    "twilio: to must be a phone number with its country code, such as +1 202 555 0123, not \"%.*s\"",
-                    KAP_STR_ARG(o->to));
+    (void)KAP_FAIL_AT_KEY(err, "options/to",
+                          "to must be a phone number with its country code, such as +1 202 555 0123, not \"%.*s\"",
+                          KAP_STR_ARG(o->to));
+    kap_wrap(err, "twilio");
+    return KAP_EINVAL;
 }
 
 static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
