@@ -670,6 +670,24 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/definitions/check:
+    get:
+      operationId: listHints
+      tags: [tasks]
+      summary: Validate the stored definitions against the present configuration and the recent input.
+      parameters:
+      - {name: task, in: query, description: Only this task. It may be disabled., schema: {type: string}}
+      responses:
+        '200':
+          description: The hints about enabled tasks, handlers, people and schedules.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hints]
+                properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: checkDefinitions
       tags: [tasks]
@@ -701,6 +719,7 @@ paths:
                 type: object
                 required: [findings]
                 properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
                   findings:
                     type: array
                     items:
@@ -1708,7 +1727,7 @@ paths:
         '409': {description: The alert was answered since. Nothing was changed., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
   /a/twilio/{token}:
     parameters:
-    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 64}, description: From the request to Twilio.}
+    - {name: token, in: path, required: true, schema: {type: string, maxLength: 64}, description: 'From the request to Twilio. It is `test` for the test of a contact.'}
     post:
       operationId: receiveTwilioCallback
       tags: [alerts]
@@ -1718,6 +1737,8 @@ paths:
       parameters:
         - {name: 'on', in: query, schema: {type: string, enum: [key, status]}, description: What is reported.}
         - {name: level, in: query, schema: {type: string}, description: The highest level that the person was told of.}
+        - {name: event, in: query, schema: {type: string}, description: Identifies a test.}
+        - {name: contact, in: query, schema: {type: string}, description: The contact that is tested.}
       responses:
         '200': {description: What the call says next., content: {text/xml: {schema: {type: string}}}}
         '204': {description: The status was received.}
@@ -1822,6 +1843,37 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/retire:
+    get:
+      operationId: listRetirements
+      tags: [alerts]
+      summary: List the retirements, which are kept for at least a week.
+      parameters:
+      - {name: from, in: query, schema: {type: string, format: date-time}, description: Only those that start at this time or later.}
+      responses:
+        '200':
+          description: The retirements.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [retirements]
+                properties:
+                  retirements:
+                    type: array
+                    items:
+                      type: object
+                      required: [tags, task, by, start, until]
+                      properties:
+                        tags: {type: object, additionalProperties: {type: string}}
+                        task: {type: string, description: The only task that is affected. It is empty for all tasks.}
+                        by: {type: string}
+                        start: {type: string, format: date-time}
+                        until: {type: string, format: date-time, description: Points up to this time do not bring a group back.}
+                        covers-host: {type: boolean, description: A group of the host may lack the other tags.}
+                        covers-old-rows: {type: boolean, description: Old rows of a query do not bring a group back.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: retireHosts
       tags: [alerts]
@@ -1872,7 +1924,7 @@ paths:
       operationId: escalateAlerts
       tags: [alerts]
       summary: Take the next step of the escalation of alerts at once.
-      description: 'Alerts without a further step, and those whose escalation is paused, are left out. 404 if none remains.'
+      description: 'Alerts without a further step, and those whose escalation is paused by anything but an acknowledgement, are left out. 404 if none remains.'
       requestBody:
         required: true
         content:
@@ -2230,6 +2282,8 @@ paths:
                         contact: {type: string}
                         success: {type: boolean}
                         message: {type: string, description: Why it failed.}
+                        receipts: {type: string, description: 'The event ID under which GET /alerts/deliveries will list what Twilio reports.'}
+                        asks-key: {type: boolean, description: The message is a call that asks the person to press 1.}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2889,6 +2943,30 @@ paths:
   /kapacitor/v1/tokens/{name}:
     parameters:
     - {name: name, in: path, required: true, schema: {type: string}}
+    patch:
+      operationId: extendToken
+      tags: [server]
+      summary: Make a token last longer, even if it has expired. Its secret stays the same.
+      parameters:
+      - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                duration: {type: string, description: 'From now; 90d by default. A later expiry stays.'}
+      responses:
+        '200':
+          description: The token.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Token'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     delete:
       operationId: revokeToken
       tags: [server]
@@ -4856,6 +4934,15 @@ components:
           description: Those that only their level keeps out.
           items: {$ref: '#/components/schemas/Alert'}
         others: {type: integer, description: Open alerts that it is not about.}
+        missed:
+          type: object
+          description: Present if the alerts of enabled tasks lack a tag that the silence requires.
+          required: [tags, tasks, hosts]
+          properties:
+            tags: {type: array, items: {type: string}}
+            tasks: {type: array, items: {type: string}}
+            hosts: {type: array, items: {type: string}, description: The hosts that have the tags in all their series.}
+            silence: {type: object, description: 'The conditions of a second silence that names these tasks and hosts, for up to 500 of each.'}
         kept-back:
           type: object
           description: Notifications of the last 24 hours that it would have kept back.
@@ -4908,6 +4995,7 @@ components:
           round: {type: integer, description: 'From 1; 0: none has begun.'}
           step: {type: integer, description: 'The present one, from 1.'}
           paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+          can-escalate: {type: boolean, description: POST /alerts/escalate would take a further step.}
           next:
             type: array
             description: The steps that are still to come in this round.
@@ -4942,6 +5030,7 @@ components:
         message: {type: string}
         title: {type: string, description: 'Replaces a generated ID for people, as in "serverB is down". Pages of more than 200 rows have no title, summary or advice.'}
         summary: {type: string, description: 'Replaces a default message for people, as in "used is 97".'}
+        condition: {type: string, description: 'The limits that go with the summary, as in "alerts if used is more than 90".'}
         advice: {type: string, description: What to do about a problem of the server.}
         details: {type: string, description: Of a single alert.}
         details-format: {type: string, enum: [text, html], description: 'The description of a Prometheus alert is text, and the details of a script are HTML.'}
@@ -5201,6 +5290,7 @@ components:
         handler: {type: string}
         kind: {type: string}
         state: {type: string, enum: [failing, slow, works, idle]}
+        fault: {type: string, description: Why the handler cannot work. Its state is then failing.}
         failing-since: {type: string, format: date-time}
         waiting: {type: integer}
         last:
@@ -5288,6 +5378,19 @@ components:
         properties:
           member: {type: string}
           error: {type: string}
+    Hint:
+      type: object
+      description: A suspicion about a valid definition.
+      required: [kind, id, severity, check, message]
+      properties:
+        kind: {type: string}
+        id: {type: string}
+        severity: {type: string, enum: [hint]}
+        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals or failed.'}
+        message: {type: string}
+        line: {type: integer}
+        character: {type: integer}
+        tag: {type: string, description: Of dropped-tag.}
     Token:
       type: object
       required: [name, user, admin, permissions, created, expires, expired]

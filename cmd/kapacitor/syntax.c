@@ -1,9 +1,9 @@
-/* The command line of `kapacitor`: each form that users can type, with its help (see client/syntax.h).
+/* The command line of `kapacitor`: each form that users can type, with its help (see client/command_line/syntax.h).
  *
  * A form that acts on a kind of object is a noun in the singular and a verb. The verbs are the same for all nouns:
  * list, show, delete, define (create or change) and add (create). The positional fields are the name, the summary, the
  * arguments, an example, and the command that runs. */
-#include "client/ctl.h"
+#include "client/ctl/ctl.h"
 #include "commands.h"
 
 #define PATTERNS "ID-OR-PATTERN..."
@@ -171,6 +171,8 @@ static const struct kap_syntax administration[] = {
     { "token", "Manage the tokens that clients read from KAPACITOR_TOKEN." },
     { "token list", "List tokens.", "", "", NULL, "user json" },
     { "token add", "Create a token, and print it.", "NAME", "ci -for 30d -permission api" },
+    { "token extend", "Make a token last longer, with the same secret.", "NAME", "telegraf -for 365d", NULL,
+      "for user json", "<tokens>" },
     { "token delete", "Revoke tokens.", "NAME...", "ci", "token revoke", "user", "<tokens>" },
     { "audit", "List who has changed what." },
     { "audit list", "List the changes of definitions, users and settings.", "", "-kind task -last 24h", "audit" },

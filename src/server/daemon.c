@@ -12,8 +12,8 @@
 #include "cluster/membership/cluster_api.h"
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
-#include "server/backup.h"
-#include "server/kafka_inputs.h"
+#include "server/backup/backup.h"
+#include "server/kafka/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
 #include "server/site_origin.h"
@@ -22,7 +22,7 @@
 #include "storage/damage.h"
 #include "storage/restore.h"
 #include "stream/engine/ordered_input.h"
-#include "tasks/checkpoint.h"
+#include "tasks/checkpoints/checkpoint.h"
 #include "stream/engine/silent_groups.h"
 #include <malloc.h>
 #include <sys/resource.h>
@@ -30,7 +30,6 @@
 
 /* Number of file descriptors that are reserved for everything except HTTP connections. */
 #define RESERVED_FILES 512
-#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
 static struct kap_cluster_options make_cluster_options(struct kap_daemon *d)
 {
@@ -519,6 +518,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
                                                 .hostname = d->root->hostname,
                                                 .default_rp = d->root->default_retention_policy,
                                                 .log = d->input_log,
+                                                .api = &d->api,
                                                 .has_set_up = &d->has_set_up,
                                                 .replog_driver = d->replog_driver,
                                                 .http_port = kap_httpd_port(d->httpd) };

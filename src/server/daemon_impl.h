@@ -15,7 +15,7 @@
 
 #include "api/v1/api.h"
 #include "server/audit/audit.h"
-#include "api/http/auth.h"
+#include "api/http/authentication/auth.h"
 #include "api/http/origin.h"
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
@@ -59,6 +59,8 @@
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
 #include <stdatomic.h>
+
+#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
 /* The stages of a stop, in order. They show what is still to be stored if the stop hangs: first the checkpoints of the
  * tasks, then the outbox (undelivered alert events), and last the queues of points for InfluxDB. */

@@ -15,12 +15,13 @@
 #include "commands.h"
 #include "config/definitions/silence_files.h"
 #include "definitions/apply.h"
+#include "definitions/file_errors.h"
 #include "definitions/findings.h"
 #include "definitions/rules.h"
 #include "definitions/secrets.h"
-#include "tasks/compare.h"
-#include "tasks/file_keys.h"
-#include "tasks/files.h"
+#include "tasks/load_directory/compare.h"
+#include "tasks/load_directory/file_keys.h"
+#include "tasks/load_directory/files.h"
 
 #include <stdio.h>
 
@@ -49,10 +50,11 @@ void apply_report_failure(struct apply_run *r, const char *kind, const char *id,
     r->failed++;
     json_array_append_new(r->errors, json_pack("{s:s, s:s, s:s, s:s}", "kind", kind, "id", id, "path", path ? path : "",
                                                "error", message));
+    KAP_AUTO_FREE char *explained = file_errors_explain(path, message);
     if (path)
-        fprintf(stderr, "! %s: %s\n", path, message);
+        fprintf(stderr, "! %s: %s\n", path, explained);
     else
-        fprintf(stderr, "! %s %s: %s\n", kind, id, message);
+        fprintf(stderr, "! %s %s: %s\n", kind, id, explained);
 }
 
 static void report_change(struct apply_run *r, enum apply_change change, const struct definition *d,
@@ -636,7 +638,8 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
         const char *message = kap_json_get_cstr(finding, "message");
         if (!finding_is_error(finding)) {
             finding_print(finding, d ? d->path : NULL, "warning");
-            json_array_append(r->warnings, finding);
+            if (!finding_is_hint(finding))
+                json_array_append(r->warnings, finding);
         } else if (options.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
             d->error = kap_strdup(message);
         } else if (options.plan) {

@@ -66,11 +66,15 @@ struct validation {
     struct kap_arena *arena;
     /* Maps the name of each topic that the proposal names to its struct known_topic. */
     struct kap_map *topics;
-    /* The outlines of the proposed tasks, owned. An entry is NULL for a task without a named topic. */
+    /* The outlines of the proposed tasks, owned. An entry is NULL for a task without an alert. */
     struct kap_task_outline **outlines;
     size_t noutlines;
     /* The keys of these JSON objects are the topics and the schedules that something sends alerts to. */
     json_t *used_topics, *used_schedules;
+    /* The current script has a mistake that a hint would only repeat. */
+    bool has_script_warning;
+    /* The findings are for all readers, so they must not quote the options of a handler. */
+    bool hides_options;
 };
 
 /* These two add a finding about the current subject, and return it borrowed: a warning, or an error for a definition
@@ -78,6 +82,9 @@ struct validation {
 json_t *validation_warn(struct validation *v, const char *check, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 json_t *validation_refuse(struct validation *v, const char *check, const char *message);
+/* Does the same for any severity. */
+json_t *validation_add_finding(struct validation *v, const char *severity, const char *check, const char *message);
+bool validation_has_name(struct kap_strings names, struct kap_str name);
 /* Adds the error of a definition that cannot be read, with its "field" and "reason" if `err` names a field. */
 void validation_refuse_invalid(struct validation *v, const struct kap_error *err);
 /* Returns true if the proposal's array `list` ("complete" or "configures") contains `name`. */
@@ -93,6 +100,8 @@ void validation_check_handler(struct validation *v, const json_t *body);
 void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
+/* Adds hints if the server is a cell, and the current task does not suit one (cells.c). */
+void validation_check_cells(struct validation *v, struct kap_graph *g);
 
 /* Returns true if handlers can be checked against this section: the configuration is available, and the section is not
  * about to be changed. */
@@ -103,6 +112,9 @@ bool validation_check_element(struct validation *v, const char *section, struct 
 /* Warns if a handler with these options could send nothing, because its service is unknown, disabled or wrongly
  * configured. */
 void validation_check_service(struct validation *v, const struct kap_handler_type *type, const void *options);
+
+/* Gives a hint for each option of a handler or contact that is null, as after "channel: #db" (handlers.c). */
+void validation_check_empty_options(struct validation *v, const json_t *handler);
 
 /* Warns if no schedule of this name will exist after the proposal. This and the next function are in people.c. */
 void validation_require_schedule(struct validation *v, struct kap_str name);
@@ -136,6 +148,13 @@ void validation_check_destination(struct validation *v, const struct kap_handler
 /* Warns if an expression of the node reads a field that an earlier node has removed (fields.c). */
 void validation_check_fields(struct validation *v, const struct kap_graph_node *node);
 
+/* Adds the hints about the current task (hints/hints.h). */
+void validation_give_hints(struct validation *v, const struct kap_graph *g);
+
+/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short,
+ * or that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on
+ * purpose (unused.c). */
+bool validation_is_misspelling(const char *a, const char *b);
 /* Adds a name to `used_topics` or `used_schedules`. This and the next function are in unused.c. */
 void validation_mark_used(json_t *used, struct kap_str name);
 /* Warns of proposed handlers and schedules that no alert will reach. Call it after

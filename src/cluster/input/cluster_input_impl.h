@@ -7,12 +7,13 @@
  *
  * Each subject has a header in internal/, which says what it owns and what other files may call:
  *
- *   writes.h     from a client to the replicated log
- *   entries.h    the format of the entries
- *   apply.h      from the replicated log to the tasks
- *   dedup.h      recognizing copies of points
- *   merge.h      catching up after this member has joined a view
- *   task_data.h  sideload files, and the responses to the requests of tasks
+ *   writes.h        from a client to the replicated log
+ *   entries.h       the format of the entries
+ *   apply.h         from the replicated log to the tasks
+ *   dedup.h         recognizing copies of points
+ *   merge.h         catching up after this member has joined a view
+ *   series_watch.h  whether the points that this member refuses reach another one
+ *   task_data.h     sideload files, and the responses to the requests of tasks
  *
  * A view is the list of members that reach each other and share one replicated log. The input log is a different
  * thing: this member's record on disk of the points that its engine has received. */
@@ -22,6 +23,7 @@
 #include "base/numbers/random.h"
 #include "base/threads/lock.h"
 #include "cluster/input/internal/merge.h"
+#include "cluster/input/internal/series_watch.h"
 #include "cluster/input/internal/writes.h"
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -65,8 +67,8 @@ struct kap_cluster_input {
     _Atomic kap_position first_position;
     /* Position at which this member last got in sync. */
     _Atomic kap_position merged_position;
-    /* The responses of tasks for all points from this position on were loaded from the input log. It is 0 if none
-     * were. */
+    /* The responses to the tasks' requests for all points from this position on were loaded from the input log. It is 0
+     * if none were. */
     _Atomic kap_position responses_from;
     /* Statistics:
      * - `sent`: writes that were proposed.
@@ -76,15 +78,17 @@ struct kap_cluster_input {
     _Atomic uint64_t sent, received, repeated, refused, merges, gaps;
     /* Points up to this position arrived before the dedup window was restored, so `arrivals` does not have them. */
     _Atomic kap_position restored_position;
-    /* A random number that identifies this process in trailers. */
+    /* A random number that identifies this process in its entries (internal/entries.h). */
     uint64_t process_id;
+    struct cluster_input_series_watch series_watch;
 
     struct {
         /* Number of points that were left out as copies. */
         _Atomic uint64_t points;
         /* The same number for each database, as uint64_t. Guarded by `lock`. */
         struct kap_map *by_database;
-        /* Recent lines without a time, indexed by their hash. They belong to the apply thread. */
+        /* Recent lines that arrived without a time and were given one, indexed by their hash. They belong to the apply
+         * thread. */
         struct cluster_input_dated_line dated[256];
     } copies;
 
@@ -102,7 +106,7 @@ struct kap_cluster_input {
     struct kap_random random;
     /* The proposed writes that have a trailer. */
     TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed;
-    /* The input log has recorded the position from which it has all responses of tasks. */
+    /* The input log has recorded the position from which it has all responses to the tasks' requests. */
     bool has_all_responses;
     /* `is_closed` is set by kap_cluster_input_close(). `is_alone` means that the list of members is empty;
      * `has_members` then stays set until the remaining writes have completed. */

@@ -1,6 +1,6 @@
 /* The set of *retirements*. A retirement says that a host, or anything else that tags name, was switched off on
  * purpose: tasks drop its groups unless their data have arrived after a certain time
- * (stream/runtime/group_lifecycle.h).
+ * (stream/runtime/group_lifecycle/group_lifecycle.h).
  *
  * A retirement is a stored definition (config/definitions/retirements.h) and not an entry of the input. So it also
  * holds for a task that finds the host again in an old checkpoint or a backfill, and for a member that was away.
@@ -14,6 +14,8 @@
 
 /* The tag that names a host. */
 #define KAP_HOST_TAG "host"
+/* The reason with which the alerts of a host end when it has moved. Handlers are not sent such a recovery. */
+#define KAP_MOVED_REASON "its host has moved to another cell"
 
 struct kap_retirements;
 
@@ -26,6 +28,9 @@ struct kap_retirement_terms {
     const struct kap_sym *by;
     /* Rows of a later query do not bring a group back if they may stem from points up to `until_ns`. */
     bool covers_old_rows;
+    /* If the host has moved to another cell (inputs/kafka/moves.h), the time from which that reads its data. Otherwise
+     * 0. */
+    int64_t moved_since_ns;
 };
 
 struct kap_retirement {
