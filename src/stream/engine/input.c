@@ -358,8 +358,8 @@ void kap_input_unref(struct kap_input *in)
 #define SERIES_AGE_NS INT64_C(300000000000)
 /* The shortest interval between two steps of aging. */
 #define AGE_STEP_NS INT64_C(1000000000)
-/* Bounds for the number of series in one step. */
-enum { AGE_AT_LEAST = 64, AGE_AT_MOST = 16384 };
+/* The largest number of IDs that one step checks. */
+enum { AGE_AT_MOST = 16384 };
 
 /* Ages a share of the series cache that corresponds to the time since the last step. Writers call it, and only one of
  * them does each step. */
@@ -371,9 +371,12 @@ static void age_series(struct kap_engine *e, int64_t now_ns)
         return;
     if (passed_ns < 0 || last_ns == 0) /* The clock was set back, or this is the first call. */
         return;
-    const double share = (double)passed_ns / (double)SERIES_AGE_NS;
-    const double n = share * (double)kap_series_cache_len(e->cache);
-    kap_series_age(e->cache, KAP_MIN((size_t)n + AGE_AT_LEAST, (size_t)AGE_AT_MOST));
+    kap_series_lock(e->cache);
+    const double ids_per_ns = (double)kap_series_ids(e->cache)->n / (double)SERIES_AGE_NS;
+    kap_series_unlock(e->cache);
+    /* Both positions are rounded, so that fractions of an ID add up and a small cache ages as slowly as a large one. */
+    const int64_t n = (int64_t)(ids_per_ns * (double)now_ns) - (int64_t)(ids_per_ns * (double)last_ns);
+    kap_series_age(e->cache, KAP_MIN((size_t)n, (size_t)AGE_AT_MOST));
 }
 
 /* Returns the nanoseconds per unit of the timestamps, or 0 for "auto". An unknown precision means nanoseconds. */
