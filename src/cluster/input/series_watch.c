@@ -31,6 +31,11 @@ void cluster_input_restart_series_watch(struct kap_cluster_input *input)
     kap_lock(&input->lock);
     const bool is_partial_majority = input->nview <= input->nmembers && 2 * input->nview > input->nmembers + 1;
     kap_unlock(&input->lock);
+    /* News about the members, such as that one stands back, must not erase what the same view has received. */
+    const uint64_t views = kap_replog_stats(input->replog).views;
+    if (is_partial_majority && watch->records_after && views == watch->views)
+        return;
+    watch->views = views;
     watch->records_after = 0;
     if (!is_partial_majority)
         return;

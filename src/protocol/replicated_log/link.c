@@ -458,8 +458,10 @@ static void note_status(struct kap_replog *replog, struct peer *p, const struct 
         view_confirm(replog, p);
     const bool was_unusable = congestion_is_found_here(replog, p);
     apply_acknowledgement(replog, p, h);
-    /* The peer waits for the end of that report before it joins. */
-    p->link.is_header_due |= was_unusable && !congestion_is_found_here(replog, p);
+    /* The peer and its followers wait for the end of that report before they join. */
+    if (was_unusable && !congestion_is_found_here(replog, p))
+        for (size_t i = 0; i < replog->npeers; i++)
+            link_schedule_header(&replog->peers[i]);
     if (replog->view.role == ROLE_FOLLOWER && replog->view.leader == h->from &&
         h->status.view_number == replog->view.number)
         log_trim(replog, h->stable);

@@ -24,9 +24,11 @@ struct cluster_input_series_watch {
     _Atomic uint64_t *received;
     /* When the current period began, by the monotonic clock. Only the control loop uses it. */
     int64_t period_began_ns;
+    /* The log's count of views when the watch last restarted. Only the control loop uses it. */
+    uint64_t views;
 };
 
-/* Forgets the received series after a change of the view, and records them from now on if the view is a majority that
+/* Forgets the received series if the view has changed, and records them from now on if the view is a majority that
  * lacks members. Runs on the control loop. */
 void cluster_input_restart_series_watch(struct kap_cluster_input *input);
 /* Records the series of the entry at that position. Runs on the apply thread. */
