@@ -391,7 +391,7 @@ TEST_WITH(late_writes_of_a_former_follower_are_not_appended, NULL, count_failure
     members_feed(m, SOURCES, KAP_S, KAP_HOUR);
     members_away(m, PART, follower, 12 * KAP_S);
     assert_true(members_logged(m, follower) > 0);
-    for (int ms = 0; ms < 5000 && !members_are_united(m); ms++) {
+    for (int ms = 0; ms < 5000 && !(members_is_in_view(m, leader) && members_is_in_view(m, follower)); ms++) {
         assert_int_equal(members_logged(m, leader), 0);
         members_run(m, KAP_MS);
     }
