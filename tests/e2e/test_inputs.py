@@ -44,6 +44,31 @@ class Inputs(unittest.TestCase):
         series = json.loads(body).get('series') or [] if status == 200 else []
         return {s['tags'][self.tag]: {**s['tags'], **dict(zip(s['columns'], s['values'][-1]))} for s in series}
 
+    def test_kubernetes_skips_finished_pods_and_udp_ports(self):
+        """Pods that crash or cannot start do not answer either, and must still be reported as down."""
+        kinds = [('Running', 'TCP'), ('Pending', 'TCP'), ('Unknown', 'TCP'), ('Running', 'UDP'), ('Succeeded', 'TCP'), ('Failed', 'TCP')]
+        ports = free_ports(len(kinds))
+        api = self.serve({'/api/v1/pods?limit=250': {'items': [
+            {'status': {'podIP': '127.0.0.1', 'phase': phase}, 'spec': {'containers': [{'ports': [{'containerPort': port, 'protocol': protocol}]}]}}
+            for port, (phase, protocol) in zip(ports, kinds)]}})
+        self.start(f"""
+[[kubernetes]]
+  enabled = true
+  id = "k"
+  api-servers = ["http://127.0.0.1:{api}"]
+  resource = "pod"
+[[scraper]]
+  enabled = true
+  name = "pods"
+  db = "prometheus"
+  rp = "autogen"
+  scrape-interval = "200ms"
+  discoverer-service = "kubernetes"
+  discoverer-id = "k"
+""", 'prometheus', 'up', 'instance')
+        wait_for('all targets were scraped repeatedly', lambda: self.member.get('/tasks/t')['stats']['node-stats']['from1']['emitted'] >= 18)
+        self.assertEqual({name: row['value'] for name, row in self.rows().items()}, {f'127.0.0.1:{port}': 0 for port in ports[:3]})
+
     def test_graphite(self):
         tcp, udp = free_ports(2)
         self.start(f'''

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """A real kube-apiserver accepts etc/kubernetes.yaml, and its pods under the "restricted" Pod Security Standard.
+Discovery finds the right pods there.
 
-usage: kubernetes.py
+usage: kubernetes.py BUILD
 environment: KUBE_BIN  a folder with kube-apiserver and etcd; by default micromamba installs them from conda-forge in build/
 """
 import http.client
@@ -19,7 +20,8 @@ import unittest
 import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
-from cluster import ROOT, Failed, free_ports, self_signed, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Failed, free_ports, self_signed, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 NAMESPACE = 'monitoring'
 
@@ -108,6 +110,42 @@ class Manifest(unittest.TestCase):
 
         misspelt = {'apiVersion': 'v1', 'kind': 'Pod', 'metadata': {'name': 'other'}, 'spec': spec | {'volums': []}}
         self.assertEqual(self.post(misspelt)[0], 400)
+
+    def create_pod(self, name, phase, protocol, scraped):
+        """Creates a pod whose port appends `name` to `scraped` for each request. No kubelet runs, so the test sets its status."""
+        target = Endpoint(lambda request: scraped.append(name) or 200)
+        self.addCleanup(target.close)
+        container = {'name': 'main', 'image': 'none', 'ports': [{'containerPort': target.port, 'protocol': protocol}]}
+        pod = self.create({'apiVersion': 'v1', 'kind': 'Pod', 'metadata': {'name': name}, 'spec': {'containers': [container]}})
+        pod['status'] |= {'phase': phase, 'podIP': '127.0.0.1'}
+        status, body, _ = self.request('PUT', f'/api/v1/namespaces/{NAMESPACE}/pods/{name}/status', pod)
+        self.assertEqual(status, 200, body)
+
+    def test_discovery_finds_the_tcp_ports_of_running_pods(self):
+        self.create({'apiVersion': 'v1', 'kind': 'Namespace', 'metadata': {'name': NAMESPACE}})
+        self.create({'apiVersion': 'v1', 'kind': 'ServiceAccount', 'metadata': {'name': 'default'}})
+        scraped = []
+        for pod in ('web', 'Running', 'TCP'), ('dns', 'Running', 'UDP'), ('job', 'Succeeded', 'TCP'), ('evicted', 'Failed', 'TCP'):
+            self.create_pod(*pod, scraped)
+        self.enterContext(Cluster(sys.argv[1], ('serverA',), f"""
+[[kubernetes]]
+  enabled = true
+  id = "real"
+  api-servers = ["https://127.0.0.1:{self.port}"]
+  token = "{self.token}"
+  ca-path = "{self.folder}/cert.pem"
+  resource = "pod"
+[[scraper]]
+  enabled = true
+  name = "pods"
+  db = "prometheus"
+  rp = "autogen"
+  scrape-interval = "200ms"
+  discoverer-service = "kubernetes"
+  discoverer-id = "real"
+""")).start()
+        wait_for('the running pod is scraped repeatedly', lambda: scraped.count('web') >= 5)
+        self.assertEqual(set(scraped), {'web'})
 
 
 if __name__ == '__main__':

@@ -36,19 +36,38 @@ static void add_node(const json_t *node, struct kap_found *ret)
         }
 }
 
-/* Adds a target for each port that the pod's containers declare. A pod without any is scraped at the default port of
- * the scheme. */
+/* Returns true if the port of a container, service or endpoint uses TCP, which is the default. */
+static bool is_tcp_port(const json_t *port)
+{
+    const struct kap_str protocol = kap_json_get_str(port, "protocol");
+    return protocol.n == 0 || kap_str_is(protocol, "TCP");
+}
+
+/* Adds a target for a declared port, whose number is in the member `key`, unless HTTP cannot reach it. */
+static void add_port(struct kap_str host, const json_t *port, const char *key, struct kap_found *ret)
+{
+    if (is_tcp_port(port))
+        kap_found_add_port(ret, host, json_integer_value(json_object_get(port, key)));
+}
+
+/* Adds a target for each TCP port that the pod's containers declare. A pod that declares no port at all is scraped at
+ * the default port of the scheme. A finished pod is skipped: it never runs again, and another pod may have its address.
+ * A pod whose containers keep crashing has the phase "Running", and so stays a target. */
 static void add_pod(const json_t *pod, struct kap_found *ret)
 {
-    const struct kap_str ip = kap_json_get_str(json_object_get(pod, "status"), "podIP");
-    size_t i, k, before = ret->n;
+    const json_t *status = json_object_get(pod, "status");
+    const struct kap_str ip = kap_json_get_str(status, "podIP"), phase = kap_json_get_str(status, "phase");
+    if (kap_str_is(phase, "Succeeded") || kap_str_is(phase, "Failed"))
+        return;
+    size_t i, k, nports = 0;
     json_t *container, *port;
     json_array_foreach(get_nested(pod, "spec", "containers"), i, container)
     {
-        json_array_foreach(json_object_get(container, "ports"), k, port)
-            kap_found_add_port(ret, ip, json_integer_value(json_object_get(port, "containerPort")));
+        const json_t *ports = json_object_get(container, "ports");
+        nports += json_array_size(ports);
+        json_array_foreach(ports, k, port) add_port(ip, port, "containerPort", ret);
     }
-    if (ret->n == before)
+    if (nports == 0)
         kap_found_add(ret, ip, NULL, 0);
 }
 
@@ -59,14 +78,13 @@ static void add_service(const json_t *service, struct kap_found *ret)
                                             KAP_STR_ARG(kap_json_get_str(metadata, "namespace")));
     size_t i;
     json_t *port;
-    json_array_foreach(get_nested(service, "spec", "ports"), i, port)
-        kap_found_add_port(ret, kap_str(host), json_integer_value(json_object_get(port, "port")));
+    json_array_foreach(get_nested(service, "spec", "ports"), i, port) add_port(kap_str(host), port, "port", ret);
 }
 
-static void add_addresses(const json_t *addresses, int64_t port, struct kap_found *ret)
+static void add_addresses(const json_t *addresses, const json_t *port, struct kap_found *ret)
 {
     for (size_t i = 0; i < json_array_size(addresses); i++)
-        kap_found_add_port(ret, kap_json_get_str(json_array_get(addresses, i), "ip"), port);
+        add_port(kap_json_get_str(json_array_get(addresses, i), "ip"), port, "port", ret);
 }
 
 static void add_endpoints(const json_t *endpoints, struct kap_found *ret)
@@ -77,9 +95,8 @@ static void add_endpoints(const json_t *endpoints, struct kap_found *ret)
     {
         json_array_foreach(json_object_get(subset, "ports"), k, port)
         {
-            const int64_t number = json_integer_value(json_object_get(port, "port"));
-            add_addresses(json_object_get(subset, "addresses"), number, ret);
-            add_addresses(json_object_get(subset, "notReadyAddresses"), number, ret);
+            add_addresses(json_object_get(subset, "addresses"), port, ret);
+            add_addresses(json_object_get(subset, "notReadyAddresses"), port, ret);
         }
     }
 }
@@ -94,8 +111,7 @@ static void add_slice(const json_t *slice, struct kap_found *ret)
     {
         const json_t *addresses = json_object_get(endpoint, "addresses");
         const struct kap_str address = kap_str(json_string_value(json_array_get(addresses, 0)));
-        json_array_foreach(json_object_get(slice, "ports"), k, port)
-            kap_found_add_port(ret, address, json_integer_value(json_object_get(port, "port")));
+        json_array_foreach(json_object_get(slice, "ports"), k, port) add_port(address, port, "port", ret);
     }
 }
 
