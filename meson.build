@@ -1,5 +1,5 @@
 # The version of programs and packages: scripts/package-version reads it here.
-project('kapacitor', 'c', version: '0.5.0', meson_version: '>=1.0',
+project('kapacitor', 'c', version: '0.5.0', meson_version: '>=0.61',
         default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=if-release', 'default_library=static'])
 
 cc = meson.get_compiler('c')
@@ -30,12 +30,6 @@ if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
     add_project_link_arguments('-Wl,-z,relro,-z,now,-z,noexecstack', language: ['c', 'cpp'])
 endif
 
-# libbacktrace comes with GCC, in a folder of headers that Clang must not search: it would take GCC's stdatomic.h from there.
-if cc.get_id() == 'clang'
-    run_command('cp', '-p', run_command('gcc', '-print-file-name=include/backtrace.h', check: true).stdout().strip(),
-                meson.current_build_dir(), check: true)
-endif
-
 # Files and lines are enough for the reports of sanitizers. Tracking variables for a debugger takes a quarter of the compiler's time.
 if get_option('b_sanitize') != 'none' and not get_option('variables')
     add_project_arguments('-g1', language: 'c')
@@ -51,25 +45,32 @@ if get_option('b_sanitize') != 'none' and cc.has_link_argument('-fuse-ld=mold')
     add_project_link_arguments('-fuse-ld=mold', language: ['c', 'cpp'])
 endif
 
-deps = [
-    dependency('threads'), cc.find_library('m'), cc.find_library('crypt'), cc.find_library('resolv'), cc.find_library('snappy', has_headers: 'snappy-c.h'),
-    dependency('libuv'), dependency('libmicrohttpd'), dependency('gnutls'), dependency('libcurl'), dependency('sqlite3'),
-    dependency('jansson'), dependency('yaml-0.1'), dependency('openssl'), dependency('libpcre2-8'), dependency('re2'),
-    dependency('libprotobuf-c'), dependency('libxxhash'), dependency('zlib'), dependency('libzip'), dependency('libisal'),
-    dependency('libdeflate'), dependency('liblz4'), dependency('expat'), dependency('icu-i18n'), dependency('icu-uc'),
-    cc.find_library('backtrace'),
+# The oldest versions are those of Ubuntu 22.04. src/base/compat has substitutes for what they and glibc 2.28 lack. RE2 (2022-02-01)
+# and Snappy (1.1.8) do not report a version that could be compared.
+deps = [dependency('threads'), cc.find_library('m'), cc.find_library('crypt'), cc.find_library('resolv'),
+        cc.find_library('snappy', has_headers: 'snappy-c.h')]
+foreach library : [
+    ['libuv', '1.43'], ['libmicrohttpd', '0.9.75'], ['gnutls', '3.7.3'], ['libcurl', '7.81'], ['sqlite3', '3.37'],
+    ['jansson', '2.13'], ['yaml-0.1', '0.2.2'], ['openssl', '3.0'], ['libpcre2-8', '10.39'], ['re2', '0'],
+    ['libprotobuf-c', '1.3.3'], ['libxxhash', '0.8'], ['zlib', '1.2.11'], ['libzip', '1.7.3'], ['libisal', '2.30'],
+    ['libdeflate', '1.10'], ['liblz4', '1.9.3'], ['expat', '2.4.7'], ['icu-i18n', '70'], ['icu-uc', '70'],
 ]
-foreach optional : [['kafka', 'rdkafka'], ['snmp', 'netsnmp']]
-    found = dependency(optional[1], required: get_option(optional[0]))
+    deps += dependency(library[0], version: '>=' + library[1])
+endforeach
+foreach optional : [['kafka', 'rdkafka', '1.8'], ['snmp', 'netsnmp', '5.9']]
+    found = dependency(optional[1], version: '>=' + optional[2], required: get_option(optional[0]))
     if found.found()
         deps += found
         add_project_arguments('-DKAP_WITH_' + optional[0].to_upper(), language: 'c')
     endif
 endforeach
 
-zookeeper = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: get_option('zookeeper'))
-if zookeeper.found()
-    deps += zookeeper
+kafka = dependency('rdkafka', required: get_option('kafka'))
+if dependency('jansson').version().version_compare('<2.14') or (kafka.found() and kafka.version().version_compare('<1.9'))
+    add_project_arguments('-include', meson.current_source_dir() / 'src/base/compat/libraries.h', language: 'c')
+endif
+
+if get_option('zookeeper').allowed()
     add_project_arguments('-DKAP_WITH_ZOOKEEPER', language: 'c')
 endif
 

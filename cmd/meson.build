@@ -53,7 +53,7 @@ programs = {
     'tickfmt': ['main.c'],
 }
 # `version` names the commit, also of an archive without a repository.
-commit = vcs_tag(command: [files('../scripts/commit')], input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
+commit = vcs_tag(command: [meson.project_source_root() / 'scripts/commit'], input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 # The data of sanitizers have 800,000 addresses. A program at a fixed address need not relocate them at each start.
 fixed_address = get_option('b_sanitize').contains('address') ? ['-no-pie'] : []
 foreach program, names : programs

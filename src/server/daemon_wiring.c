@@ -13,6 +13,7 @@
 #include "net/influxdb/queues.h"
 #include "net/rpc/rpc.h"
 #include <semaphore.h>
+#include <unistd.h>
 
 /* Time that a member which is being removed gives its delivery attempts in progress. The other members repeat those
  * that have not ended by then. */

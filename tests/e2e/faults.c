@@ -1,6 +1,8 @@
 /* Plants faults in a server, for test_crashes.py. Loaded by LD_PRELOAD, it takes the place of functions of the server's
  * libraries, and crashes or hangs when it sees a marker in their arguments. It does so only while the file that
  * KAP_FAULTS_ARMED names exists, so a test can also remove the fault. */
+#include "../../src/base/compat/libc.h"
+
 #include <dlfcn.h>
 #include <stdbool.h>
 #include <stdio.h>

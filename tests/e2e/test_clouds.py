@@ -13,7 +13,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, free_ports, wait_for  # noqa: E402
 from clouds import Aws, Http, ZooKeeper  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -332,7 +332,7 @@ class Discoveries(WithServer):
             ('ec2', f'region = "eu-central-1"\n  port = {at["ec2"]}'),
             ('gce', f'project = "p"\n  zone = "z"\n  filter = "labels.a=b"\n  port = {at["gce"]}'),
             ('azure', f'subscription-id = "sub"\n  tenant-id = "tenant"\n  client-id = "c"\n  client-secret = "s&s"\n  port = {at["azure"]}'),
-            ('nerve', f'servers = ["127.0.0.1:{zookeeper.port}"]\n  paths = ["/nerve/web"]'),
+            ('nerve', f'servers = ["127.0.0.1:{free_ports(1)[0]}", "127.0.0.1:{zookeeper.port}/nerve"]\n  paths = ["/web"]'),
             ('serverset', f'servers = ["127.0.0.1:{zookeeper.port}"]\n  paths = ["/sets", "/nowhere"]'))),
             environment=['-u', 'AWS_ACCESS_KEY_ID', f'HOME={folder}', f'AWS_ENDPOINT_URL={aws.url}', f'AWS_EC2_METADATA_SERVICE_ENDPOINT={about.url}',
                          f'GOOGLE_APPLICATION_CREDENTIALS={folder}/google.json', f'CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE={gcp.url}/compute/v1/',

@@ -164,6 +164,7 @@ unit_tests = {
     ],
     'inputs/scraping': [
         'prometheus',
+        'zookeeper',
     ],
     'lang/influxql': [
         'query',

@@ -3,6 +3,7 @@
  * mistake them for a hang. */
 #include "base/threads/lock.h"
 
+#include "base/compat/libc.h"
 #include "base/threads/activity.h"
 #include "base/threads/lock_order.h"
 #include "base/time/duration.h"

@@ -18,7 +18,8 @@ sources += files(
     'kubernetes.c',
     'prometheus.c',
     'scraper.c',
+    'zookeeper_client.c',
 )
-if zookeeper.found()
+if get_option('zookeeper').allowed()
     sources += files('discovery_nerve.c', 'discovery_serverset.c', 'zookeeper.c')
 endif

@@ -4,73 +4,71 @@
 #include "inputs/scraping/zookeeper.h"
 
 #include "base/memory/mem.h"
-#include "base/threads/thread.h"
 #include "base/time/duration.h"
+#include "inputs/scraping/zookeeper_client.h"
 
-#include <time.h>
-#define THREADED /* Makes the ZooKeeper library's header declare its synchronous API. */
-#include <zookeeper/zookeeper.h>
+enum { PATHS_MAX = 100000 };
 
-enum { DATA_BYTES = 65536, PATHS_MAX = 100000 };
-
-struct paths { /* The queue of paths to read. It owns the strings. */
-    char **v;
-    size_t n, cap;
+/* The state of one update. */
+struct walk {
+    /* The queue of paths, which owns the strings. The path at the index `current` is being read. */
+    char **paths;
+    size_t npaths, cap, current;
+    void (*add)(const json_t *member, struct kap_found *ret);
+    struct kap_found *found;
 };
 
-static void add_path(struct paths *p, char *path)
+static void add_path(struct walk *w, char *path)
 {
-    KAP_GROW(p->v, p->cap, p->n + 1);
-    p->v[p->n++] = path;
+    KAP_GROW(w->paths, w->cap, w->npaths + 1);
+    w->paths[w->npaths++] = path;
 }
 
-/* Ignores the session's events, since its state is polled. */
-static void on_event(zhandle_t *zh, int type, int state, const char *path, void *ctx)
+static void add_child(void *ctx, struct kap_str name)
 {
+    struct walk *w = ctx;
+    const char *parent = w->paths[w->current];
+    if (w->npaths < PATHS_MAX)
+        add_path(w, kap_asprintf("%s/%.*s", strcmp(parent, "/") == 0 ? "" : parent, KAP_STR_ARG(name)));
 }
 
-/* Opens a session, and waits until it is connected. Returns NULL and sets `err` on failure, timeout or cancellation. */
-static zhandle_t *open_session(const struct kap_zookeeper *z, const _Atomic bool *cancel, struct kap_error *err)
+/* Adds the target that a node's data describe, if they are a JSON object. */
+static void add_registration(void *ctx, struct kap_str data)
 {
-    KAP_AUTO_BUF struct kap_buf hosts = { 0 };
-    for (size_t i = 0; i < z->servers.n; i++)
-        kap_buf_addf(&hosts, "%s%.*s", i ? "," : "", KAP_STR_ARG(z->servers.v[i]));
-    zoo_set_debug_level((ZooLogLevel)0);
-    zhandle_t *zh = zookeeper_init(hosts.n ? hosts.p : "", on_event, (int)(z->timeout_ns / KAP_MS), NULL, NULL, 0);
-    for (int64_t waited_ns = 0; zh && waited_ns < z->timeout_ns && !atomic_load(cancel); waited_ns += 10 * KAP_MS) {
-        if (zoo_state(zh) == ZOO_CONNECTED_STATE)
-            return zh;
-        kap_sleep(10 * KAP_MS);
-    }
-    if (zh)
-        zookeeper_close(zh);
-    kap_fail(err, KAP_EIO, "no ZooKeeper answers at %s", hosts.n ? hosts.p : "(no servers)");
-    return NULL;
-}
-
-/* Reads one node, passes its content to `add` if that is a JSON object, and appends the paths of its children to
- * `more`. */
-static enum kap_status read_node(zhandle_t *zh, const char *path, struct paths *more,
-                                 void (*add)(const json_t *member, struct kap_found *ret), struct kap_found *ret,
-                                 struct kap_error *err)
-{
-    struct String_vector children = { 0 };
-    KAP_AUTO_FREE char *data = kap_alloc(DATA_BYTES);
-    int n = DATA_BYTES;
-    int code = zoo_get(zh, path, 0, data, &n, NULL);
-    if (code == ZOK)
-        code = zoo_get_children(zh, path, 0, &children);
-    if (code == ZNONODE)
-        return KAP_OK; /* The node does not exist, or has just been deleted. */
-    if (code != ZOK)
-        return kap_fail(err, KAP_EIO, "%s: %s", path, zerror(code));
-    json_t *registration = json_loadb(data, (size_t)KAP_MAX(n, 0), 0, NULL);
+    const struct walk *w = ctx;
+    json_t *registration = json_loadb(data.p, data.n, 0, NULL);
     if (json_is_object(registration))
-        add(registration, ret);
+        w->add(registration, w->found);
     json_decref(registration);
-    for (int i = 0; i < children.count && more->n < PATHS_MAX; i++)
-        add_path(more, kap_asprintf("%s/%s", strcmp(path, "/") == 0 ? "" : path, children.data[i]));
-    deallocate_String_vector(&children);
+}
+
+/* Opens the session at the first server that responds, of a list with commas. The servers share the time limit. */
+static enum kap_status open_session(struct kap_zookeeper_session *session, struct kap_str servers,
+                                    struct kap_error *err)
+{
+    int64_t nservers = 1;
+    for (size_t i = 0; i < servers.n; i++)
+        nservers += servers.p[i] == ',';
+    for (struct kap_str rest = servers; rest.n && !*session->cancel;) {
+        const struct kap_str server = kap_str_trim(kap_str_item(&rest));
+        KAP_AUTO_FREE char *address = kap_strndup(server.p, server.n);
+        if (kap_zookeeper_open(session, address, KAP_MAX(session->timeout_ns / nservers, KAP_MS), NULL) == KAP_OK)
+            return KAP_OK;
+    }
+    if (servers.n == 0)
+        servers = KAP_STR("(no servers)");
+    return kap_fail(err, KAP_EIO, "no ZooKeeper answers at %.*s", KAP_STR_ARG(servers));
+}
+
+static enum kap_status read_nodes(struct kap_zookeeper_session *session, struct walk *w, struct kap_error *err)
+{
+    for (; w->current < w->npaths && !*session->cancel; w->current++) {
+        const char *path = w->paths[w->current];
+        struct kap_error cause;
+        if (kap_zookeeper_read(session, KAP_ZOOKEEPER_GET_DATA, path, add_registration, w, &cause) != KAP_OK ||
+            kap_zookeeper_read(session, KAP_ZOOKEEPER_GET_CHILDREN, path, add_child, w, &cause) != KAP_OK)
+            return kap_fail(err, KAP_EIO, "%s: %s", path, cause.msg);
+    }
     return KAP_OK;
 }
 
@@ -78,20 +76,27 @@ enum kap_status kap_zookeeper_find_targets(const struct kap_zookeeper *z, const 
                                            void (*add)(const json_t *member, struct kap_found *ret),
                                            struct kap_found *ret, struct kap_error *err)
 {
-    zhandle_t *zh = open_session(z, cancel, err);
-    struct paths paths = { 0 };
-    enum kap_status st = zh ? KAP_OK : KAP_EIO;
-    for (size_t i = 0; i < z->paths.n; i++)
-        add_path(&paths, kap_strndup(z->paths.v[i].p, z->paths.v[i].n));
-    for (size_t i = 0; i < paths.n; i++) {
-        if (st == KAP_OK && !atomic_load(cancel))
-            st = read_node(zh, paths.v[i], &paths, add, ret, err);
-        kap_free(paths.v[i]);
+    KAP_AUTO_BUF struct kap_buf joined = { 0 };
+    for (size_t i = 0; i < z->servers.n; i++)
+        kap_buf_addf(&joined, "%s%.*s", i ? "," : "", KAP_STR_ARG(z->servers.v[i]));
+    /* As in ZooKeeper's own clients, the last server may be followed by the root of all paths: "host:2181/site". */
+    const char *servers = kap_buf_str(&joined).p, *root = strchrnul(servers, '/');
+    struct walk w = { .add = add, .found = ret };
+    for (size_t i = 0; i < z->paths.n; i++) {
+        char *path = kap_asprintf("%s%.*s", strcmp(root, "/") == 0 ? "" : root, KAP_STR_ARG(z->paths.v[i]));
+        for (size_t n = strlen(path); n > 1 && path[n - 1] == '/';)
+            path[--n] = '\0';
+        add_path(&w, path);
     }
-    kap_free((void *)paths.v);
-    if (zh)
-        zookeeper_close(zh);
-    return st;
+    struct kap_zookeeper_session session = { .timeout_ns = z->timeout_ns, .cancel = cancel };
+    enum kap_status status = open_session(&session, kap_strn(servers, (size_t)(root - servers)), err);
+    if (status == KAP_OK)
+        status = read_nodes(&session, &w, err);
+    kap_zookeeper_close(&session);
+    for (size_t i = 0; i < w.npaths; i++)
+        kap_free(w.paths[i]);
+    kap_free((void *)w.paths);
+    return status;
 }
 
 /* --- The configuration section --- */

@@ -66,6 +66,18 @@ void kap_influxdb_watch_connection(CURL *h)
     curl_easy_setopt(h, CURLOPT_TCP_KEEPINTVL, KEEP_ALIVE_S);
 }
 
+/* The callback for each header of a response. Stores the major version of "X-Influxdb-Version: v3.0.1" in `ctx`. */
+static size_t read_version_header(char *line, size_t size, size_t n, void *ctx)
+{
+    static const char name[] = "X-Influxdb-Version:";
+    KAP_AUTO_FREE char *header = kap_strndup(line, n);
+    if (strncasecmp(header, name, strlen(name)) == 0) {
+        const char *value = header + strlen(name);
+        *(long *)ctx = strtol(value + strspn(value, " \tv"), NULL, 10);
+    }
+    return n;
+}
+
 void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, const char *url,
                              const struct kap_influxdb_call *c, struct kap_influxdb_response *a)
 {
@@ -89,6 +101,10 @@ void kap_influxdb_begin_call(CURL *h, const struct kap_influxdb_settings *s, con
     kap_http_url(h, kap_buf_str(&full_url));
     if (c->is_post)
         kap_http_set_body(h, c->body);
+    if (c->ret_version) {
+        curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, read_version_header);
+        curl_easy_setopt(h, CURLOPT_HEADERDATA, c->ret_version);
+    }
     kap_http_begin_call(h, &a->call);
 }
 

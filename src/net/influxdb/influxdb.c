@@ -404,20 +404,17 @@ void kap_influxdb_add_create_policy(struct kap_buf *b, struct kap_str database, 
  * write. */
 static bool creates_databases_itself(struct kap_influxdb *db, struct kap_str cluster)
 {
-    bool found = false;
+    long version = 0;
     struct kap_influxdb_settings *s = kap_influxdb_find_settings(db, cluster, NULL);
     CURL *h = s ? kap_http_take_handle(&db->pool) : NULL;
     struct kap_influxdb_response a = { 0 };
-    if (h) {
-        struct curl_header *version;
-        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = "ping", .cancel = &db->is_cancelled }, &a);
-        found = a.status && curl_easy_header(h, "X-Influxdb-Version", 0, CURLH_HEADER, -1, &version) == CURLHE_OK &&
-                strtol(version->value + (version->value[0] == 'v'), NULL, 10) >= 3;
-    }
+    const struct kap_influxdb_call ping = { .path = "ping", .cancel = &db->is_cancelled, .ret_version = &version };
+    if (h)
+        kap_influxdb_call(h, s, &ping, &a);
     kap_influxdb_response_done(&a);
     kap_http_release_handle(&db->pool, h);
     kap_influxdb_settings_unref(s);
-    return found;
+    return version >= 3;
 }
 
 enum kap_status kap_influxdb_create_database(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,

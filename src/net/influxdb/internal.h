@@ -65,6 +65,8 @@ struct kap_influxdb_call {
     const _Atomic bool *cancel;
     /* Time limit, or 0 for that of the settings. */
     int64_t timeout_ns;
+    /* Receives the major version of InfluxDB if the response names it. May be NULL. */
+    long *ret_version;
 };
 
 /* The write queue of one database and retention policy, and its HTTP request in progress. Only the sender thread uses

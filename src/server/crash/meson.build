@@ -5,5 +5,6 @@ sources += files(
     'list.c',
     'routes.c',
     'signals.c',
+    'symbols.c',
     'watchdog.c',
 )

@@ -1,9 +1,10 @@
-/* The signal handlers that record and log a crash (signals.h). Stacks are read with libbacktrace. To log the stack of
- * another thread, that thread is sent KAP_SIGNAL_STACK, and logs it in its own handler.
+/* The signal handlers that record and log a crash (signals.h). To log the stack of another thread,
+ * that thread is sent KAP_SIGNAL_STACK, and logs it in its own handler.
  *
  * The handlers allocate no memory and take no lock, because the thread may have crashed in malloc(). */
 #include "server/crash/signals.h"
 
+#include "base/compat/libc.h"
 #include "base/logging/log_fatal.h"
 #include "base/memory/mem.h"
 #include "base/numbers/uuid.h"
@@ -12,8 +13,8 @@
 #include "base/time/duration.h"
 #include "base/version.h"
 #include "server/crash/list.h"
+#include "server/crash/symbols.h"
 
-#include <backtrace.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -25,10 +26,13 @@
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <unistd.h>
+#include <unwind.h>
 
 enum {
     /* Maximum number of frames that are logged of a stack. */
     FRAMES_MAX = 48,
+    /* The frames of log_thread(), of the signal handler and of the return from it, which are not logged. */
+    HANDLER_FRAMES = 3,
     /* Time for the record of a crash to reach the other members. */
     SEND_MS = 500,
     /* Time for a thread to handle a signal. It is long because the first stack has to load the symbols. */
@@ -41,7 +45,6 @@ static const int fatal_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT };
 
 /* The actions that `fatal_signals` had before. They are restored after the report. */
 static struct sigaction former_actions[KAP_COUNT(fatal_signals)];
-static struct backtrace_state *symbols;
 static const char *program_version;
 
 /* The file for crash records and the names of this server, valid once `is_set` is true. */
@@ -110,27 +113,22 @@ struct stack {
     unsigned frames;
 };
 
-static void ignore_error(void *ctx, const char *msg, int number)
-{
-}
-
-/* Appends a frame as function and offset, or as an address if `name` is NULL. */
-static void add_symbol(void *ctx, uintptr_t pc, const char *name, uintptr_t start, uintptr_t size)
+/* The callback of _Unwind_Backtrace(). Appends a frame as function and offset, or as an address if it has no name. */
+static _Unwind_Reason_Code add_frame(struct _Unwind_Context *frame, void *ctx)
 {
     struct stack *s = ctx;
-    if (name)
-        add_text(&s->text, "%s%s+0x%" PRIxPTR, s->text.n ? " < " : "", name, pc - start);
+    int is_interrupted = 0;
+    uintptr_t address = _Unwind_GetIPInfo(frame, &is_interrupted);
+    if (++s->frames <= HANDLER_FRAMES || address == 0)
+        return _URC_NO_REASON;
+    if (!is_interrupted) /* A return address is behind the call, and may already belong to the next function. */
+        address--;
+    struct kap_function_symbol function;
+    if (kap_symbols_find_function(address, &function))
+        add_text(&s->text, "%s%s+0x%" PRIxPTR, s->text.n ? " < " : "", function.name, function.offset_bytes);
     else
-        add_text(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", pc);
-}
-
-/* Callback of libbacktrace for each frame. A result other than 0 ends the walk. */
-static int add_frame(void *ctx, uintptr_t pc)
-{
-    struct stack *s = ctx;
-    if (pc != UINTPTR_MAX && !backtrace_syminfo(symbols, pc, add_symbol, ignore_error, s))
-        add_symbol(s, pc, NULL, 0, 0);
-    return ++s->frames >= FRAMES_MAX;
+        add_text(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", address);
+    return s->frames < HANDLER_FRAMES + FRAMES_MAX ? _URC_NO_REASON : _URC_END_OF_STACK;
 }
 
 /* Logs the name, work and stack of the calling thread. `cause` is NULL if the thread has not crashed. Must be called
@@ -142,8 +140,7 @@ static __attribute__((noinline)) void log_thread(const char *msg, const char *ca
     struct stack stack = { 0 };
     (void)prctl(PR_GET_NAME, thread);
     add_work(&work, "", " in ");
-    if (symbols)
-        (void)backtrace_simple(symbols, 3, add_frame, ignore_error, &stack);
+    (void)_Unwind_Backtrace(add_frame, &stack);
     const char *const fields[] = { "cause", cause,  "version", program_version, "thread", thread,
                                    "work",  work.p, "stack",   stack.text.p,    NULL };
     kap_log_fatal(msg, cause ? fields : fields + 4);
@@ -272,7 +269,6 @@ void kap_crash_abort_hung_thread(const struct kap_watched_thread *hung)
 void kap_crash_signals_install(const char *version)
 {
     program_version = version;
-    symbols = backtrace_create_state(NULL, true, ignore_error, NULL);
     kap_thread_signal_stack();
     const struct sigaction fatal = { .sa_sigaction = on_fatal_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK };
     for (size_t i = 0; i < KAP_COUNT(fatal_signals); i++)

@@ -4,6 +4,7 @@
 #include "stream/engine/trimmer.h"
 
 #include "alerts/state/events/event.h"
+#include "base/compat/libc.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
 #include "base/threads/timer.h"

@@ -197,7 +197,11 @@ static void set_curl_options(CURL *e, const struct kap_smtp_server *server, stru
 {
     kap_http_url(e, server->url);
     kap_http_set_up(e, (struct kap_http_tls){ .skip_verify = server->no_verify });
+#if LIBCURL_VERSION_NUM >= 0x075500
     curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
+#else
+    curl_easy_setopt(e, CURLOPT_PROTOCOLS, (long)(CURLPROTO_SMTP | CURLPROTO_SMTPS));
+#endif
     curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
     kap_http_limit_silence(e);
     /* No separate limit for connecting. It would include the greeting, which servers delay on purpose. */
