@@ -13,7 +13,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SYSTEM_FILE "/etc/ssl/certs/ca-certificates.crt"
 #define SYSTEM_FOLDER "/etc/ssl/certs"
 
 /* The cache entry for one CA file. Entries are never freed. */
@@ -30,6 +29,23 @@ struct authorities {
 /* Protects `next`, `store` and `loaded_stat` of all entries. It is not held while a file is read. */
 static kap_mutex lock = KAP_MUTEX("base/authorities");
 static struct authorities defaults; /* The entry for the default authorities, which is also the head of the list. */
+
+/* Returns the file in which this system keeps its authorities, or Debian's path if it has none. The path that libcurl
+ * was built with comes last, because a library from conda-forge does not know the system's. */
+static const char *find_system_file(void)
+{
+    const char *const paths[] = {
+        "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu and Arch */
+        "/etc/pki/tls/certs/ca-bundle.crt",                  /* RHEL and Amazon Linux */
+        "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora */
+        "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+        curl_version_info(CURLVERSION_NOW)->cainfo,
+    };
+    for (size_t i = 0; i < KAP_COUNT(paths); i++)
+        if (paths[i] && access(paths[i], R_OK) == 0)
+            return paths[i];
+    return paths[0];
+}
 
 /* Loads every file in the folder except hidden ones. OpenSSL by itself would only find files that are named by their
  * hash. */
@@ -59,8 +75,8 @@ static void load_default_folders(X509_STORE *store, const char *loaded_file)
             folder[--end] = '\0';
         if (strcmp(folder, SYSTEM_FOLDER) != 0)
             load_folder(store, folder);
-        else if (strcmp(loaded_file, SYSTEM_FILE) != 0)
-            (void)X509_STORE_load_file(store, SYSTEM_FILE);
+        else if (strcmp(loaded_file, find_system_file()) != 0)
+            (void)X509_STORE_load_file(store, find_system_file());
         p += n + (p[n] == ':');
     }
 }
@@ -82,14 +98,19 @@ static X509_STORE *load_store(const char *file, bool with_defaults)
     return store;
 }
 
-/* Returns the CA file of an entry. The default is $SSL_CERT_FILE if that is readable, or else the file that libcurl was
- * built with. */
+/* Returns the CA file of an entry. The default is $SSL_CERT_FILE if that is readable, or else the system's file. */
 static const char *choose_file(const struct authorities *a)
 {
     if (a->path)
         return a->path;
-    const char *named = getenv("SSL_CERT_FILE"), *built_in = curl_version_info(CURLVERSION_NOW)->cainfo;
-    return named && access(named, R_OK) == 0 ? named : built_in ? built_in : SYSTEM_FILE;
+    const char *named = getenv("SSL_CERT_FILE");
+    return named && access(named, R_OK) == 0 ? named : find_system_file();
+}
+
+const char *kap_authorities_find_fallback(void)
+{
+    const char *file = choose_file(&defaults);
+    return access(X509_get_default_cert_dir(), F_OK) != 0 && access(file, R_OK) == 0 ? file : NULL;
 }
 
 static bool is_same_version(const struct stat *a, const struct stat *b)

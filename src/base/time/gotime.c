@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
-#include <unistd.h>
 
 /* Returns the number of days from 1970-01-01 to a date. This function and kap_civil() follow Howard Hinnant,
  * "chrono-Compatible Low-Level Date Algorithms". An era has 400 years, and years begin in March. `yoe` is the year of
@@ -454,16 +453,18 @@ enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct
     return KAP_OK;
 }
 
-#define ZONEINFO_FOLDER "/usr/share/zoneinfo"
-
-bool kap_time_zone_known(struct kap_str name)
+static bool can_load_zone(struct kap_str name)
 {
-    if (name.n == 0 || kap_str_is(name, "UTC") || kap_str_is(name, "Local") || access(ZONEINFO_FOLDER, R_OK) != 0)
-        return true;
     struct kap_tz *tz = NULL;
     const bool known = kap_tz_new(name, &tz, NULL) == KAP_OK;
     kap_tz_free(tz);
     return known;
+}
+
+bool kap_time_zone_known(struct kap_str name)
+{
+    /* Every database of zones has Etc/UTC. Without a database, no name can be refused. */
+    return kap_str_is(name, "Local") || can_load_zone(name) || !can_load_zone(KAP_STR("Etc/UTC"));
 }
 
 /* --- Parsing by a layout --- */

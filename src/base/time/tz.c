@@ -9,9 +9,12 @@
 #include "base/time/gotime.h"
 
 #include <assert.h>
+#include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
-#define ZONEINFO_FOLDER "/usr/share/zoneinfo/"
+#define ZONEINFO_FOLDER "/usr/share/zoneinfo"
 enum { FILE_MAX_BYTES = 1 << 20, DAY_S = 86400 };
 
 /* The yearly date on which daylight saving time begins or ends. Its `kind` is one of:
@@ -261,6 +264,37 @@ enum kap_status kap_tz_read(struct kap_str file, struct kap_tz **ret, struct kap
     return KAP_OK;
 }
 
+/* --- Finding zone files --- */
+
+/* The folder of the zones that came with the program in the archive, or NULL. It is set before main() begins. */
+static char *bundled_folder;
+
+/* Returns the folder that has the zone, or NULL. The system's zones have precedence, because they get updates. */
+static const char *find_zone_folder(struct kap_str name)
+{
+    const char *const folders[] = { ZONEINFO_FOLDER, bundled_folder };
+    for (size_t i = 0; i < KAP_COUNT(folders) && folders[i]; i++) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%.*s", folders[i], KAP_STR_ARG(name));
+        if (access(path, R_OK) == 0)
+            return folders[i];
+    }
+    return NULL;
+}
+
+/* Sets `bundled_folder`. If only that folder has the zone of $TZ, the C library is directed there, because it would
+ * silently use UTC. The environment can be changed safely only before threads exist. */
+__attribute__((constructor)) static void find_bundled_zones(void)
+{
+    KAP_AUTO_FREE char *program = realpath("/proc/self/exe", NULL);
+    if (!program)
+        return;
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/../share/kapacitor/zoneinfo", dirname(program));
+    bundled_folder = realpath(folder, NULL);
+    const char *local = getenv("TZ");
+    if (bundled_folder && local && find_zone_folder(kap_str(local + (local[0] == ':'))) == bundled_folder)
+        setenv("TZDIR", bundled_folder, false);
+}
+
 /* --- Creating and freeing zones --- */
 
 enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_error *err)
@@ -270,8 +304,9 @@ enum kap_status kap_tz_new(struct kap_str name, struct kap_tz **ret, struct kap_
         return KAP_OK;
     }
     const bool is_path = name.p[0] == '/' || memchr(name.p, '\0', name.n) || memmem(name.p, name.n, "..", 2);
-    KAP_AUTO_FREE char *path = kap_asprintf(ZONEINFO_FOLDER "%.*s", KAP_STR_ARG(name));
-    FILE *f = is_path ? NULL : fopen(path, "re");
+    const char *folder = is_path ? NULL : find_zone_folder(name);
+    KAP_AUTO_FREE char *path = folder ? kap_asprintf("%s/%.*s", folder, KAP_STR_ARG(name)) : NULL;
+    FILE *f = path ? fopen(path, "re") : NULL;
     if (!f)
         return kap_fail(err, KAP_ENOTFOUND, "unknown time zone \"%.*s\"", KAP_STR_ARG(name));
     KAP_AUTO_FREE char *bytes = kap_alloc(FILE_MAX_BYTES);
