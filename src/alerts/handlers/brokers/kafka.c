@@ -7,6 +7,7 @@
  * each event a thread of the dispatcher calls send_message(), which may block. Its result is a verdict: sent, retry
  * later, or give up. */
 #include "alerts/notify/content/event_fixups.h"
+#include "base/network/cert_authorities.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/threads/lock.h"
@@ -327,8 +328,9 @@ static enum kap_status set_security(rd_kafka_conf_t *conf, const struct config *
         KAP_TRY(set_sasl(conf, c, err));
     if (!c->use_ssl)
         return KAP_OK;
-    if (c->ssl_ca.n)
-        KAP_TRY(set_property(conf, "ssl.ca.location", c->ssl_ca.p, err));
+    const char *authorities = c->ssl_ca.n ? c->ssl_ca.p : kap_authorities_find_fallback();
+    if (authorities)
+        KAP_TRY(set_property(conf, "ssl.ca.location", authorities, err));
     if (c->ssl_cert.n)
         KAP_TRY(set_property(conf, "ssl.certificate.location", c->ssl_cert.p, err));
     if (c->ssl_key.n)
