@@ -1,4 +1,5 @@
-# `make run` and `make check` do all set-up on a fresh Debian 12 or 13, as root or with sudo.
+# `make run` and `make check` do all set-up on a fresh Debian 12 or 13, as root or with sudo. Elsewhere they use the installed
+# libraries, or else those of conda-forge: see scripts/choose-libraries. LIBRARIES=conda overrides its choice.
 #   run      install what is missing, build, walk through the clustering guide on live data
 #   check    the short tests, on the build of `make run`; `make test` is another name for it
 #   check-all   what CI runs: `make check`, then `make check-rest` with sanitizers, linters, browsers and other servers
@@ -8,6 +9,7 @@
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones
 #   fuzz     the fuzz targets, FUZZ_SECONDS each (15)   lint, docs (generated pages, screenshots), format
+#   dist     an archive in build/ for any Linux with glibc 2.28 or later; it needs micromamba, mamba or conda
 #   install  programs, man pages, unit.. below PREFIX (/usr/local) in DESTDIR      deb   a Debian package in build/
 #            ARCH=arm64 for another processor, in a container: some libraries can be installed for one processor at a time
 SHELL = /bin/bash
@@ -17,6 +19,8 @@ PLAIN = build/plain
 DEBUG = build/debug
 # For the simulators and judges of `make soak`: optimised, but with the assertions that the release lacks.
 ASSERTIONS = build/assertions
+DIST = build/dist
+FORGE = build/forge/env
 FUZZ = build/fuzz
 FUZZ_SECONDS ?= 15
 PREFIX ?= /usr/local
@@ -29,15 +33,31 @@ export CCACHE_DEPEND = 1
 export npm_config_cache ?= $(KAP_CACHE)/npm
 export PATH := $(CURDIR)/build/servers/usr/bin:$(PATH)
 
-.PHONY: run check test check-all check-short check-rest soak build debug bench bench-check fuzz lint docs format install deb clean
-.PHONY: setup setup-check setup-all setup-soak
+# The other goals need Debian's packages.
+ifeq ($(filter-out run check test,$(or $(MAKECMDGOALS),build))$(filter-out 0,$(STRICT)),)
+LIBRARIES := $(shell scripts/choose-libraries $(if $(filter-out run,$(MAKECMDGOALS)),check,run))
+$(if $(filter system debian conda,$(LIBRARIES)),,$(error No source of libraries: neither system, debian nor conda))
+endif
+ifeq ($(LIBRARIES),conda)
+PLAIN = build/forge-plain
+export PATH := $(CURDIR)/$(FORGE)/bin:$(PATH)
+endif
+
+.PHONY: run check test check-all check-short check-rest soak build debug bench bench-check fuzz lint docs format install dist deb clean
+.PHONY: setup setup-conda setup-check setup-all setup-soak
 .NOTPARALLEL:
 .DEFAULT_GOAL := build
 
+ifeq ($(LIBRARIES),conda)
+setup setup-check: setup-conda
+else ifneq ($(LIBRARIES),system)
 setup:
 	@scripts/install-packages run
 setup-check:
 	@scripts/install-packages check
+endif
+setup-conda:
+	@scripts/install-conda
 # The console's packages for lint are installed before any build. A later installation would make the builds link the server
 # again while tests run it.
 setup-all:
@@ -53,6 +73,8 @@ $(RELEASE)/build.ninja:
 	$(call configure,--buildtype=release -Db_lto=true -Dtests=false)
 $(PLAIN)/build.ninja:
 	$(call configure,-Ddebug=false -Doptimization=1 -Dtests=false)
+$(DIST)/build.ninja:
+	$(call configure,-Ddebug=false -Doptimization=2 -Db_ndebug=true -Dtests=false -Dconsole=enabled)
 $(ASSERTIONS)/build.ninja:
 	$(call configure,-Ddebug=false -Doptimization=2)
 $(DEBUG)/build.ninja:
@@ -110,6 +132,10 @@ format: setup-all
 install: build
 	@PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" scripts/install-files $(RELEASE)
 	@DESTDIR="$(DESTDIR)" scripts/install-service "$(PREFIX)"
+dist: export PATH := $(CURDIR)/$(FORGE)/bin:$(PATH)
+dist: setup-conda $(DIST)/build.ninja
+	@scripts/compile $(DIST) programs
+	@scripts/pack-archive $(DIST) $(FORGE)
 deb:
 	@scripts/install-packages package $(ARCH)
 	@rm -f debian/debhelper-build-stamp

@@ -12,6 +12,8 @@ PROBES = {
     'tap devices': 'scripts/isolate ip tuntap add mode tap',
     'other users': 'scripts/isolate setpriv --reuid 65534 --regid 65534 --clear-groups true',  # for an ordinary user by /etc/subuid
     'oauth2-proxy': 'build/conda/bin/oauth2-proxy --version',  # scripts/install-packages gets it with micromamba
+    'root': '[ "$(id -u)" = 0 ]',
+    'conda-forge': 'scripts/install-conda --probe',
     'LLVM 14': 'clang-format-14 --version && clang-tidy-14 --version',
     'the reference toolchain': 'bench/check --compiler',  # of Debian 12, with which instructions and memory were counted
 }

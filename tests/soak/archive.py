@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""The archive of `make dist` works for an ordinary user, on systems that have nothing else installed.
+
+The test itself runs on this machine. Each program of the archive is started by a script that enters the root folder of the system.
+
+usage: archive.py FOLDER [unittest's arguments]     (as root in scripts/isolate; FOLDER has the archive, roots/ and forge/)
+"""
+import os
+import pathlib
+import re
+import shutil
+import signal
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+import unittest.mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
+import test_tutorials  # noqa: E402
+from cluster import Cluster, Sink, self_signed, wait_for  # noqa: E402
+from endpoint import Server  # noqa: E402
+
+FOLDER = pathlib.Path(sys.argv[1]).resolve()
+ARCHIVE, = FOLDER.glob('kapacitor-*-linux-*.tar.gz')
+UNPACKED = 'home/any folder'
+NOBODY = 65534
+RULE = '''dbrp "machine"."autogen"
+stream|from().measurement('cpu')|alert().crit(lambda: "used" > 90)'''
+
+
+def run(*command, **options):
+    return subprocess.check_output(command, text=True, **options)
+
+
+class OnSystem:
+    """The tests for one system. A subclass names its files, and the place at which it gets certificate authorities."""
+    system = authorities = ''
+
+    @classmethod
+    def setUpClass(cls):
+        cls.base = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.root, shared = cls.base / 'root', cls.base / 'shared'
+        run('cp', '-a', FOLDER / cls.system, cls.root)
+        shutil.rmtree(cls.root / 'usr/share/zoneinfo', ignore_errors=True)
+        for folder in shared, cls.base / 'cmd', *(cls.root / name for name in (UNPACKED, 'proc', 'dev', f'.{shared}')):
+            folder.mkdir(parents=True, exist_ok=True)
+        run('tar', '-xf', ARCHIVE, '--strip-components=1', '-C', cls.root / UNPACKED)
+        for program in 'kapacitord', 'kapacitor', 'kapacitor-ctl', 'tickfmt':
+            script = cls.base / 'cmd' / program
+            script.write_text(f'''#!/bin/sh
+case $PWD in {shared}/*) ;; *) cd / ;; esac
+exec unshare --mount sh -ec 'for folder in /proc /dev {shared}; do mount -n --rbind $folder {cls.root}$folder; done; exec "$@"' sh \\
+    env -i TZ="${{TZ:-UTC}}" unshare --root {cls.root} --wd "$PWD" --setuid {NOBODY} --setgid {NOBODY} "/{UNPACKED}/bin/{program}" "$@"
+''')
+            script.chmod(0o755)
+        cls.enterClassContext(unittest.mock.patch.object(tempfile, 'tempdir', str(shared)))
+        cls.enterClassContext(unittest.mock.patch.object(test_tutorials, 'BUILD', cls.base))
+
+    def start_server(self):
+        cluster = self.enterContext(Cluster(self.base, ('serverA',)))
+        cluster.folder.chmod(0o777)
+        member = cluster.start().members[0]
+        self.assertRegex(pathlib.Path(f'/proc/{member.process.pid}/status').read_text(), rf'Uid:\s+{NOBODY}')
+        return member
+
+    def test_a_cluster_of_three(self):
+        reader = test_tutorials.Tutorials()
+        self.addCleanup(reader.doCleanups)
+        reader.setUp()
+        os.chmod(reader.folder, 0o777)
+        reader.follow('cluster.md')
+
+    def test_the_console_is_served(self):
+        member = self.start_server()
+        script = re.search(r'<script[^>]* src="?([^" >]+)', member.request('GET', '/', headers={'Accept': 'text/html'})[1])[1]
+        self.assertGreater(len(member.request('GET', '/' + script.lstrip('./'))[1]), 10000)
+
+    def test_https_trusts_the_authorities_of_the_system(self):
+        member = self.start_server()
+        certificate, key = self_signed(member.folder)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(certificate, key)
+        sink = Sink()
+        self.addCleanup(sink.close)
+
+        def accept_with_tls():
+            connection, address = Server.get_request(sink.server)
+            return tls.wrap_socket(connection, server_side=True), address
+
+        sink.server.get_request = accept_with_tls
+        member.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': f"{RULE}.post('{sink.url.replace('http:', 'https:')}')"})
+        member.write('cpu used=99')
+        wait_for('the unknown certificate is refused', lambda: 'self-signed certificate' in member.log.read_text())
+        self.assertEqual(sink.all(), [])
+        run('install', '-D', '-m', '644', certificate, self.root / self.authorities)
+        self.assertEqual(wait_for('the alert arrives', sink.all, 60)[0].event['level'], 'CRITICAL')
+
+    def test_a_backtest(self):
+        member = self.start_server()
+        rule = member.folder / 'cpu.tick'
+        rule.write_text(RULE)
+        self.assertIn('    |alert()\n', run(self.base / 'cmd/tickfmt', rule))
+        member.write(''.join(f'cpu used={used} {int(time.time()) - 60 + i}\n' for i, used in enumerate((1, 99, 1, 99, 1))), precision='s')
+        self.assertRegex(member.client('kapacitor', 'backtest', rule, '-last', '1h')[1], r'(?m)^alerts +2\b')
+
+    def test_time_zones_come_from_the_archive(self):
+        with unittest.mock.patch.dict(os.environ, TZ='Asia/Kolkata'):
+            member = self.start_server()
+        sink = Sink()
+        self.addCleanup(sink.close)
+        member.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': RULE + ".message('{{ .Time.Local }}')" + f".post('{sink.url}')"})
+        member.write('cpu used=99')
+        self.assertIn('+0530 IST', wait_for('the alert arrives', sink.all)[0].event['message'])
+        query = '''dbrp "d"."r"\nbatch|query(\'\'\'SELECT v FROM "d"."r".m tz('%s') \'\'\').period(1m).every(1m)|log()'''
+        for zone, is_unknown in ('Europe/Berlin', False), ('Europe/Nowhere', True):
+            (member.folder / 'zone.tick').write_text(query % zone)
+            output = member.client('kapacitor', 'define', 'zone', '-tick', member.folder / 'zone.tick')[1]
+            self.assertEqual('unable to find time zone' in output, is_unknown, output)
+
+    def test_a_crash_report_names_functions(self):
+        member = self.start_server()
+        process, member.process = member.process, None  # The cluster would report this crash as a failure.
+        process.send_signal(signal.SIGABRT)
+        process.wait(60)
+        self.assertRegex(member.log.read_text(), r'cause="SIGABRT from another process".* stack=".* < main\+0x')
+
+
+class Debian12(OnSystem, unittest.TestCase):
+    system, authorities = 'roots/bookworm', 'etc/ssl/certs/ca-certificates.crt'
+
+    def test_child_processes_get_no_library_of_the_archive(self):
+        member = self.start_server()
+        report = member.folder / 'report'
+        command = f'/bin/cat /proc/self/maps /proc/self/environ >{report}.new; /bin/mv {report}.new {report}'
+        member.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': f"{RULE}.exec('/bin/sh', '-c', '{command}')"})
+        member.write('cpu used=99')
+        wait_for('the program has run', report.exists)
+        self.assertIn('libc.so', report.read_text())
+        self.assertNotIn(f'{UNPACKED}/lib', report.read_text())
+        self.assertNotIn('LD_', report.read_text())
+
+    def test_the_checksum_and_the_contents(self):
+        run('sha256sum', '--check', f'{ARCHIVE}.sha256', cwd=FOLDER)
+        top = self.root / UNPACKED
+        self.assertIn('ExecStart=/opt/kapacitor/bin/kapacitord', (top / 'etc/systemd/system/kapacitor.service').read_text())
+        self.assertTrue((top / 'share/doc/kapacitor/docs/examples/site/kapacitor.conf').exists())
+        for package in 'openssl', 'gnutls', 'librdkafka', 'preact':
+            self.assertTrue(list((top / 'share/licenses' / package).iterdir()))
+        self.assertEqual([file.name for file in (*top.glob('bin/*'), *top.glob('lib/**/*.so*')) if bytes(FOLDER) in file.read_bytes()], [])
+
+
+class Debian13(OnSystem, unittest.TestCase):
+    system, authorities = 'roots/trixie', 'etc/ssl/ca-bundle.pem'  # SUSE uses this place.
+
+
+class Glibc228(OnSystem, unittest.TestCase):
+    """The compiler's system folder has the C library of Enterprise Linux 8, and no other library."""
+    system, authorities = 'forge/env/x86_64-conda-linux-gnu/sysroot', 'etc/pki/tls/certs/ca-bundle.crt'
+
+
+if __name__ == '__main__':
+    os.umask(0)  # The programs, which run as another user, write to the folders of the test.
+    unittest.main(argv=[sys.argv[0], '-v', *sys.argv[2:]])
