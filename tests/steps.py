@@ -170,6 +170,24 @@ def split_simulations(seed: int) -> dict[str, str]:
             for piece in range(10) for name, tests in seeded_tests.items()}
 
 
+def list_current_peer_steps(b: Builds) -> list[Step]:
+    """Tests with the newest Prometheus, Alertmanager and ntfy that Debian has."""
+    servers = Step('build/current-servers', Load.COMPUTES, 'scripts/install-packages current')
+    commands = {part: f'tests/e2e/parts.py run {b.release} {b.release} {part}' for part in ('alertmanager', 'doors', 'prometheus.Queries')}
+    commands['ntfy'] = f'tests/soak/ntfy.py {b.release}'
+    return [servers, *(Step(f'current/{name}', Load.WAITS, f'KAP_SERVERS={servers.name} {PYTHON} {command}', (RELEASE, servers.name))
+                       for name, command in commands.items())]
+
+
+def list_distribution_steps() -> list[Step]:
+    """Builds the archive, and runs it on minimal systems."""
+    roots = Step('build/roots', Load.COMPUTES, 'scripts/install-root bookworm trixie', features=('root',))
+    archive = Step('build/dist', Load.COMPUTES, 'make dist', slots=CORES, features=('conda-forge',))
+    return [roots, archive,
+            Step('archive', Load.WAITS, f'scripts/isolate {PYTHON} tests/soak/archive.py build', (roots.name, archive.name),
+                 features=('root', 'conda-forge', 'namespaces'))]
+
+
 def soak(b: Builds, seed: int) -> list[Step]:
     long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
                   'groups': f'KAP_SEED={seed}', 'convergence': f'KAP_SEED={seed}'}
@@ -188,7 +206,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'clients': f'{PYTHON} tests/soak/clients.py {b.release}',
-               'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
+               'kubernetes': f'{PYTHON} tests/soak/kubernetes.py {b.release}'}
     alone = {'escalations': f'bench/escalations {b.release}',
              'cells': f'bench/cells {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
@@ -213,6 +231,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             *end_to_end(b, 'KAP_SOAK=1', long_forms),
             *list_previous_release_steps(b),
+            *list_current_peer_steps(b),
+            *list_distribution_steps(),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),

@@ -25,7 +25,7 @@ EDITION = '0.6'  # what the manual recommends
 HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
 SOAK = bool(os.environ.get('KAP_SOAK'))
 SEED = int(os.environ.get('KAP_SEED') or (random.SystemRandom().randrange(1 << 32) if SOAK else 1))
-SERVERS = ROOT / 'build/servers'  # scripts/install-packages unpacks them
+SERVERS = ROOT / os.environ.get('KAP_SERVERS', 'build/servers')  # scripts/install-packages unpacks them
 os.environ['PATH'] = f'{SERVERS}/usr/bin:{SERVERS}/usr/sbin:{os.environ["PATH"]}'
 
 

@@ -35,7 +35,7 @@ class Connection(http.server.BaseHTTPRequestHandler):
             return
         status, text = (response, b'') if isinstance(response, int) else response
         phrase = self.responses.get(status, ('-',))[0]
-        self.wfile.write(f'HTTP/1.1 {status} {phrase}\r\nContent-Length: {len(text)}\r\n\r\n'.encode() + text)
+        self.wfile.write(f'HTTP/1.1 {status} {phrase}\r\n{self.server.header_lines}Content-Length: {len(text)}\r\n\r\n'.encode() + text)
 
     do_GET = do_POST
 
@@ -44,6 +44,7 @@ class Connection(http.server.BaseHTTPRequestHandler):
 
 
 class Server(http.server.ThreadingHTTPServer):
+    header_lines = ''
     request_queue_size = 512
 
     def server_bind(self) -> None:
@@ -57,6 +58,7 @@ class Server(http.server.ThreadingHTTPServer):
 
 class Endpoint:
     """Calls `respond` for each request, on the thread of its connection."""
+    header_lines = ''  # further headers of each response
 
     def __init__(self, respond: Callable[[Request], Response], host: str = '127.0.0.1', port: int = 0) -> None:
         self.respond, self.host, self.port = respond, host, port
@@ -66,6 +68,7 @@ class Endpoint:
         """Also after close(), on the same port."""
         self.server = Server((self.host, self.port), Connection)
         self.server.respond, self.port = self.respond, self.server.server_address[1]
+        self.server.header_lines = self.header_lines
         threading.Thread(target=self.server.serve_forever, args=(0.2,), daemon=True).start()
 
     @property

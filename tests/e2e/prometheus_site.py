@@ -12,6 +12,7 @@ from endpoint import Endpoint
 
 class Exporter(Endpoint):
     """`series` maps `name{labels}` to a value."""
+    header_lines = 'Content-Type: text/plain; version=0.0.4\r\n'  # Prometheus 3 requires it.
 
     def __init__(self):
         self.series = {}

@@ -219,6 +219,7 @@ class Alertmanager(unittest.TestCase):
             done = subprocess.run(['amtool', f'--alertmanager.url={url}', '--no-version-check', *args], capture_output=True, text=True, timeout=30,
                                   env={'HOME': str(self.folder), 'PATH': f'{SERVERS}/usr/bin:/usr/bin:/bin'})
             said = (done.stdout + done.stderr).replace('invalid silence', 'silence invalid')  # the words of 0.28, and those of 0.25
+            said = said.replace('matcher set 0: ', '')  # 0.33 adds these words
             return done.returncode, re.sub(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\d[ T]\d\d:\d\d:[\d.]+', '', said)
 
         def same(*args):
