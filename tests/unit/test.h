@@ -8,7 +8,10 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+/* The tests must also build with cmocka 1, which lacks the successors of what cmocka 2 deprecates. */
+#define CMOCKA_DISABLE_DEPRECTATION_WARNINGS /* This is the spelling of cmocka 2.0.1. */
 #include <cmocka.h>
+#undef stop /* cmocka 2 has a macro with this name, which many tests give to a function. */
 
 #include "base/containers/buf.h"
 #include "base/error.h"
