@@ -670,6 +670,24 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/definitions/check:
+    get:
+      operationId: listHints
+      tags: [tasks]
+      summary: Validate the stored definitions against the present configuration and the recent input.
+      parameters:
+      - {name: task, in: query, description: Only this task. It may be disabled., schema: {type: string}}
+      responses:
+        '200':
+          description: The hints about enabled tasks, handlers, people and schedules.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hints]
+                properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: checkDefinitions
       tags: [tasks]
@@ -701,6 +719,7 @@ paths:
                 type: object
                 required: [findings]
                 properties:
+                  hints: {type: array, items: {$ref: '#/components/schemas/Hint'}}
                   findings:
                     type: array
                     items:
@@ -710,6 +729,8 @@ paths:
                         kind: {type: string}
                         id: {type: string}
                         severity: {type: string, enum: [warning, error]}
+                        field: {type: string, description: 'The invalid field as a JSON pointer, such as /rotations/1/hours, if it is known.'}
+                        reason: {type: string, description: The part of the message that says what is wrong with that field.}
                         check:
                           type: string
                           enum: [script, invalid, match, no-recovery, dropped-tag, shared-id, no-handler, unknown-name, disabled, in-use]
@@ -1558,6 +1579,7 @@ paths:
                   id: {type: string}
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
                   level-since: {type: string, format: date-time}
+                  no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
                   held-by: {type: string, description: Its silences and acknowledgements.}
                   end-held-by: {type: string, description: Why a Prometheus rule keeps the alert open without seeing its series.}
                   message: {type: string, description: 'Its message, which says so if the server has ended it or another group has taken it over.'}
@@ -1705,7 +1727,7 @@ paths:
         '409': {description: The alert was answered since. Nothing was changed., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
   /a/twilio/{token}:
     parameters:
-    - {name: token, in: path, required: true, schema: {type: string, minLength: 48, maxLength: 64}, description: From the request to Twilio.}
+    - {name: token, in: path, required: true, schema: {type: string, maxLength: 64}, description: 'From the request to Twilio. It is `test` for the test of a contact.'}
     post:
       operationId: receiveTwilioCallback
       tags: [alerts]
@@ -1715,6 +1737,8 @@ paths:
       parameters:
         - {name: 'on', in: query, schema: {type: string, enum: [key, status]}, description: What is reported.}
         - {name: level, in: query, schema: {type: string}, description: The highest level that the person was told of.}
+        - {name: event, in: query, schema: {type: string}, description: Identifies a test.}
+        - {name: contact, in: query, schema: {type: string}, description: The contact that is tested.}
       responses:
         '200': {description: What the call says next., content: {text/xml: {schema: {type: string}}}}
         '204': {description: The status was received.}
@@ -1819,10 +1843,41 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/retire:
+    get:
+      operationId: listRetirements
+      tags: [alerts]
+      summary: List the retirements, which are kept for at least a week.
+      parameters:
+      - {name: from, in: query, schema: {type: string, format: date-time}, description: Only those that start at this time or later.}
+      responses:
+        '200':
+          description: The retirements.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [retirements]
+                properties:
+                  retirements:
+                    type: array
+                    items:
+                      type: object
+                      required: [tags, task, by, start, until]
+                      properties:
+                        tags: {type: object, additionalProperties: {type: string}}
+                        task: {type: string, description: The only task that is affected. It is empty for all tasks.}
+                        by: {type: string}
+                        start: {type: string, format: date-time}
+                        until: {type: string, format: date-time, description: Points up to this time do not bring a group back.}
+                        covers-host: {type: boolean, description: A group of the host may lack the other tags.}
+                        covers-old-rows: {type: boolean, description: Old rows of a query do not bring a group back.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     post:
       operationId: retireHosts
       tags: [alerts]
-      summary: Remove hosts from all rules until they write again.
+      summary: Remove hosts or devices from all rules until they write again.
       description: 'Their alerts end within 2 s, and no deadman reports them.'
       requestBody:
         required: true
@@ -1830,9 +1885,14 @@ paths:
           application/json:
             schema:
               type: object
-              required: [hosts]
               properties:
-                hosts: {type: array, minItems: 1, maxItems: 100, items: {type: string}, description: Values of the tag host.}
+                hosts: {type: array, maxItems: 100, items: {type: string}, description: 'Values of the tag host, or else of instance, node or pod.'}
+                tags:
+                  type: array
+                  maxItems: 100
+                  items: {type: object, additionalProperties: {type: string}}
+                  description: Each object retires the groups that have all its tags. Together with hosts there are 1 to 100 elements.
+                dry-run: {type: boolean, description: Only reports what would be retired.}
                 for: {type: string, description: 'Points within this time do not bring a host back. From 0s to 24h, by default 10m.'}
                 by: {type: string, description: 'Who retires them, if the server has no users.'}
       responses:
@@ -1842,9 +1902,20 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [unknown]
+                required: [unknown, retired]
                 properties:
                   unknown: {type: array, items: {type: string}, description: The hosts of which no task on this member has a group. They are retired too.}
+                  retired:
+                    type: array
+                    description: What each element of hosts and then of tags affects. Groups and tasks are those of this member.
+                    items:
+                      type: object
+                      required: [name, groups, tasks, alerts]
+                      properties:
+                        name: {type: string, description: 'The tags, such as host=web7.'}
+                        groups: {type: integer}
+                        tasks: {type: array, items: {type: string}}
+                        alerts: {type: integer, description: The number of open alerts.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1853,7 +1924,7 @@ paths:
       operationId: escalateAlerts
       tags: [alerts]
       summary: Take the next step of the escalation of alerts at once.
-      description: 'Alerts without a further step, and those whose escalation is paused, are left out. 404 if none remains.'
+      description: 'Alerts without a further step, and those whose escalation is paused by anything but an acknowledgement, are left out. 404 if none remains.'
       requestBody:
         required: true
         content:
@@ -1923,6 +1994,7 @@ paths:
                   required: [timeline, sent, curve]
                   properties:
                     reason: {type: string, description: Why its alerts belong together.}
+                    escalation: {$ref: '#/components/schemas/Escalations'}
                     timeline:
                       type: array
                       items:
@@ -2210,6 +2282,8 @@ paths:
                         contact: {type: string}
                         success: {type: boolean}
                         message: {type: string, description: Why it failed.}
+                        receipts: {type: string, description: 'The event ID under which GET /alerts/deliveries will list what Twilio reports.'}
+                        asks-key: {type: boolean, description: The message is a call that asks the person to press 1.}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2759,6 +2833,16 @@ paths:
               schema: {$ref: '#/components/schemas/Me'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+  /kapacitor/v1/login/renew:
+    post:
+      operationId: renewLogin
+      tags: [server]
+      summary: Make the login of the request's cookie valid for 7 days from now.
+      description: It has no effect on a login that has ended, or that began or was renewed less than a day ago.
+      security: [{}]
+      responses:
+        '204': {description: A renewed login gets its cookie again.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
   /kapacitor/v1/logout:
     post:
       operationId: logout
@@ -2859,6 +2943,30 @@ paths:
   /kapacitor/v1/tokens/{name}:
     parameters:
     - {name: name, in: path, required: true, schema: {type: string}}
+    patch:
+      operationId: extendToken
+      tags: [server]
+      summary: Make a token last longer, even if it has expired. Its secret stays the same.
+      parameters:
+      - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                duration: {type: string, description: 'From now; 90d by default. A later expiry stays.'}
+      responses:
+        '200':
+          description: The token.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Token'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     delete:
       operationId: revokeToken
       tags: [server]
@@ -3682,6 +3790,10 @@ paths:
                         member: {type: string}
                         name: {type: string}
                         level: {type: string, enum: [info, warn, error]}
+                        kind:
+                          type: string
+                          description: 'The event, if the line is one. It is about the member in `fields`, or else about the one that has logged it.'
+                          enum: [started, added, joined, removed, alive, suspected, failed, stopped, leading, problem]
                         text: {type: string}
                         fields: {type: object}
                   missing: {$ref: '#/components/schemas/Missing'}
@@ -4822,6 +4934,15 @@ components:
           description: Those that only their level keeps out.
           items: {$ref: '#/components/schemas/Alert'}
         others: {type: integer, description: Open alerts that it is not about.}
+        missed:
+          type: object
+          description: Present if the alerts of enabled tasks lack a tag that the silence requires.
+          required: [tags, tasks, hosts]
+          properties:
+            tags: {type: array, items: {type: string}}
+            tasks: {type: array, items: {type: string}}
+            hosts: {type: array, items: {type: string}, description: The hosts that have the tags in all their series.}
+            silence: {type: object, description: 'The conditions of a second silence that names these tasks and hosts, for up to 500 of each.'}
         kept-back:
           type: object
           description: Notifications of the last 24 hours that it would have kept back.
@@ -4861,7 +4982,30 @@ components:
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        no-data: {type: boolean, description: 'Only for ending, instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    Escalations:
+      type: array
+      description: One for each schedule that the alert goes to. Several alerts have one for each step that they are at.
+      items:
+        type: object
+        required: [schedule, round, step, paused, next]
+        properties:
+          schedule: {type: string}
+          round: {type: integer, description: 'From 1; 0: none has begun.'}
+          step: {type: integer, description: 'The present one, from 1.'}
+          paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+          can-escalate: {type: boolean, description: POST /alerts/escalate would take a further step.}
+          next:
+            type: array
+            description: The steps that are still to come in this round.
+            items:
+              type: object
+              required: [step, people, time]
+              properties:
+                step: {type: integer}
+                people: {type: array, items: {type: string}}
+                time: {type: string, format: date-time}
     AlertCount:
       type: object
       required: [alerts]
@@ -4886,6 +5030,7 @@ components:
         message: {type: string}
         title: {type: string, description: 'Replaces a generated ID for people, as in "serverB is down". Pages of more than 200 rows have no title, summary or advice.'}
         summary: {type: string, description: 'Replaces a default message for people, as in "used is 97".'}
+        condition: {type: string, description: 'The limits that go with the summary, as in "alerts if used is more than 90".'}
         advice: {type: string, description: What to do about a problem of the server.}
         details: {type: string, description: Of a single alert.}
         details-format: {type: string, enum: [text, html], description: 'The description of a Prometheus alert is text, and the details of a script are HTML.'}
@@ -4895,6 +5040,7 @@ components:
         fields: {type: object}
         open-since: {type: string, format: date-time}
         level-since: {type: string, format: date-time}
+        no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
         ended: {type: string, format: date-time}
         time: {type: string, format: date-time}
         told:
@@ -4921,27 +5067,7 @@ components:
             until: {type: string, format: date-time, description: When the acknowledgement expires.}
             up-to: {type: string, description: The level at which it was taken.}
         inhibited: {type: boolean, description: 'Only if true: another alert inhibits this one. Its state is silenced, unless it is taken.'}
-        escalation:
-          type: array
-          description: One for each schedule that the alert goes to.
-          items:
-            type: object
-            required: [schedule, round, step, paused, next]
-            properties:
-              schedule: {type: string}
-              round: {type: integer, description: 'From 1; 0: none has begun.'}
-              step: {type: integer, description: 'The present one, from 1.'}
-              paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
-              next:
-                type: array
-                description: The steps that are still to come in this round.
-                items:
-                  type: object
-                  required: [step, people, time]
-                  properties:
-                    step: {type: integer}
-                    people: {type: array, items: {type: string}}
-                    time: {type: string, format: date-time}
+        escalation: {$ref: '#/components/schemas/Escalations'}
         silenced-by:
           type: array
           items: {type: string}
@@ -4952,6 +5078,7 @@ components:
           required: [id, name, begun, alerts, times, open, acknowledged, silenced, open-level]
           properties:
             open: {type: integer, description: The open alerts of the row. These are only those that the query selects.}
+            ended-alerts: {type: integer, description: 'The alerts of the whole incident that have ended, whatever the query selects.'}
             acknowledged: {type: integer, description: The open alerts that are acknowledged.}
             silenced: {type: integer, description: 'The open alerts that are silenced or inhibited, and not acknowledged.'}
             open-level: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: The highest level of the open alerts. Silenced ones count only if there are no others.}
@@ -5163,6 +5290,7 @@ components:
         handler: {type: string}
         kind: {type: string}
         state: {type: string, enum: [failing, slow, works, idle]}
+        fault: {type: string, description: Why the handler cannot work. Its state is then failing.}
         failing-since: {type: string, format: date-time}
         waiting: {type: integer}
         last:
@@ -5250,6 +5378,19 @@ components:
         properties:
           member: {type: string}
           error: {type: string}
+    Hint:
+      type: object
+      description: A suspicion about a valid definition.
+      required: [kind, id, severity, check, message]
+      properties:
+        kind: {type: string}
+        id: {type: string}
+        severity: {type: string, enum: [hint]}
+        check: {type: string, description: 'That of a finding, or no-data, types, groups, limits, intervals, cells or failed.'}
+        message: {type: string}
+        line: {type: integer}
+        character: {type: integer}
+        tag: {type: string, description: Of dropped-tag.}
     Token:
       type: object
       required: [name, user, admin, permissions, created, expires, expired]

@@ -1,9 +1,9 @@
-/* The command line of `kapacitor`: each form that users can type, with its help (see client/syntax.h).
+/* The command line of `kapacitor`: each form that users can type, with its help (see client/command_line/syntax.h).
  *
  * A form that acts on a kind of object is a noun in the singular and a verb. The verbs are the same for all nouns:
  * list, show, delete, define (create or change) and add (create). The positional fields are the name, the summary, the
  * arguments, an example, and the command that runs. */
-#include "client/ctl.h"
+#include "client/ctl/ctl.h"
 #include "commands.h"
 
 #define PATTERNS "ID-OR-PATTERN..."
@@ -14,7 +14,8 @@
 
 static const struct kap_syntax responding[] = {
     { "alert", "List, acknowledge, explain and end alerts." },
-    { "alert list", "List the open alerts.", "[FILTER...]", "'host=db-*' level=critical", "alerts list", "state json" },
+    { "alert list", "List the open alerts.", "[FILTER...]", "'host=db-*' level=critical", "alerts list",
+      "state no-data json" },
     { "alert ack", "Acknowledge alerts, which stops their escalation.", "ALERT...",
       "-by ann -note 'replacing the disk' disk/db-07", "alerts ack", "by to for note", "<alerts>", ALERT_NAMES },
     { "alert why", "Explain who was notified of an alert, and who was not.", "ALERT", "-at 03:05 disk/db-07",
@@ -23,10 +24,10 @@ static const struct kap_syntax responding[] = {
       "<alerts>", ALERT_NAMES },
     { "alert escalate", "Notify the next people now.", "ALERT...", "disk/db-07", "alerts escalate", "", "<alerts>",
       ALERT_NAMES },
-    { "alert end", "End alerts that will not recover by themselves.", "ALERT...", "disk/db-07", "alerts end", "by",
-      "<alerts>", ALERT_NAMES },
-    { "alert retire", "Remove hosts from all rules, and end their alerts.", "HOST...", "db-07", "alerts retire",
-      "by for json" },
+    { "alert end", "End alerts that will not recover by themselves.", "ALERT... | -no-data [FILTER...]", "disk/db-07",
+      "alerts end", "by no-data", "<alerts>", ALERT_NAMES },
+    { "alert retire", "Remove hosts or devices from all rules, and end their alerts.",
+      "HOST... | TAG=VALUE[,TAG=VALUE]...", "db-07", "alerts retire", "by for dry-run json" },
     { "alert route", "Show who would be notified of such an alert.", "TOPIC [TAG=VALUE...] [level=LEVEL] [task=ID]",
       "disk team=db level=warning", "alerts route", "json",
       "<topics> level=|task=", "The exit code is 3 if nobody would be notified." },
@@ -170,6 +171,8 @@ static const struct kap_syntax administration[] = {
     { "token", "Manage the tokens that clients read from KAPACITOR_TOKEN." },
     { "token list", "List tokens.", "", "", NULL, "user json" },
     { "token add", "Create a token, and print it.", "NAME", "ci -for 30d -permission api" },
+    { "token extend", "Make a token last longer, with the same secret.", "NAME", "telegraf -for 365d", NULL,
+      "for user json", "<tokens>" },
     { "token delete", "Revoke tokens.", "NAME...", "ci", "token revoke", "user", "<tokens>" },
     { "audit", "List who has changed what." },
     { "audit list", "List the changes of definitions, users and settings.", "", "-kind task -last 24h", "audit" },

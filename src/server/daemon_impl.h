@@ -15,11 +15,12 @@
 
 #include "api/v1/api.h"
 #include "server/audit/audit.h"
-#include "api/http/auth.h"
+#include "api/http/authentication/auth.h"
 #include "api/http/origin.h"
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
+#include "cluster/membership/cluster_clock.h"
 #include "api/console/changes.h"
 #include "history/history.h"
 #include "cluster/records/records.h"
@@ -58,6 +59,8 @@
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
 #include <stdatomic.h>
+
+#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
 /* The stages of a stop, in order. They show what is still to be stored if the stop hangs: first the checkpoints of the
  * tasks, then the outbox (undelivered alert events), and last the queues of points for InfluxDB. */
@@ -182,6 +185,8 @@ struct kap_daemon {
     struct kap_overrides *overrides;
     /* Membership: gossip, RPC connections and the catalog. */
     struct kap_cluster *cluster;
+    /* The time that the members agree on. */
+    struct kap_cluster_clock time;
     /* Calls to and from other members. */
     struct kap_peers *peers;
     /* Lets one member make a query or request whose response all replicas of a task use. */

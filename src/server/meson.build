@@ -1,6 +1,6 @@
 sources += files(
+    'admin_reset.c',
     'backtest.c',
-    'backup.c',
     'daemon.c',
     'daemon_parts.c',
     'daemon_setup.c',
@@ -10,7 +10,6 @@ sources += files(
     'daemon_wiring.c',
     'input_log.c',
     'inputs.c',
-    'kafka_inputs.c',
     'registry.c',
     'routes.c',
     'services.c',
@@ -18,6 +17,9 @@ sources += files(
     'stats.c',
     'systemd_notify.c',
     'udf.c',
+    'backup/backup.c',
+    'kafka/kafka_inputs.c',
+    'kafka/top_sync.c',
 )
 subdir('audit')
 subdir('crash')

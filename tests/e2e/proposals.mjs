@@ -5,8 +5,8 @@ import { createRequire } from 'node:module'
 const web = new URL('../../web/', import.meta.url)
 const { build } = createRequire(web)('esbuild')
 
-const contents = "export * from './src/rules/forms'; export * from './src/rules/proposal'"
+const contents = "export * from './src/rules/forms/forms'; export * from './src/rules/forms/form_script'; export * from './src/rules/forms/fit_to_data'"
 const { outputFiles } = await build({ stdin: { contents, resolveDir: web.pathname }, bundle: true, write: false, format: 'esm' })
-const { FORMS, measurementsOf, propose, write } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
-const all = measurementsOf(JSON.parse(readFileSync(0, 'utf8')))
-console.log(JSON.stringify(Object.fromEntries(FORMS.map((form) => [form.id, write(form, propose(form, all))]))))
+const { FORMS, listMeasurements, proposeEntries, generateScript } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+const all = listMeasurements(JSON.parse(readFileSync(0, 'utf8')))
+console.log(JSON.stringify(Object.fromEntries(FORMS.map((form) => [form.id, generateScript(form, proposeEntries(form, all))]))))

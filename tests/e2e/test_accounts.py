@@ -41,7 +41,7 @@ http {
 
 
 def read_example(language):
-    section = (ROOT / 'docs/operation/security.md').read_text().split('## Single sign-on\n')[1]
+    section = (ROOT / 'docs/operation/sso.md').read_text()
     return re.search(f'```{language}\n(.*?)```', section, re.S)[1].replace('SECRET', SECRET).replace('10.0.0.5', PROXY)
 
 
@@ -211,7 +211,7 @@ class Accounts(unittest.TestCase):
         self.assertEqual(request(self.a.http, 'GET', '/me', None, token)[1]['rights'], ['read_api'])
         self.assertEqual((b.axe(), 'kap_' in b.eval('JSON.stringify(localStorage)')), ([], False))
         b.click('[aria-label=Tokens] li button')
-        b.click('dialog .main')
+        b.click('dialog .primary')
         wait_for('it is revoked', lambda: request(self.a.http, 'GET', '/me', None, token)[0] == 401)
 
         # The proxy's user has no permission, and signs in as a stored user.

@@ -40,13 +40,30 @@ class Outage(Page):
         self.member.post('/alerts/take', {'by': 'ann', 'alerts': [{'topic': 'ops', 'id': f'mem:h{i}'} for i in range(1, 7)]})
         self.assertIn('6 critical alerts, acknowledged', self.member.request('GET', '/', headers={'Accept': 'text/html'})[1])
         self.open('/', '6 critical alerts, acknowledged', 'Critical incident for', '6 of 7 acknowledged by ann', '7 open alerts')
-        self.b.until('document.querySelector(".top nav a").textContent == "Alerts6" && document.querySelector("article .row")', 10)
-        self.assertEqual(self.read_texts('.row.sel.is-CRITICAL .msg'), ['Incident 6 of 7 acknowledged'])
+        self.b.until('document.querySelector(".navbar nav a").textContent == "Alerts6" && document.querySelector("article .row")', 10)
+        self.assertEqual(self.read_texts('.row.selected.is-CRITICAL .message'), ['Incident 6 of 7 acknowledged'])
         self.assertEqual(self.read_texts('.filters button'), ['6 Critical', '1 Warning', '0 Info'])
-        self.assertEqual(sorted(self.read_texts('article .row .msg')), ['used is 85'] + ['used is 99'] * 6)
+        self.assertEqual(sorted(self.read_texts('article .row .message')), ['used is 85'] + ['used is 99'] * 6)
         self.open('/timeline', '1 open incident', 'ann (6 of 7)')
         self.member.post('/alerts/silences', {'tags': {'dc': 'ams'}, 'duration': '1h'})
         self.open('/silences', '1 silence matches 7 open alerts', '6 of them as acknowledged')
+
+    def test_an_incident_of_two_teams_is_described_truly_under_a_filter(self):
+        for team, person, after in ('web', 'ann', '30m'), ('db', 'ben', '10m'):
+            self.member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
+            self.member.post('/oncall/schedules', {'id': team, 'rotations': [{'people': [person]}],
+                                                   'steps': [{'notify': 'on-call'}, {'notify': 'everybody', 'after': after}]})
+            self.member.post('/alerts/topics/ops/handlers',
+                             {'id': team, 'kind': 'oncall', 'match': f'"team" == \'{team}\'', 'options': {'schedule': team}})
+        self.start_task('mem', MEMORY.replace("'dc'", "'dc', 'team'"))
+        self.member.write(''.join(f'mem,dc=ams,host=h{i},team={"web" if i < 8 else "db"} used=99\n' for i in range(12)), db='telegraf')
+        wait_for('one row has both schedules', lambda: [sorted(e['schedule'] for e in row.get('escalation', []))
+                                                        for row in self.member.get('/alerts/events?fold=incident')['events']] == [['db', 'web']])
+        self.open('/?filter=team%3Dweb', 'step 2 of db')
+        self.assertEqual(self.read_texts('.row.selected .message'), ['Incident 8 alerts, 4 more open'])
+        self.assertEqual(self.read_texts('.escalation .muted'), ['step 2 of db', 'step 2 of web'])
+        self.member.write('mem,dc=ams,host=h11,team=db used=1', db='telegraf')
+        self.b.sees('8 alerts, 3 more open, 1 ended')
 
     def test_prometheus_alerts_have_names_runbooks_and_plain_descriptions(self):
         text = '{job="a"}: Pod <none> has online=0. <a href="https://other.example/">graph</a>'
@@ -57,7 +74,7 @@ class Outage(Page):
         wait_for('both are open', lambda: self.member.get('/alerts/events')['total'] == 2)
         self.assertEqual(sorted(i['name'] for i in self.member.get('/alerts/incidents')['incidents']), ['api-1: Slow', 'api-2: Slow'])
         self.open('/', '2 critical alerts', 'Slow on api-', '{job="a"}: Pod <none> has online=0. <a href="')
-        self.assertEqual(sorted(self.read_texts('.row .id bdi')), ['Slow', 'Slow', 'api-1', 'api-2'])
+        self.assertEqual(sorted(self.read_texts('.row .item-name bdi')), ['Slow', 'Slow', 'api-1', 'api-2'])
         self.assertEqual(self.read_texts("a[href='https://wiki.example/slow']"), ['Runbook'])
         self.assertEqual(self.read_texts("a[href='https://other.example/']"), ['other.example/'])
 
@@ -70,6 +87,25 @@ class Outage(Page):
         why = self.member.get('/explain/silent?event=' + alert['id'].replace(' ', '%20'))['why']
         last, opened = (datetime.datetime.fromisoformat(t).timestamp() for t in (why['last-data'], alert['open-since']))
         self.assertTrue(before - 1 <= last <= opened + 1, (before, last, opened))
+
+    def test_findings_name_their_field_and_log_entries_their_kind(self):
+        post = {'kind': 'post', 'options': {'url': self.sink.url}}
+        rotations = [{'people': ['ann']}, {'people': ['ann'], 'from': 'soon'}]
+        findings = self.member.post('/definitions/check', {
+            'handlers': {'ops/a': {'topic': 'ops', 'id': 'a', 'kind': 'post', 'options': {'url': self.sink.url, 'format': 'xml'}}},
+            'people': {'ann': {'id': 'ann', 'contacts': [post, {**post, 'match': 'team db'}]}},
+            'schedules': {'db': {'id': 'db', 'rotations': rotations}}})['findings']
+        errors = [f for f in findings if f['severity'] == 'error']
+        self.assertEqual([f.get('field') for f in errors], ['/options/format', '/contacts/1/match', '/rotations/1/from'])
+        self.assertEqual(errors[2]['reason'], 'must be a day like "2027-01-04"')
+        self.assertEqual(errors[2]['message'], 'schedule: rotation 2: "from": must be a day like "2027-01-04"')
+        wait_for('the start is an event', lambda: 'started' in [e.get('kind') for e in self.member.get('/cluster/log')['entries']])
+
+    def test_the_mail_form_shows_the_sender_and_the_login(self):
+        self.open('/deliveries?new=ops', 'Webhook URL')
+        self.click('Email')
+        self.b.sees('Recipients', 'Sender address', 'Mail server', 'User name', 'Password')
+        self.assertNotIn('oauth', self.b.text().lower())
 
     def test_a_form_takes_a_filter_and_shows_mistakes_at_their_fields(self):
         self.open('/deliveries?new=ops', 'Webhook URL')

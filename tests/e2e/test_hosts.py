@@ -3,6 +3,7 @@
 
 usage: test_hosts.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import itertools
 import json
 import pathlib
 import sys
@@ -15,6 +16,7 @@ from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one
 from influxdb import SharedServers  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
 CONFIG = '[alert]\n  single-messages = 0\n[task]\n  follow-hosts = true\n'
 DISK = """dbrp "machine"."autogen"
 stream|from().measurement('disk').groupBy('team', 'host', 'path')
@@ -160,6 +162,39 @@ class Batches(SharedServers, Site):
 
 
 class Button(Site):
+    @unittest.skipUnless(FAKETIME, 'needs the package faketime')
+    def test_the_console_shows_and_ends_the_alerts_without_data(self):
+        self.begin(1, '  end-vanished-alerts = false\n')
+        clock = self.member.folder / 'clock'
+        clock.write_text('+0')
+        self.member.stop()
+        command = ['env', f'LD_PRELOAD={FAKETIME}', f'FAKETIME_TIMESTAMP_FILE={clock}', 'FAKETIME_CACHE_DURATION=1',
+                   'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', *self.member.command()]
+        self.member.command = lambda: command
+        self.member.start()
+        self.addCleanup(self.member.stop)  # After a kill, libfaketime would leave its files in /dev/shm.
+        self.define('disk', DISK)
+        self.member.write(make_disk_lines(int(time.time()) - 240, range(5), 'db', root=99, mnt=99), precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL')
+        minutes = itertools.count(1)
+
+        def pass_a_minute():
+            clock.write_text(f'+{next(minutes)}m')
+            self.member.write('disk,host=a,team=db,path=root v=99')
+            return self.member.get('/alerts/events?filter=no-data%3Dtrue')['total']
+        wait_for('the data of one volume have stopped', pass_a_minute, 40, 1)
+        browser = Browser()
+        self.addCleanup(browser.end)
+        browser.screen(1440, 900, False)
+        browser.open(self.member.url)
+        browser.sees('no data since', 'The data of 1 open alert have stopped')
+        browser.click('button::-p-text(End these alerts)')
+        browser.until('document.activeElement.matches(".prompt input")', 25)
+        browser.type('ann\n')
+        browser.click('button::-p-text(End 1 alert without data)')
+        self.wait_levels('a:mnt', 'CRITICAL', 'OK')
+        self.assertEqual(self.levels('a:root'), ['CRITICAL'])
+
     def test_the_console_retires_a_host_that_its_task_no_longer_knows(self):
         self.begin(1)
         self.define('disk', DISK)
@@ -173,10 +208,10 @@ class Button(Site):
         browser.open(self.member.url + '/alerts/ops/old:mnt')
         browser.sees('Retire…')
         browser.eval('[...document.querySelectorAll("button")].find(b => b.textContent == "Retire…").click()')
-        browser.until('document.activeElement.matches(".ask input")', 25)
+        browser.until('document.activeElement.matches(".prompt input")', 25)
         browser.type('ann\n')
         browser.sees('Retire old')
-        browser.eval('document.querySelector(".ask .main").click()')
+        browser.eval('document.querySelector(".prompt .primary").click()')
         browser.sees('You retired old')
         self.wait_levels('old:mnt', 'CRITICAL', 'OK')
 
@@ -221,6 +256,43 @@ class Retiring(Site):
         self.assertEqual([self.levels(alert) for alert in ('silent:old', 'silent:partly', 'partly:mnt')], [['CRITICAL', 'OK']] * 2 + [['CRITICAL']])
         self.write('system,host=old')
         self.wait_levels('silent:old', 'CRITICAL', 'OK', 'CRITICAL')
+
+
+class Devices(Site):
+    def test_anything_with_tags_can_be_retired(self):
+        self.begin(1)
+        self.define('disk', DISK.replace("'team', 'host', 'path'", '*').replace('{{ .Tags.host }}:{{ .Tags.path }}', '{{ .Tags.id }}'))
+        series = {'poller': 'host=p', 'ups1': 'host=p,device=ups1', 'ups2': r'host=p,device=a\,b', 'target': 'instance=web7:9100'}
+        for alert, tags in series.items():
+            self.write(f'disk,id={alert},{tags}', 99)
+            self.wait_levels(alert, 'CRITICAL')
+        self.assertEqual(self.run_client('alert', 'retire', '-dry-run', 'p').strip(), 'Would retire host=p: 3 open alerts, 3 series in disk')
+        self.assertEqual(self.run_client('alert', 'retire', r'host=p, device=a\,b').strip(), 'Retired device=a,b,host=p: 1 open alert, 1 series in disk')
+        others = [f'web{number}' for number in range(100)]
+        self.assertEqual(json.loads(self.run_client('alert', 'retire', '-json', *others, 'web7:9100'))['unknown'], others)
+        self.wait_levels('ups2', 'CRITICAL', 'OK')
+        self.wait_levels('target', 'CRITICAL', 'OK')
+        self.assertEqual(self.run_client('alert', 'end', '-no-data').strip(), 'Ended 0 alerts without data.')
+        self.assertEqual({a['id'] for a in self.member.get('/alerts/events?filter=no-data%3Dfalse')['events']}, {'poller', 'ups1'})
+        for name in 'host=', '=p', 'host=p,', 'host=p,q', 'host=p,host=q':
+            self.assertIn('write TAG=VALUE', self.member.client('kapacitor', 'alert', 'retire', name, check=False)[1])
+        for body in {'tags': [{}]}, {'tags': [{'a': 1}]}, {'tags': {'a': 'b'}}, {'hosts': ['p'], 'dry-run': 'yes'}:
+            self.assertEqual(self.member.request('POST', '/kapacitor/v1/alerts/retire', body)[0], 400, body)
+
+    def test_a_silent_volume_stays_critical_and_notifies_again_despite_its_acknowledgement(self):
+        self.begin(3, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
+        self.define('disk', DISK)
+        first, *later = make_volume_story(int(time.time()) - 3 * 3600)
+        self.member.write(first, precision='s')
+        self.wait_levels('a:mnt', 'CRITICAL')
+        wait_settled(self.members)
+        self.run_client('alerts', 'ack', '-by', 'ann', 'ops/a:mnt')
+        for part in later:
+            wait_for('all members show the acknowledgement', lambda: {m.get('/alerts/events/ops/a:mnt')['state'] for m in self.members} == {'taken'})
+            self.member.write(part, precision='s')
+            wait_settled(self.members)
+        self.wait_levels('a:mnt', 'CRITICAL', 'CRITICAL')
+        wait_for('the acknowledgement has ended', lambda: {m.get('/alerts/events/ops/a:mnt')['state'] for m in self.members} == {'free'})
 
 
 class Rules(Site):

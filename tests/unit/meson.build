@@ -119,6 +119,10 @@ unit_tests = {
         'skipped',
         'entries',
     ],
+    'cluster/membership': [
+        'cluster_clock',
+        'member_file',
+    ],
     'cluster/transfer': [
         'replica_status',
     ],
@@ -294,6 +298,7 @@ unit_tests = {
         'lateness',
         'left_out',
         'max_age',
+        'follow_hosts',
         'group_lifecycle',
         'odd_times',
         'odd_values',

@@ -4,6 +4,8 @@
 
 #include "api/validation/validation.h"
 #include "base/encoding/json_member.h"
+#include "base/memory/mem.h"
+#include "definitions/file_errors.h"
 #include "server/registry.h"
 
 #include <stdio.h>
@@ -36,6 +38,7 @@ json_t *findings_fetch(struct kap_client *c, const json_t *proposal)
     struct kap_error err;
     const enum kap_status st = kap_client_call_json(c, "POST", "/definitions/check", proposal, &response, &err);
     json_t *findings = json_incref(json_object_get(response, "findings"));
+    json_array_extend(findings, json_object_get(response, "hints"));
     json_decref(response);
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         fprintf(stderr, "warning: the server has not validated the definitions: %s\n", err.msg);
@@ -57,13 +60,21 @@ bool finding_is_error(const json_t *finding)
     return kap_str_is(kap_json_get_str(finding, "severity"), "error");
 }
 
+bool finding_is_hint(const json_t *finding)
+{
+    return kap_str_is(kap_json_get_str(finding, "severity"), "hint");
+}
+
 void finding_print(const json_t *finding, const char *path, const char *severity)
 {
-    fprintf(stderr, "%s%s%s: ", path ? path : "", path ? ": " : "", severity);
+    fprintf(stderr, "%s%s%s: ", path ? path : "", path ? ": " : "", finding_is_hint(finding) ? "hint" : severity);
     if (kap_json_get_int(finding, "line"))
         fprintf(stderr, "line %lld char %lld: ", kap_json_get_int(finding, "line"),
                 kap_json_get_int(finding, "character"));
-    fputs(kap_json_get_cstr(finding, "message"), stderr);
+    const bool needs_line = finding_is_error(finding) || finding_is_hint(finding);
+    KAP_AUTO_FREE char *message = file_errors_explain(needs_line && !json_object_get(finding, "line") ? path : NULL,
+                                                      kap_json_get_cstr(finding, "message"));
+    fputs(message, stderr);
     /* One file may define several handlers, so the path alone is ambiguous. */
     if (kap_str_is(kap_json_get_str(finding, "kind"), "handler"))
         fprintf(stderr, " (handler %s)", kap_json_get_cstr(finding, "id"));

@@ -1,8 +1,8 @@
 /* The callbacks of the replicated log (struct kap_replog_io in protocol/replicated_log/replog.h). That log is a state
  * machine without I/O, which treats events and states as opaque. These functions connect it to the alert table, the
  * dispatcher that sends notifications, and the outbox that keeps undelivered events on disk. They
- * run on the control loop. The exported functions (alerts_impl.h) open the log, load it from the outbox, and pass it
- * events and the outcomes of deliveries.
+ * run on the control loop. The exported functions (internal/replication.h) open the log, load it from the outbox, and
+ * pass it events and the outcomes of deliveries.
  *
  * The log has an event in two forms: decoded, as a struct kap_event, and encoded, as bytes. What the log calls the
  * state of an event ID is a row of the alert table. A run of a task lasts from its enabling or a change to the next
@@ -145,7 +145,7 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
         is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
     else if (is_raised && ev->task.n)
         is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < partition_start->wall_ns &&
-                    ((int64_t)ev->sequence > partition_start->resubmitted_after_ns || kap_str_is(ev->name, "stats"));
+                    ((int64_t)ev->sequence > partition_start->resubmitted_after || kap_str_is(ev->name, "stats"));
     kap_event_unref(ev);
     return is_raised;
 }
@@ -413,11 +413,13 @@ void alerts_replog_report_outcome(struct kap_alerts *a, const struct kap_dispatc
     if (o->is_late)
         kap_replog_note_late(a->replog, o->ev->topic, o->ev->id);
     if (kap_replog_report_outcome(a->replog, key, o->handler,
-                                  o->is_unreached ? KAP_DELIVERY_UNREACHED : verdicts[o->verdict]))
+                                  o->is_dropped     ? KAP_DELIVERY_DROPPED
+                                  : o->is_unreached ? KAP_DELIVERY_UNREACHED
+                                                    : verdicts[o->verdict]))
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
     kap_failing_end(a->failing, o->ev->key, o->handler);
-    if (o->verdict != KAP_SENT)
+    if (o->verdict != KAP_SENT || o->is_dropped)
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_arrived_late(o->ev, o->handler, &command);

@@ -8,6 +8,7 @@
 #include "cluster/membership/cluster_impl.h"
 #include "base/memory/mem.h"
 #include "base/daemon/timeouts.h"
+#include "cluster/membership/cluster_clock.h"
 #include "protocol/members/keyring.h"
 #include "storage/stall.h"
 #include <stdio.h>
@@ -265,6 +266,15 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
     kap_cluster_schedule_update(c);
 }
 
+/* Ends a clone while it starts, before it can lead alone and repeat alerts. A process that has run for longer is the
+ * original, whose link a clone has taken while it was cut off. Gossip then ends the clone. */
+static void on_refused_as_clone(void *ctx, const char *other_ip)
+{
+    const struct kap_cluster *c = ctx;
+    if (kap_clock_mono(c->opts.clock) < c->grace_until_ns)
+        c->io.replaced(c->io.ctx, other_ip);
+}
+
 static void log_rpc_warning(void *ctx, const char *text, struct kap_str peer)
 {
     if (kap_cluster_may_log(ctx, text, peer))
@@ -304,9 +314,9 @@ static void publish_liveness(struct kap_cluster *c, const struct kap_member_life
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_find_link(c, lives[i].id) : NULL;
-        const bool stands_back = link && link->condition == KAP_MEMBER_STANDS_BACK;
+        const bool is_cut_off = link && kap_member_is_cut_off(link->condition);
         const bool is_alive = i == 0 ? !c->is_disabling_tasks && c->readiness != KAP_CLUSTER_EXCLUDED
-                                     : kap_life_keeps_tasks(lives[i].life, is_starting) && !stands_back;
+                                     : kap_life_keeps_tasks(lives[i].life, is_starting) && !is_cut_off;
         candidates[i] = (struct kap_placement_member){ lives[i].id, is_alive,
                                                        i == 0 ? c->is_leaving : link && link->is_leaving };
         if (i == 0)
@@ -366,9 +376,7 @@ static void update_links(struct kap_cluster *c)
 {
     struct kap_cluster_link links[KAP_MEMBERS_MAX] = { 0 };
     struct kap_rpc_peer peers[KAP_MEMBERS_MAX];
-    struct kap_gossip_seed seeds[KAP_MEMBERS_MAX + KAP_CLUSTER_OBSERVERS_MAX];
     struct kap_str ids[KAP_MEMBERS_MAX];
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const size_t n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
     size_t others = 0;
     for (size_t i = 0; i < n; i++) {
@@ -382,7 +390,6 @@ static void update_links(struct kap_cluster *c)
         links[others] = known ? *known : (struct kap_cluster_link){ .down_since_ns = kap_clock_mono(c->opts.clock) };
         memcpy(links[others].id, m->id, sizeof links[others].id);
         peers[others] = (struct kap_rpc_peer){ kap_str(m->id), m->rpc_address, m->key };
-        seeds[others] = (struct kap_gossip_seed){ m->id, kap_arena_str(arena, m->gossip_address).p };
         others++;
     }
     log_list_changes(c, links, others);
@@ -390,11 +397,7 @@ static void update_links(struct kap_cluster *c)
     c->nlinks = others;
     kap_catalog_set_members(c->catalog, ids, n);
     kap_rpc_net_set_peers(c->rpc, peers, others);
-    const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
-    size_t nseeds = others;
-    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS_MAX; i++)
-        seeds[nseeds++] = (struct kap_gossip_seed){ NULL, kap_arena_str(arena, config->gossip_join.v[i]).p };
-    kap_gossip_set_seeds(c->gossip, seeds, nseeds);
+    kap_cluster_pass_addresses(c);
 }
 
 /* Continues a rotation of the gossip key when all reachable members have completed its last step. It also waits for a
@@ -427,7 +430,7 @@ static void arm_timer(struct kap_cluster *c)
 {
     const int64_t grace_until_ns = kap_clock_mono(c->opts.clock) < c->grace_until_ns ? c->grace_until_ns : INT64_MAX;
     const int64_t stall_check_ns = c->running_stores ? kap_clock_mono(c->opts.clock) + KAP_STALL_TICK_NS : INT64_MAX;
-    const int64_t own_deadline_ns = KAP_MIN(grace_until_ns, stall_check_ns);
+    const int64_t own_deadline_ns = KAP_MIN(KAP_MIN(grace_until_ns, stall_check_ns), c->expected_until_ns);
     const int64_t deadline = KAP_MIN(
         KAP_MIN(kap_catalog_deadline(c->catalog), own_deadline_ns),
         KAP_MIN(KAP_MIN(c->check_entry_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
@@ -446,6 +449,8 @@ static void publish_clock_bounds(struct kap_cluster *c)
     kap_lock(&c->lock);
     c->median_bounds = bounds;
     kap_unlock(&c->lock);
+    if (c->opts.cluster_clock)
+        kap_cluster_clock_update(c->opts.cluster_clock, bounds);
 }
 
 /* Returns the median of the members' wall clocks. Any thread. */
@@ -496,10 +501,14 @@ static void run_update(void *arg)
         c->liveness_dirty = true;
         if (!c->has_lost_identity)
             kap_members_claim_own_entry(c->members);
-        kap_cluster_save_member_list(c);
+        c->member_file_dirty = true;
         kap_cluster_announce_addresses(c);
         update_links(c);
         kap_cluster_update_gossip(c);
+    }
+    if (c->member_file_dirty && !kap_disk_is_stalled()) {
+        c->member_file_dirty = false;
+        kap_cluster_save_member_file(c);
     }
     publish_clock_bounds(c);
     if (!c->has_synced_definitions && (c->nlinks == 0 ? !c->is_joining : kap_catalog_has_agreed_peer(c->catalog)))
@@ -576,6 +585,8 @@ static enum kap_status open_rpc(struct kap_cluster *c, struct kap_error *err)
                                        .request = on_rpc_request,
                                        .link = on_rpc_link,
                                        .notice = log_rpc_warning,
+                                       .refused_as_clone = on_refused_as_clone,
+                                       .mistaken_for_member = kap_cluster_note_expected_as_member,
                                        .trace = rpc->enable_grpc_logging ? log_rpc_connection : NULL,
                                        .ctx = c };
     enum kap_status status = kap_rpc_net_new(&config, &io, &c->rpc, err);

@@ -25,6 +25,7 @@
 #include "storage/identity.h"
 
 struct kap_cluster;
+struct kap_cluster_clock;
 
 /* The callbacks by which the cluster informs the rest of the server. */
 struct kap_cluster_io {
@@ -68,6 +69,8 @@ struct kap_cluster_options {
     struct kap_str hostname;
     /* The server has lost its ID or key, so the other members refuse it. Set by kap_cluster_recover(). */
     bool has_lost_identity;
+    /* The cluster keeps this clock (cluster_clock.h) up to date. May be NULL. */
+    struct kap_cluster_clock *cluster_clock;
 };
 
 /* Repairs catalog.db if it is damaged. A missing file is not an error, but is reported as damage, except at the
@@ -88,7 +91,8 @@ enum kap_cluster_readiness {
     KAP_CLUSTER_JOINS,      /* The server has [cluster] join, and waits for the others or for their definitions. */
     KAP_CLUSTER_INCOMPLETE, /* The server has lost definitions, and waits for them from the other members. */
     /* The server must not work alone, and runs no tasks: the cluster of [cluster] join refuses it or has removed it, or
-     * it has lost its key or ID, or its ID is a copy of another server's. Without [cluster] join, a removed member
+     * it has lost its key or ID, or its ID is a copy of another server's, or it is empty and a cluster calls it as its
+     * member. Without [cluster] join, a removed member
      * works alone instead. */
     KAP_CLUSTER_EXCLUDED,
 };
@@ -144,12 +148,10 @@ void kap_cluster_on_beacon(struct kap_cluster *c, void (*fn)(void *ctx, struct k
                            void *ctx);
 /* Sets the conditions that the replicated log has found. All members that are not in the list are well. */
 void kap_cluster_set_unwell_members(struct kap_cluster *c, const struct kap_unwell_member *unwell, size_t n);
-/* Returns the condition of this member. It is ready and accepts data only if it is well. Any thread. */
+/* Returns the condition of this member. It is ready only if it is well. Any thread. */
 enum kap_member_condition kap_cluster_get_condition(const struct kap_cluster *c);
-/* Notes that a client's data were refused for that reason. Any thread. */
-void kap_cluster_note_refused_data(struct kap_cluster *c);
-/* Returns whether that has happened since the previous call. */
-bool kap_cluster_take_refused_data(struct kap_cluster *c);
+/* Returns whether other members are known to send alerts without this one. Any thread. */
+bool kap_cluster_is_separated(const struct kap_cluster *c);
 
 /* Marks a member as leaving, so that placement gives it no tasks unless all running members are leaving, or revokes
  * that mark. An empty `member` means this one. */

@@ -38,7 +38,12 @@ struct kap_cluster_link {
     enum kap_member_condition condition;
     /* The member is leaving, and gets no tasks. */
     bool is_leaving;
+    /* Time at which the latest view of the replicated log with both members ended here, or 0. */
+    int64_t left_view_ns;
     kap_uuid id;
+    /* The address at which gossip has last seen the member alive, also before a restart. Its port is 0, and so is its
+     * `n` if the address is unknown. */
+    struct kap_swim_addr last_ip;
     /* The error of the latest connection if a certificate or key was refused, or else "". */
     char refusal[256];
 };
@@ -112,6 +117,10 @@ struct kap_cluster {
     /* Until this time, readiness waits for the definitions of all members. INT64_MAX until one member has been found to
      * have the same catalog as this one. */
     int64_t all_agree_at_ns;
+    /* A cluster has called this empty server as its member, from `expected_by`. The call counts until
+     * `expected_until_ns`, which is INT64_MAX if there was none. */
+    char expected_by[KAP_IP_BYTES];
+    int64_t expected_until_ns;
     /* Time at which our entry in the member list is checked, because another process with our ID may have overwritten
      * it. INT64_MAX if no check is due. */
     int64_t check_entry_at_ns;
@@ -123,6 +132,8 @@ struct kap_cluster {
     /* The dirty flags are work for the next update: the member list or the gossip keys have changed, liveness has
      * changed, and `io.removed` is due. `is_update_posted` is set while that update waits in the loop's queue. */
     bool list_dirty, liveness_dirty, removed_dirty, is_update_posted, is_closed, is_started;
+    /* Whether the links have been given the IP addresses in the file `members`, and whether that file is outdated. */
+    bool has_loaded_ips, member_file_dirty;
     /* The most recent token that was given to a change of the catalog or to an operator's command. */
     uint64_t last_token;
     /* The function that kap_cluster_on_durable() has set. */
@@ -135,9 +146,9 @@ struct kap_cluster {
     /* The function that kap_cluster_on_beacon() has set. */
     void (*on_beacon)(void *ctx, struct kap_str member, struct kap_str bytes);
     void *on_beacon_ctx;
-    /* The results of kap_cluster_get_condition() and kap_cluster_take_refused_data(). Any thread may use them. */
+    /* The results of kap_cluster_get_condition() and kap_cluster_is_separated(). Any thread may read them. */
     _Atomic enum kap_member_condition condition;
-    _Atomic bool has_refused_data;
+    _Atomic bool is_separated;
     /* Gossip has been told to leave. New tags would announce this member as alive again. */
     bool has_begun_leave;
     struct kap_cluster_logged logged[KAP_CLUSTER_WARNINGS_MAX];
@@ -199,6 +210,8 @@ void kap_cluster_init_readiness(struct kap_cluster *c);
 void kap_cluster_update_readiness(struct kap_cluster *c);
 /* Makes a server with [cluster] join wait for its cluster's definitions, after its cluster ID has changed. */
 void kap_cluster_await_definitions(struct kap_cluster *c);
+/* Implements kap_rpc_net_io.mistaken_for_member. An empty server is not ready while such calls arrive. */
+void kap_cluster_note_expected_as_member(void *cluster, const char *caller_ip);
 /* Returns true if the catalog has anything besides members and gossip keys. */
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
 /* --- cluster_recovery.c --- */
@@ -209,8 +222,6 @@ void kap_cluster_forget_former(struct kap_cluster *c);
 /* Restarts the server with a new identity, because the process at `address` has its ID. Returns false if that decision
  * cannot be stored. */
 bool kap_cluster_renew_identity(void *cluster, struct kap_str address);
-/* Writes a copy of the member list to the file `members`, or deletes that file if this member is alone. */
-void kap_cluster_save_member_list(struct kap_cluster *c);
 /* Ends the recovery from a loss once the server works. It uses its former definitions if it has received no others. */
 void kap_cluster_end_recovery(struct kap_cluster *c);
 /* --- cluster_join.c --- */
@@ -237,9 +248,13 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c);
 /* Learns from a new link at which IP address `member` reaches us, and corrects our entry if it has an IP address that
  * this machine no longer has. */
 void kap_cluster_learn_own_address(struct kap_cluster *c, struct kap_str member);
-/* Gives RPC the IP address at which gossip sees a member, which works even if the member's name does not resolve
- * here. */
-void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen);
+/* Remembers the IP address at which gossip sees a member, and passes it to RPC. */
+void kap_cluster_note_member_ip(struct kap_cluster *c, const struct kap_swim_member *seen);
+/* Gives gossip the addresses of all members and observers, and gives gossip and RPC the members' last IP addresses.
+ * Those work even if a name is outdated or does not resolve. Call it after the links have been rebuilt. */
+void kap_cluster_pass_addresses(struct kap_cluster *c);
+/* Writes the membership and the members' last IP addresses to the file `members`. */
+void kap_cluster_save_member_file(struct kap_cluster *c);
 /* --- cluster_conditions.c --- */
 /* Passes the beacon in a member's tags to the replicated log. Returns false if the member has none. */
 bool kap_cluster_read_beacon(struct kap_cluster *c, const struct kap_swim_member *from);

@@ -75,8 +75,20 @@ static struct kap_placement get_working_members(struct kap_cluster *c)
     return p;
 }
 
+/* Returns true if a member is in this member's view. Only the loop changes the view, so it needs no lock to read it. */
+static bool is_in_view(const struct kap_cluster *c, const char *id)
+{
+    for (size_t i = 0; i < c->nalert_members; i++)
+        if (strcmp(c->alert_members[i], id) == 0)
+            return true;
+    return false;
+}
+
 void kap_cluster_set_alert_members(struct kap_cluster *c, const struct kap_str *ids, size_t n)
 {
+    for (struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++)
+        if (is_in_view(c, link->id))
+            link->left_view_ns = kap_clock_mono(c->opts.clock);
     kap_lock(&c->lock);
     c->nalert_members = KAP_MIN(n, (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < c->nalert_members; i++)
@@ -204,6 +216,10 @@ static void raise_problem(struct status_query *l, enum kap_problem_kind kind, co
     va_start(ap, fmt);
     kap_buf_vaddf(&b, fmt, ap);
     va_end(ap);
+    /* The others are a working majority, so the fault is here. An alert about them would page when this member
+     * returns. */
+    if (m && l->c->condition == KAP_MEMBER_STANDS_BACK)
+        m = kap_members_at(l->c->members, 0);
     kap_problem_raise(kind, m ? m->rpc_address : KAP_STR(""), "%s", b.p);
     l->result.may_be_transient |= may_be_transient;
 }
@@ -231,7 +247,7 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
                              (!seen && link && now_ns - link->down_since_ns < KAP_START_ABSENT_NS);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     append_status_age(c, seen, &time);
-    if (strcmp(status, "left") == 0)
+    if (strcmp(status, "left") == 0 && !linked)
         raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
                       KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
     else if (linked)
@@ -265,8 +281,8 @@ static bool report_other_protocol(struct status_query *l, const struct kap_membe
 static bool is_link_unstable(const struct kap_cluster *c, const struct kap_cluster_link *link)
 {
     const bool is_new = kap_clock_mono(c->opts.clock) - link->up_since_ns < KAP_CLUSTER_STABLE_LINK_NS;
-    return (link->is_up && link->condition == KAP_MEMBER_STANDS_BACK) ||
-           (is_new && link->short_lives >= SHORT_LIVES_TO_REPORT);
+    return is_new &&
+           ((link->is_up && kap_member_is_cut_off(link->condition)) || link->short_lives >= SHORT_LIVES_TO_REPORT);
 }
 
 /* Raises the problems of another member: it is unreachable by RPC or gossip, is slow, has another time zone, or lacks
@@ -280,7 +296,13 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
     const bool lags = linked && kap_catalog_lag_ns(c->catalog, kap_str(m->id)) > LAG_TO_REPORT_NS;
     const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(m->id));
     struct kap_rpc_version version;
-    if (!linked && link && link->refusal[0])
+    if (link && kap_rpc_net_is_address_taken(c->rpc, kap_str(m->id)))
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+                      "there is no RPC connection to member %s (%.*s): %s; if its machine was installed again, run "
+                      "'kapacitor-ctl member add %.*s'",
+                      m->id, KAP_STR_ARG(m->rpc_address),
+                      link->refusal[0] ? link->refusal : "another server responds there", KAP_STR_ARG(m->rpc_address));
+    else if (!linked && link && link->refusal[0])
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
                       KAP_STR_ARG(m->rpc_address), link->refusal);
     else if (link && is_link_unstable(c, link))
@@ -288,6 +310,11 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
             l, KAP_PROBLEM_MEMBER_DOWN, m, false,
             "the RPC connection to member %s (%.*s) keeps breaking: does the network lose large packets (MTU)?", m->id,
             KAP_STR_ARG(m->rpc_address));
+    else if (linked && link && kap_member_is_cut_off(link->condition))
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+                      "member %s (%.*s) does not keep up with this one, so they work separately: "
+                      "does the link between them lack bandwidth or lose packets?",
+                      m->id, KAP_STR_ARG(m->rpc_address));
     else if (strcmp(status, "alive") != 0)
         report_not_alive(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))
@@ -316,6 +343,25 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
         raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, true, "member %s (%.*s) lacks %llu changes of definitions",
                       m->id, KAP_STR_ARG(m->rpc_address),
                       (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
+}
+
+/* Connected members may be in different views for this long. The delays of the periodic check and of the problem's
+ * kind add up to 15 s, so `status` reports them within 30 s. */
+#define APART_TO_REPORT_NS (15 * KAP_S)
+
+/* Raises a problem if a connected member stays outside of this member's view, and the replicated log knows no
+ * reason. */
+static void check_view(struct status_query *l, const struct kap_member_info *m)
+{
+    const struct kap_cluster_link *link = kap_cluster_find_link(l->c, kap_str(m->id));
+    if (!link || !link->is_up || link->condition != KAP_MEMBER_WELL || l->c->condition != KAP_MEMBER_WELL ||
+        is_in_view(l->c, m->id))
+        return;
+    if (kap_clock_mono(l->c->opts.clock) - KAP_MAX(link->up_since_ns, link->left_view_ns) > APART_TO_REPORT_NS)
+        raise_problem(l, KAP_PROBLEM_MEMBER_DEGRADED, m, false,
+                      "member %s (%.*s) is connected, but shares no leader with this one, so alerts may be repeated or "
+                      "wrong: check the network between them, or restart one",
+                      m->id, KAP_STR_ARG(m->rpc_address));
 }
 
 /* A clock that differs from the median by this much is reported. */
@@ -427,8 +473,10 @@ static void problems_on_loop(void *arg)
     struct status_query *l = arg;
     struct kap_cluster *c = l->c;
     const struct kap_member_info *self = kap_members_at(c->members, 0);
-    for (size_t i = 1; i < kap_members_count(c->members); i++)
+    for (size_t i = 1; i < kap_members_count(c->members); i++) {
         check_member(l, kap_members_at(c->members, i));
+        check_view(l, kap_members_at(c->members, i));
+    }
     check_clocks(l);
     l->result.clock_spread_ns = measure_clock_spread(c);
     kap_members_each_join_problem(c->members, kap_clock_mono(c->opts.clock), note_outsider, l);

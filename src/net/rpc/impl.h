@@ -39,13 +39,18 @@ enum {
 /* How long the member with the larger ID waits before it dials, so that the other one dials first. */
 #define KAP_RPC_DIAL_SECOND_NS (200 * KAP_MS)
 
+/* The status of a goodbye frame to a clone. Its text is this prefix and the IP address of the other process. */
+#define KAP_RPC_GOODBYE_CLONE KAP_EEXIST
+#define KAP_RPC_CLONE_PREFIX "refused: another process runs as this member at "
+/* The status of a goodbye frame to a server that responds in the place of a dialled member. */
+#define KAP_RPC_GOODBYE_WRONG_SERVER KAP_ENOTFOUND
+
 /* One TCP connection, incoming or outgoing. */
 struct conn {
     struct kap_rpc_net *net;
     struct conn *prev, *next;
     uv_tcp_t tcp;
     uv_connect_t connect;
-    uv_getaddrinfo_t resolve;
     uv_write_t write;
     /* The dialled "host:port". For an incoming connection, the remote IP address, or "?" if that is unknown. */
     char *address;
@@ -86,12 +91,15 @@ struct conn {
     struct kap_buf in, out, on_wire;
     /* Number of received requests that await our response. */
     size_t open_requests;
-    /* Times at which the connection was created or opened, last showed a sign of life, and was last pinged. */
+    /* Times at which the connection was created, resolved or opened, last showed a sign of life, and was last
+     * pinged. */
     int64_t opened_ns, active_ns, pinged_ns;
     /* Size of libuv's write queue at the previous check. */
     size_t unsent_bytes;
     /* Earliest time for a queued close, or 0 if it may happen at once. */
     int64_t close_at_ns;
+    /* Time since which the connection has waited to replace a link to another process of its member, or 0. */
+    int64_t waiting_since_ns;
 };
 
 /* Another member, to which a link is kept. The struct lives as long as the service. */
@@ -100,6 +108,8 @@ struct peer {
     char *id, *address;
     /* An alternative address, which is dialled in turn with `address`, or NULL. */
     char *hint;
+    /* The remote IP address of the latest link, or "" if there was none. */
+    char linked_ip[KAP_IP_BYTES];
     /* Number of dial attempts since the last link came up. */
     unsigned attempts;
     /* The member's public key. If it is empty, any key is accepted. */
@@ -112,6 +122,9 @@ struct peer {
     int64_t redialled_ns;
     /* The member was in the latest list given to kap_rpc_net_set_peers(). */
     bool is_listed;
+    /* Another server has responded at the member's address since the last link, and nothing has refused a connection
+     * there since. */
+    bool is_address_taken;
     /* The versions in the member's latest hello. `max` is 0 if it has not connected yet. */
     struct kap_rpc_version version;
 };
@@ -195,6 +208,9 @@ void kap_rpc_conn_close(struct conn *c, bool hard, const char *why);
 /* Closes a connection gracefully. A goodbye frame with the reason is sent first, unless it is not ready or is for one
  * call. */
 void kap_rpc_conn_shutdown(struct conn *c, const char *why);
+/* Closes a connection that has reached another server than the expected one. If a member was dialled, that server is
+ * informed, because it may be the member's machine after a new installation. */
+void kap_rpc_conn_close_wrong_server(struct conn *c, const char *why);
 /* Sends a frame, or queues it until the connection is ready. May close the connection. */
 void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body);
@@ -228,6 +244,8 @@ void kap_rpc_net_unref(struct kap_rpc_net *net);
 struct peer *kap_rpc_peer_find(const struct kap_rpc_net *net, struct kap_str id);
 /* Starts an attempt to get a link to the peer. */
 void kap_rpc_dial_peer(struct kap_rpc_net *net, struct peer *p);
+/* Makes a connection with `waiting_since_ns` the link of its member, if the former link has ended or is silent. */
+void kap_rpc_retry_link(struct conn *c);
 void kap_rpc_read_frames(struct conn *c); /* Handles all complete frames in `c->in`, and removes them. */
 /* Counts and reports a protocol violation, and closes the connection. */
 void kap_rpc_conn_reject(struct conn *c, const char *why);

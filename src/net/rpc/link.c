@@ -12,6 +12,8 @@
  * an attempt to get a link. */
 #include "net/rpc/impl.h"
 
+#include "base/daemon/timeouts.h"
+#include "base/network/address.h"
 #include "base/version.h"
 #include "net/rpc/tls.h"
 
@@ -72,13 +74,45 @@ static void store_version(const struct conn *c)
     memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 
-/* Makes `c` the link of the peer, unless the peer already has a link to the same process and `c` is not the preferred
- * one. The connection that loses is closed later. Reports the link if it is the first to that process. */
+/* Returns true if `c` must wait, because `link` leads to another process of the same member that may still run. The
+ * first call pings that process. The ping's ID names the waiting process, so the pong proves that both run at once. */
+static bool wait_for_former_process(struct conn *c, struct conn *link)
+{
+    const int64_t now_ns = kap_rpc_now_ns();
+    if (!c->waiting_since_ns) {
+        c->waiting_since_ns = now_ns;
+        kap_rpc_conn_send(link, KAP_RPC_PING, KAP_RPC_NONE, c->hello.boot_id, KAP_STR(""));
+    }
+    return now_ns - KAP_MAX(c->waiting_since_ns, link->active_ns) < KAP_SILENCE_NS;
+}
+
+/* Handles a pong on a link. If it responds to the ping of wait_for_former_process(), the waiting process is a clone. */
+static void refuse_clone(const struct conn *link, uint64_t boot_id)
+{
+    struct kap_rpc_net *net = link->net;
+    struct conn *c = link->linked_peer ? net->conns : NULL;
+    while (c && !(c->waiting_since_ns && c->hello.boot_id == boot_id))
+        c = c->next;
+    if (!c)
+        return;
+    char ip[KAP_IP_BYTES];
+    kap_rpc_conn_get_ip(link, false, ip);
+    KAP_AUTO_FREE char *why = kap_asprintf(KAP_RPC_CLONE_PREFIX "%s", ip);
+    net->stats.refused++;
+    net->io.notice(net->io.ctx, why, kap_str(c->address));
+    kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_RPC_GOODBYE_CLONE, why);
+    kap_rpc_conn_close(c, false, why);
+}
+
+/* Makes `c` the link of the peer, unless the peer has a link to another process that still responds, or a preferred
+ * link to the same process. The connection that loses is closed later. Reports the link if it is the first to that
+ * process. */
 static void make_link(struct conn *c, struct peer *p)
 {
     struct conn *old = p->link;
-    if (old == c)
+    if (old == c || (old && old->hello.boot_id != c->hello.boot_id && wait_for_former_process(c, old)))
         return;
+    c->waiting_since_ns = 0;
     if (old && old->hello.boot_id == c->hello.boot_id && !is_preferred(c)) {
         close_later(c);
         return;
@@ -89,9 +123,11 @@ static void make_link(struct conn *c, struct peer *p)
     }
     p->link = c;
     c->linked_peer = p;
+    kap_rpc_conn_get_ip(c, false, p->linked_ip);
     store_version(c); /* The peer may not have been listed yet when its hello arrived. */
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
     p->attempts = 0;
+    p->is_address_taken = false;
     c->net->stats.links++;
     if (c->dialled_peer) {
         c->dialled_peer->dialling = NULL;
@@ -99,6 +135,15 @@ static void make_link(struct conn *c, struct peer *p)
     }
     if (!old || old->hello.boot_id != c->hello.boot_id)
         c->net->io.link(c->net->io.ctx, kap_str(p->id), true, false, NULL);
+}
+
+void kap_rpc_retry_link(struct conn *c)
+{
+    struct peer *p = kap_rpc_peer_find(c->net, kap_str(c->hello.member_id));
+    if (p && c->welcome == KAP_WELCOME_MEMBER)
+        make_link(c, p);
+    else
+        c->waiting_since_ns = 0;
 }
 
 /* Asks the `hello` callback whether the other side is a member, and acts on the result: makes the connection a link,
@@ -181,7 +226,7 @@ static void on_hello(struct conn *c, struct kap_str body)
     }
     if (c->dialled_peer && strcmp(c->dialled_peer->id, c->hello.member_id) != 0) {
         net->io.notice(net->io.ctx, "another member answers at its address", kap_str(c->dialled_peer->id));
-        kap_rpc_conn_close(c, false, "another member answers at its address");
+        kap_rpc_conn_close_wrong_server(c, "another member answers at its address");
         return;
     }
     classify_conn(c);
@@ -245,7 +290,13 @@ static void on_response(struct conn *c, const struct kap_rpc_frame *f)
 static void on_goodbye(struct conn *c, struct kap_str body)
 {
     struct kap_error err;
-    kap_rpc_failure_get(body, &err);
+    const struct kap_rpc_net_io *io = &c->net->io;
+    const enum kap_status status = kap_rpc_failure_get(body, &err);
+    if (status == KAP_RPC_GOODBYE_CLONE && c->linked_peer && io->refused_as_clone &&
+        kap_str_has_prefix(kap_str(err.msg), KAP_STR(KAP_RPC_CLONE_PREFIX)))
+        io->refused_as_clone(io->ctx, err.msg + strlen(KAP_RPC_CLONE_PREFIX));
+    if (status == KAP_RPC_GOODBYE_WRONG_SERVER && !c->is_outgoing && io->mistaken_for_member)
+        io->mistaken_for_member(io->ctx, c->address);
     kap_rpc_conn_close(c, false, err.msg);
 }
 
@@ -281,8 +332,9 @@ static void on_frame(struct conn *c, const struct kap_rpc_frame *f)
     case KAP_RPC_RESPONSE:
     case KAP_RPC_ERROR: on_response(c, f); break;
     case KAP_RPC_PING: kap_rpc_conn_send(c, KAP_RPC_PONG, KAP_RPC_NONE, f->id, KAP_STR("")); break;
+    case KAP_RPC_PONG: refuse_clone(c, f->id); break;
     case KAP_RPC_GOODBYE: on_goodbye(c, f->body); break;
-    default: break; /* Ignore pongs, whose arrival is all that counts, and frame types of newer versions. */
+    default: break; /* Ignore the frame types of newer versions. */
     }
 }
 
@@ -324,11 +376,21 @@ void kap_rpc_read_frames(struct conn *c)
         kap_rpc_conn_shutdown(c, "not needed any more");
 }
 
+/* Returns true if this attempt is to dial the peer's hint instead of its listed address. The two take turns. The hint
+ * is first, as it needs no name server, unless the latest link shows that RPC uses another address. */
+static bool should_dial_hint(const struct peer *p, unsigned attempt)
+{
+    if (!p->hint)
+        return false;
+    const bool is_first = !p->linked_ip[0] || kap_str_is(kap_address_split(kap_str(p->hint)).name, p->linked_ip);
+    return (attempt % 2 == 0) == is_first;
+}
+
 void kap_rpc_dial_peer(struct kap_rpc_net *net, struct peer *p)
 {
     p->dial_at_ns = INT64_MAX;
     const unsigned attempt = p->attempts++;
-    struct conn *c = p->hint && attempt % 2
+    struct conn *c = should_dial_hint(p, attempt)
                          ? kap_rpc_dial(net, p->hint, kap_buf_str(&p->key), 0)
                          : kap_rpc_dial(net, p->address, kap_buf_str(&p->key), p->hint ? attempt / 2 : attempt);
     c->dialled_peer = p;
@@ -404,6 +466,12 @@ bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member)
 {
     const struct peer *p = kap_rpc_peer_find(net, member);
     return p && p->link;
+}
+
+bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member)
+{
+    const struct peer *p = kap_rpc_peer_find(net, member);
+    return p && !p->link && p->is_address_taken;
 }
 
 void kap_rpc_net_redial(struct kap_rpc_net *net, struct kap_str member)

@@ -21,6 +21,8 @@ enum { TICK_MS = 250, BACKLOG = 128 };
 /* Time limit for a connection that we dialled to a member to become its link. */
 #define NOT_ADMITTED_NS (10 * KAP_S)
 #define HELLO_NS (5 * KAP_S) /* Time limit for the TLS handshake and the other side's hello. */
+/* Time limit for resolving a name. The C library waits 5 s for the first name server before it asks the second. */
+#define LOOKUP_NS (7 * KAP_S)
 
 /* --- Timer --- */
 
@@ -41,13 +43,18 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
     if (c->is_closing)
         return;
     note_write_progress(c, now);
-    if (!c->is_open) {
+    if (c->is_resolving) {
+        if (now - c->opened_ns > LOOKUP_NS)
+            kap_rpc_conn_close(c, false, "the name cannot be resolved on this machine (no name server responds)");
+    } else if (!c->is_open) {
         if (now - c->opened_ns > net->config.connect_ns && !kap_rpc_conn_dial_next(c))
             kap_rpc_conn_close(c, false, "no connection in time");
     } else if (!c->has_received_hello && now - c->opened_ns > HELLO_NS) {
         kap_rpc_conn_close(c, false, "no hello in time");
     } else if (c->is_close_queued && c->close_at_ns <= now && !c->open_requests && !kap_rpc_conn_find_call(net, c)) {
         kap_rpc_conn_shutdown(c, "not needed any more");
+    } else if (c->waiting_since_ns) {
+        kap_rpc_retry_link(c);
     } else if (c->dialled_peer && c->has_received_hello && !c->linked_peer && now - c->opened_ns > NOT_ADMITTED_NS) {
         kap_rpc_conn_shutdown(c, "not admitted as a member");
     } else if (c->linked_peer && now - c->active_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep_alive_ns) {

@@ -6,6 +6,9 @@
  * pause. Each connection begins with a hello, which identifies the sender. A process that is not a member is a
  * stranger.
  *
+ * A second process with a member's identity is either that member after a restart, or a clone of its machine. It gets
+ * the link only if the first process no longer responds.
+ *
  * A message is one-way, and may be lost if the link breaks or its queue is full. A call always ends with a response, an
  * error or a timeout. The channel of a message or call selects the subsystem that handles it.
  *
@@ -45,6 +48,12 @@ struct kap_rpc_net_io {
     /* Reports the first hello on each connection (`why` is NULL), and the end of each connection. May be NULL. */
     void (*trace)(void *ctx, struct kap_str address, struct kap_str member, bool dialled, const char *why);
     void *ctx;
+    /* Reports that a member has refused this process, because another one with our identity responds to it from the IP
+     * address `other_ip`. May be NULL. */
+    void (*refused_as_clone)(void *ctx, const char *other_ip);
+    /* Reports that the process at `caller_ip` has expected a member of its cluster at our address. Anybody can claim
+     * that. May be NULL. */
+    void (*mistaken_for_member)(void *ctx, const char *caller_ip);
 };
 
 struct kap_rpc_net_config {
@@ -59,7 +68,7 @@ struct kap_rpc_net_config {
     struct kap_tls *tls;
     /* Idle time after which a link is pinged, or 0 for 2 s. A link that is silent three times as long is closed. */
     int64_t keep_alive_ns;
-    /* Time limit for establishing a TCP connection, or 0 for 2 s. */
+    /* Time limit for establishing a TCP connection once the name is resolved, or 0 for 2 s. */
     int64_t connect_ns;
 };
 
@@ -88,6 +97,8 @@ struct kap_rpc_peer {
 void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
 /* Returns whether a link to the member is established at the moment. */
 bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member);
+/* Returns true if the latest response at an address of this member came from another server. */
+bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member);
 /* What a member said about its software in its latest hello. */
 struct kap_rpc_version {
     /* The latest protocol version that both sides support. If it is 0, there is none, and so there is no link. */
@@ -102,7 +113,7 @@ struct kap_rpc_version {
 
 /* Gets the versions of a member. Returns false if it is not listed, or has not connected since this process started. */
 bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, struct kap_rpc_version *ret);
-/* Sets an alternative address for a member, which is dialled in turn with the listed one. */
+/* Sets an IP address and port at which a member was last seen, which is dialled in turn with the listed one. */
 void kap_rpc_net_hint_address(struct kap_rpc_net *net, struct kap_str member, const char *address);
 /* Gets the IP address at which a linked member reaches this machine. Returns false if that is not known. */
 bool kap_rpc_net_get_own_ip(const struct kap_rpc_net *net, struct kap_str member, char ret[KAP_IP_BYTES]);

@@ -94,6 +94,8 @@ struct peer {
     int64_t ahead_ns;
     /* Its wall time minus our monotonic time, at its latest message. */
     int64_t wall_offset_ns;
+    /* When its latest message on this link was sent, by its monotonic clock and by ours. The first is 0 if unknown. */
+    int64_t sent_there_ns, sent_here_ns;
     /* `has_clock` is set if the peer has ever sent its time, and `has_link_clock` if it has done so on the current
      * link. */
     bool has_clock, has_link_clock;
@@ -192,7 +194,7 @@ bool catalog_needs_versions(const struct kap_catalog *c, uint64_t watermark);
 bool catalog_was_deleted(const struct kap_catalog *c, const struct entry *e, uint64_t watermark);
 /* Adopts a peer's watermark that catalog_adopt_watermark() has refused because we had missed deletions, and ignores any
  * other. The caller has discarded the entries that were deleted below it. */
-void catalog_end_return(struct kap_catalog *c, uint64_t watermark);
+void catalog_adopt_missed_watermark(struct kap_catalog *c, uint64_t watermark);
 /* If all listed peers are partial (catalog_is_partial()), keeps the entries that wait to be checked for deletion, and
  * adopts the missed watermark. */
 void catalog_keep_if_all_partial(struct kap_catalog *c);

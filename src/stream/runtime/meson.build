@@ -6,8 +6,6 @@ sources += files(
     'delayed_messages.c',
     'emit.c',
     'failing_hosts.c',
-    'group_lifecycle.c',
-    'host_tracker.c',
     'instance.c',
     'jobs.c',
     'lookback.c',
@@ -27,4 +25,8 @@ sources += files(
     'util.c',
     'watch.c',
     'window_ring.c',
+    'group_lifecycle/group_lifecycle.c',
+    'group_lifecycle/group_succession.c',
+    'group_lifecycle/group_tracker.c',
+    'group_lifecycle/group_vanishing.c',
 )

@@ -131,6 +131,7 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .level_ns = o->level_ns,
                                     .ended_ns = o->ended_ns,
                                     .changed_ns = kap_alert_timestamps_latest(&o->timestamps),
+                                    .no_data_ns = kap_no_data_get_start(o),
                                     .timestamps = o->timestamps,
                                     .topics = { o->topic->name },
                                     .ntopics = 1,
@@ -156,12 +157,14 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
                                                                 r->is_unanswered &&
                                                                     r->listed_result == KAP_RESULT_REFUSED };
     }
-    for (size_t i = 0; i < o->nescalations; i++) {
+    for (size_t i = 0; i < o->nescalations && o->level != KAP_LEVEL_OK; i++) {
         const struct kap_escalation *e = &o->escalations[i];
         a->escalations = KAP_ARENA_GROW(arena, a->escalations, a->nescalations);
         a->escalations[a->nescalations++] = (struct kap_listed_escalation){
-            o->topic->name, e->schedule, e->round, e->step, e->round_ns, e->round_ns + e->steps_ms[e->step] * KAP_MS,
-            e->is_paused
+            o->topic->name, e->schedule,
+            e->round,       e->step,
+            e->round_ns,    e->round_ns + e->steps_ms[e->step] * KAP_MS,
+            e->is_paused,   e->is_only_acknowledged
         };
     }
 }

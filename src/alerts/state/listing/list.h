@@ -43,6 +43,8 @@ struct kap_listed_escalation {
     int64_t step_ns;
     /* The escalation has not begun or is interrupted, for example by a silence. */
     bool is_paused;
+    /* Nothing but an acknowledgement pauses it. */
+    bool is_only_acknowledged;
 };
 
 struct kap_listed_alert {
@@ -55,6 +57,8 @@ struct kap_listed_alert {
     int64_t open_ns, level_ns, ended_ns;
     /* Wall-clock time at which the last of the alert's rows reached the present level. */
     int64_t changed_ns;
+    /* Wall-clock time since which the open alert has had no data, or 0 if it has data. */
+    int64_t no_data_ns;
     /* Wall-clock times of the changes of level in the main row. */
     struct kap_alert_timestamps timestamps;
     /* Tags, measurement name, message and fields of the event that has the alert's level. */

@@ -8,6 +8,7 @@
  * notification log. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/evaluations.h"
 #include "alerts/state/lifecycle/evaluators.h"
@@ -34,7 +35,8 @@ enum command {
     TAKE_OVER,
     UNANSWERED,
     SET_THREAD,
-    UNEVALUATED
+    UNEVALUATED,
+    NO_DATA = 20
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -291,6 +293,24 @@ static void execute_take_over(struct kap_topics *ts, struct kap_reader *r, struc
     move_inherited_rows(ts, &who, effects);
 }
 
+/* --- Groups without data --- */
+
+void kap_command_no_data(const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s, struct kap_buf *out)
+{
+    add_group(NO_DATA, who, out);
+    add_time(out, last_ns);
+    kap_add_u64(out, since_s);
+}
+
+static void execute_no_data(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_alert_lookup who = get_group(r);
+    const int64_t last_ns = (int64_t)kap_get_le64(r, "number");
+    const uint32_t since_s = (uint32_t)kap_get_u64(r, "time");
+    if (!r->bad)
+        kap_no_data_mark(ts, &who, last_ns, since_s, effects);
+}
+
 /* --- Ending alerts --- */
 
 void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, const char *reason, struct kap_buf *out)
@@ -433,29 +453,26 @@ static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct
 
 /* --- Calls that nobody has answered --- */
 
-void kap_command_unanswered(struct kap_row_name row, struct kap_str contact, int64_t sent_ns, struct kap_buf *out)
+void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, bool is_undeliverable,
+                            struct kap_buf *out)
 {
     kap_add_u64(out, UNANSWERED);
     kap_add_str(out, row.topic);
     kap_add_str(out, row.id);
-    kap_add_str(out, contact);
+    kap_add_str(out, handler);
     add_time(out, sent_ns);
+    kap_add_u64(out, is_undeliverable); /* Release 0.5.0 neither writes nor reads this. */
 }
 
-/* Records the contact's notification as refused, so that the escalation turns to the next contact or step at once. */
 static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
-    const struct kap_str contact = kap_get_bytes(r, "handler");
+    const struct kap_str handler = kap_get_bytes(r, "handler");
     const int64_t sent_ns = get_wall_time(r);
-    struct kap_nflog_entry *entry = o && !r->bad && o->level != KAP_LEVEL_OK ? kap_nflog_find_latest(o, contact) : NULL;
-    if (!entry || !entry->is_open || entry->queued_ns > sent_ns)
+    const bool is_undeliverable = r->in.n && kap_get_u64(r, "flags");
+    if (!o || r->bad || o->level == KAP_LEVEL_OK ||
+        !kap_contacts_note_unanswered(ts, o, handler, sent_ns, is_undeliverable))
         return;
-    entry->result = entry->listed_result = KAP_RESULT_REFUSED;
-    entry->is_unanswered = true;
-    entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
-    entry->level = entry->confirmed_level = KAP_LEVEL_OK;
-    entry->is_open = false;
     kap_effects_add_change(ts, effects, o);
     kap_row_set_timer(ts, o, 0);
 }
@@ -767,6 +784,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
         [CONTINUE] = execute_continue,
+        [NO_DATA] = execute_no_data,
         [END_GROUP] = execute_end_group,
         [END] = execute_end,
         [ESCALATE] = execute_escalate,

@@ -10,7 +10,7 @@
 #include <openssl/sha.h>
 #include <pthread.h>
 
-/* The style sheet, with the colours of web/src/style.css. Controls are large enough for a thumb. */
+/* The style sheet, with the colours of web/src/styles. Controls are large enough for a thumb. */
 static const char style[] =
     ":root{color-scheme:light dark;--paper:#fff;--line:#7d8590;--ink:#14171b;--ink-2:#545c67;--CRITICAL:#b3261e;"
     "--WARNING:#7a5100;--INFO:#1f559f;--OK:#545c67}"
@@ -121,7 +121,11 @@ static void add_state(const struct action_page *v, const struct linked_alert *a,
     KAP_AUTO_BUF struct kap_buf sentence = { 0 };
     write_alert_status(v, a, &sentence);
     kap_buf_adds(out, "<p>");
-    kap_html_text(out, a->message);
+    kap_html_text(out, a->summary.n ? a->summary : a->message);
+    if (a->condition.n) {
+        kap_buf_adds(out, "<br>The rule ");
+        kap_html_text(out, a->condition);
+    }
     kap_buf_addf(out, "</p>\n<p><b class=\"%s\">%s</b> for ", kap_level_name(a->level), levels[a->level]);
     kap_html_duration(out, v->alerts.now_ns - a->since_ns);
     kap_buf_adds(out, ", ");

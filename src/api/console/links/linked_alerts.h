@@ -15,6 +15,8 @@ struct linked_alert {
     /* All topics of the alert. */
     struct kap_strings topics;
     struct kap_str message;
+    /* The value and the limit, which people read in place of a default message. They are empty otherwise. */
+    struct kap_str summary, condition;
     enum kap_level level;
     enum kap_alert_state state;
     /* When the alert reached its level, or when it ended. */
@@ -38,12 +40,16 @@ struct linked_alerts {
     /* Changes when the alerts are acknowledged, or silenced by a link, so that an outdated request can be
      * recognized. */
     struct kap_action_link_state state;
-    int64_t now_ns;
+    /* The present time, and the time at which the link was made, rounded down to a second. */
+    int64_t now_ns, made_ns;
+    /* See linked_alerts_load(). */
+    bool is_callback;
 };
 
 /* Verifies the token and loads its alerts. Returns false, and leaves `ret` unchanged, if action links are turned off,
- * the token is invalid or has expired, or its alerts ended more than an hour ago. */
-bool linked_alerts_load(const struct kap_api *api, struct kap_str token, struct kap_arena *arena,
+ * the token is invalid or has expired, or its alerts ended more than an hour ago. `is_callback` limits a
+ * contact's token to the alerts of its own call or SMS, since no page shows the person any others. */
+bool linked_alerts_load(const struct kap_api *api, struct kap_str token, bool is_callback, struct kap_arena *arena,
                         struct linked_alerts *ret);
 /* Returns the open alerts up to `max_level`. Acknowledged ones are included only `with_acknowledged`. */
 struct kap_alert_choice linked_alerts_choose(const struct linked_alerts *all, enum kap_level max_level,

@@ -1,0 +1,211 @@
+/* The pane that shows one incident: why its alerts belong together, what has happened, and who was notified. */
+
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+import { getUserName } from '../../account/author'
+import { mayRespond } from '../../api/session'
+import type { AlertList, AlertRow, IncidentDetails, IncidentEvent } from '../../api/types'
+import { useAction } from '../../api/use_action'
+import { useResponse } from '../../api/use_response'
+import { Plot } from '../../charts/plot'
+import { replaceMemberAddresses } from '../../cluster/member_names'
+import { Avatar } from '../../components/avatar'
+import { ErrorBanner, ResponseStatus } from '../../components/banners'
+import { Button } from '../../components/button'
+import { LevelIcon } from '../../components/level_icon'
+import { Section } from '../../components/section'
+import { copyLink } from '../../lib/clipboard'
+import { formatAge, formatLevel, formatList, formatTime, pluralize } from '../../lib/format'
+import { navigate, route } from '../../lib/router'
+import { getNewSilenceUrl } from '../../silences/terms'
+import { acknowledge, unacknowledge } from '../actions/acknowledge'
+import { EndButtons } from '../actions/end_buttons'
+import { formatAlertId, quoteNote } from '../history_texts'
+import { AlertRows } from '../list/alert_rows'
+import { describeAcknowledgedShare } from '../list/headline'
+import { AlertTitle, BackToAlerts } from './alert_pane'
+import { RunbookLink } from './description'
+import { EscalationSection } from './escalation_section'
+
+const INITIAL_ALERTS = 20
+const MAX_ALERTS = 200
+const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags.
+
+const listAlertNames = (event: IncidentEvent): string => {
+  const [all, shown] = [event.count ?? 0, event.alerts ?? []]
+  return shown.map(formatAlertId).join(', ') + (all > shown.length ? ` and ${pluralize(all - shown.length, 'other')}` : '')
+}
+
+const describeEvent = (event: IncidentEvent): string =>
+  event.what === 'taken'
+    ? `${event.by} acknowledged${event.note ? `: ${quoteNote(event.note)}` : '.'}`
+    : event.what === 'ended'
+      ? `${pluralize(event.count ?? 0, 'alert')} ended: ${listAlertNames(event)}.`
+      : `${formatLevel(event.level ?? 'OK')}: ${listAlertNames(event)}.`
+
+/* Returns what a handler has sent, as in "chat: 2 messages about 22 alerts". */
+const describeSent = (sent: IncidentDetails['sent'][number]): string =>
+  [
+    sent.messages &&
+      `${sent.handler}: ${pluralize(sent.messages, 'message')}${sent.alerts > sent.messages ? ` about ${pluralize(sent.alerts, 'alert')}` : ''}`,
+    sent.failed && `${sent.messages ? '' : `${sent.handler}: `}${pluralize(sent.failed, 'notification')} failed`
+  ]
+    .filter(Boolean)
+    .join(', ')
+
+function IncidentHistory({ incident }: { incident: IncidentDetails }) {
+  const lines: [string, ComponentChildren, string][] = [
+    ...incident.timeline.map((event): [string, ComponentChildren, string] => [
+      event.time,
+      event.level ? <LevelIcon level={event.level} size={13} /> : <Avatar name={event.by ?? ''} />,
+      describeEvent(event)
+    ]),
+    ...incident.sent.map((sent): [string, ComponentChildren, string] => [
+      sent.first,
+      sent.failed ? <LevelIcon level="WARNING" size={13} decorative /> : null,
+      describeSent(sent)
+    ])
+  ]
+  return (
+    <div class="section">
+      <h2>
+        What happened <a href="/timeline">Timeline</a>
+      </h2>
+      <div class="log events">
+        {lines
+          .sort((a, b) => Date.parse(b[0]) - Date.parse(a[0]))
+          .map(([time, icon, text]) => (
+            <div key={time + text}>
+              <time dateTime={time}>{formatTime(time, true)}</time>
+              <span>{icon}</span>
+              <span>{text}</span>
+            </div>
+          ))}
+      </div>
+    </div>
+  )
+}
+
+/* Plots the number of open alerts over time, which shows whether the incident is growing. */
+function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetails['curve'] }) {
+  const start = Date.parse(from)
+  const step = (Date.parse(to) - start) / (counts.length - 1)
+  const times = counts.map((_, i) => start + i * step)
+  return (
+    <div class="section">
+      <h2>Open alerts</h2>
+      <Plot evaluation={{ node: '', event: '', series: { field: 'Open alerts', from, times, values: counts } }} height={130} />
+    </div>
+  )
+}
+
+function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
+  const [runAction, error] = useAction()
+  const [note, setNote] = useState('')
+  const isMine = !!alert.by && alert.by.name === getUserName()
+  return (
+    <>
+      <div class="actions action-bar">
+        {isMine ? (
+          <Button primary label="Unacknowledge" onClick={() => runAction(() => unacknowledge(alert))} />
+        ) : (
+          <Button
+            primary
+            shortcut="a"
+            label={alert.by ? 'Take over' : 'Acknowledge'}
+            onClick={() => runAction(() => acknowledge([alert]))}
+          />
+        )}
+        <Button
+          shortcut="s"
+          label="Silence…"
+          onClick={() => navigate(getNewSilenceUrl(alerts.length > 1 && alerts.length <= MAX_SILENCED_BY_ID ? alerts : [alert]))}
+        />
+        <EndButtons alert={alert} runAction={runAction} />
+        <Button shortcut="y" label="Copy link" onClick={copyLink} />
+      </div>
+      {isMine && (
+        <form
+          class="note-form"
+          onSubmit={(event) => {
+            event.preventDefault()
+            runAction(() => acknowledge([alert], note).then(() => setNote('')))
+          }}
+        >
+          <input
+            class="field"
+            aria-label="Note"
+            placeholder="Add a note for your team"
+            maxLength={1000}
+            value={note}
+            onInput={(event) => setNote(event.currentTarget.value)}
+          />
+          <button class="button" type="submit" disabled={!note.trim()}>
+            Save
+          </button>
+        </form>
+      )}
+      <ErrorBanner error={error} title="The action failed." />
+    </>
+  )
+}
+
+/* `row` is the incident's row in the list of alerts, if the list has it. */
+export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefined }) {
+  const response = useResponse<IncidentDetails>(`/alerts/incidents/${id}`, 'alerts silences deliveries')
+  const { filter = '', level = '' } = Object.fromEntries(route.use().query)
+  const query = { fold: id, filter, level, state: 'free,taken,ended,silenced', limit: `${MAX_ALERTS}` }
+  const rows = useResponse<AlertList>(`/alerts/events?${new URLSearchParams(query)}`, 'alerts silences deliveries')
+  const [showsAll, setShowsAll] = useState(false)
+  const incident = response.value
+  const alerts = rows.value?.events ?? []
+  const open = alerts.filter((other) => other.state !== 'ended')
+  // The row has the alerts that pass the filter, which are those that the buttons act on.
+  const counts = row?.incident ?? incident
+  const state = row?.state ?? incident?.state
+  const worst = counts?.['open-level'] ?? incident?.level ?? 'OK'
+  const people = formatList(incident?.by.filter((responder) => responder.count).map((responder) => responder.name) ?? [])
+  const share = (counts && describeAcknowledgedShare(counts)) || (state === 'taken' && 'acknowledged')
+  const status = state === 'silenced' ? state : share ? `${share}${people && ` by ${people}`}` : 'not acknowledged'
+  return (
+    <article>
+      <BackToAlerts />
+      <ResponseStatus response={{ ...response, value: incident }} />
+      {incident && (
+        <>
+          <div class={`padded alert-header is-${worst}`}>
+            <p class="alert-state">
+              <LevelIcon level={worst} size={16} />
+              <span>
+                {incident.ended
+                  ? `Resolved ${formatAge(incident.ended)} ago`
+                  : `${formatLevel(worst)} incident for ${formatAge(incident.begun)}, ${status}`}
+              </span>
+            </p>
+            <AlertTitle text={replaceMemberAddresses(incident.title) || incident.name} />
+            <p>
+              {!incident.ended && `${incident.open} of ${pluralize(incident.alerts, 'alert')} ${incident.open === 1 ? 'is' : 'are'} open. `}
+              {incident.silenced > 0 && `${incident.silenced} of them ${incident.silenced === 1 ? 'is' : 'are'} silenced. `}
+              {incident.reason}
+            </p>
+            {open[0] && <RunbookLink alert={open[0]} />}
+            {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}
+          </div>
+          {row && <EscalationSection alert={row} ofIncident={incident.escalation} />}
+          {incident.alerts > 1 && <OpenAlertsPlot curve={incident.curve} />}
+          <IncidentHistory incident={incident} />
+        </>
+      )}
+      {alerts.length > 0 && (
+        <Section title="Alerts" count={rows.value?.total} columns={['Open for', 'Status']}>
+          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} neighbours={alerts} />
+          {!showsAll && alerts.length > INITIAL_ALERTS && (
+            <p class="padded">
+              <Button label={`Show ${pluralize(alerts.length, 'alert')}`} onClick={() => setShowsAll(true)} />
+            </p>
+          )}
+        </Section>
+      )}
+    </article>
+  )
+}

@@ -1,0 +1,42 @@
+/* Ignores accidental double taps and key presses. An action often replaces its button, as Acknowledge does with Unacknowledge, so the
+ * second press would undo the first. */
+
+const DOUBLE_PRESS_MS = 1000
+const SAME_SPOT_PX = 30
+
+let lastPress: [string, number, number] = ['', 0, 0] // A press is [key, x, y]. The key of a tap is ''.
+let actionPress = lastPress // This press started the latest action.
+let lastActionAt = 0
+
+export function noteActionStarted(): void {
+  actionPress = lastPress
+  lastActionAt = Date.now()
+}
+
+export function noteActionEnded(): void {
+  lastActionAt = Date.now()
+}
+
+/* Records a press, and returns whether it repeats the one that has just started an action. */
+export function isDoublePress(key: string, x = 0, y = 0): boolean {
+  lastPress = [key, x, y]
+  return (
+    key === actionPress[0] &&
+    Math.hypot(x - actionPress[1], y - actionPress[2]) < SAME_SPOT_PX &&
+    Date.now() - lastActionAt < DOUBLE_PRESS_MS
+  )
+}
+
+export function ignoreDoubleTaps(): void {
+  addEventListener(
+    'click',
+    (event) => {
+      if (!isDoublePress('', event.clientX, event.clientY)) return
+      event.stopPropagation()
+      event.preventDefault()
+    },
+    true
+  )
+  // Submitting a form with Enter counts as a tap at (0, 0). It is no repetition if the user has typed in between.
+  addEventListener('input', () => (lastActionAt = 0), true)
+}

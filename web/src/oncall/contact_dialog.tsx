@@ -1,0 +1,113 @@
+/* The dialog that adds a person or a contact, and changes or deletes a contact. */
+
+import { useState } from 'preact/hooks'
+import { request } from '../api/client'
+import type { OnCallOverview } from '../api/types'
+import { useAction } from '../api/use_action'
+import { Button } from '../components/button'
+import { FormDialog, TextField, useFetchOnce } from '../components/form'
+import { confirmAction } from '../components/prompt'
+import { showMessage } from '../components/toast'
+import { assertValid, describeWarnings } from '../components/validation'
+import { useConditions } from '../handlers/conditions'
+import { useDestination } from '../handlers/destination'
+import { useHandlerKinds } from '../handlers/option_fields'
+import type { Options } from '../handlers/options'
+import { changeReceivers } from '../handlers/service_settings'
+import { buildPath } from '../lib/router'
+
+type Contact = Options & { kind: string; options?: Options }
+
+interface PersonDefinition {
+  id?: string
+  contacts: Contact[]
+}
+
+export interface ContactRef {
+  person: string
+  index: number
+  id: string // An example is "ann/ntfy".
+}
+
+/* Without `existing`, the dialog creates a contact. */
+export function ContactDialog({ existing, onClose }: { existing: ContactRef | undefined; onClose: () => void }) {
+  const kinds = useHandlerKinds()?.filter((kind) => kind.testable)
+  const [person, setPerson] = useState(existing?.person ?? '')
+  const [runAction, error] = useAction()
+  const stored = useFetchOnce<PersonDefinition>(existing ? buildPath('oncall', 'people', existing.person) : '')
+  const savedContact = existing && stored.value?.contacts[existing.index]
+  const destination = useDestination(
+    kinds,
+    existing ? (savedContact?.kind ?? '') : 'smtp',
+    savedContact?.options ?? {},
+    existing && { topic: '', handler: existing.id }
+  )
+  const { fields, changes } = useConditions(savedContact ?? {}, 'contact')
+
+  /* Loads the current definition of the person. Schedules ignore the case of names, so "Ann" finds "ann". */
+  const loadPerson = async (): Promise<PersonDefinition> => {
+    const { people } = await request<OnCallOverview>('GET', '/oncall')
+    const known =
+      people.find((candidate) => candidate.id === person) ?? people.find((candidate) => candidate.id.toLowerCase() === person.toLowerCase())
+    const latest = known ? await request<PersonDefinition>('GET', buildPath('oncall', 'people', known.id)) : { id: person, contacts: [] }
+    if (existing && JSON.stringify(latest.contacts[existing.index]) !== JSON.stringify(savedContact))
+      throw new Error(`Somebody else has changed ${existing.id}. Open it again.`)
+    return latest
+  }
+  // Saves the person with the edited contact replaced or added. Without a contact, it removes the edited one.
+  const putContact = (definition: PersonDefinition, ...contact: Contact[]) =>
+    request('POST', '/oncall/people', {
+      ...definition,
+      contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
+    })
+  const save = async () => {
+    const latest = await loadPerson()
+    const id = latest.id ?? person
+    const contact = { ...savedContact, kind: destination.kind?.kind ?? '', ...changes }
+    await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
+    await destination.save(person, (options) => putContact(latest, { ...contact, options }))
+    const saved = await request<PersonDefinition>('GET', buildPath('oncall', 'people', id))
+    showMessage(`${person} is saved.${await describeWarnings({ people: { [id]: saved } })}`)
+    onClose()
+  }
+  const remove = async ({ id }: ContactRef) => {
+    if (!(await confirmAction(`Delete ${id}`, `The other contacts of ${person} stay.`))) return
+    await changeReceivers(async () => putContact(await loadPerson()))
+    showMessage(`${id} is deleted.`)
+    onClose()
+  }
+  return (
+    <FormDialog
+      title={existing ? `Contact ${existing.id}` : 'New contact'}
+      isReady={destination.wasLoaded}
+      onSubmit={() => runAction(save)}
+      onClose={onClose}
+      error={error ?? stored.error}
+      footer={
+        <div class="actions">
+          <button class="button primary" type="submit" disabled={!destination.isLoaded}>
+            Save
+          </button>
+          {existing && !!stored.value?.contacts[1] && (
+            <Button label="Delete…" disabled={!destination.isLoaded} onClick={() => runAction(() => remove(existing))} />
+          )}
+          <Button label="Cancel" onClick={onClose} />
+        </div>
+      }
+    >
+      {!existing && (
+        <TextField
+          name="id"
+          label="Person"
+          help="A short name such as ann. A person who exists gets a further contact."
+          required
+          value={person}
+          onChange={(text) => setPerson(text.trim())}
+        />
+      )}
+      {!existing && destination.kindField}
+      {destination.fields}
+      {fields}
+    </FormDialog>
+  )
+}

@@ -1,0 +1,60 @@
+/* Says who will be on call when a changed schedule is saved. The server computes it, with overrides and the calendar. */
+
+import { useEffect, useState } from 'preact/hooks'
+import { request } from '../api/client'
+import type { SchedulePreview } from '../api/types'
+import { formatList } from '../lib/format'
+import { type ScheduleDraft, serializeSchedule } from './schedule_draft'
+
+const DEBOUNCE_MS = 250
+
+/* An invalid draft has an empty preview. Its mistake is reported when it is saved. */
+export async function fetchPreview(draft: ScheduleDraft): Promise<SchedulePreview> {
+  try {
+    return await request<SchedulePreview>('POST', '/oncall/preview', serializeSchedule(draft))
+  } catch {
+    return {}
+  }
+}
+
+const formatPeople = (people: string[]): string => (people.length ? formatList(people) : 'nobody')
+/* Returns a subject with its verb, as in "ann stays" or "ann and ben stay". */
+const addVerb = (people: string[], verb: string): string => `${formatPeople(people)} ${verb}${people.length > 1 ? '' : 's'}`
+
+/* Returns a sentence if the current shift may go to other people, and otherwise ''. */
+export function describeHandover({ before, after }: SchedulePreview): string {
+  if (!before) return ''
+  const former = formatPeople(before['on-call'])
+  if (!after) return `The new calendar decides who is on call, which is ${former} so far.`
+  if (former === formatPeople(after['on-call'])) return ''
+  if (!after['on-call'].length) return `Nobody is on call in place of ${former}.`
+  return `${addVerb(after['on-call'], 'take')} over${before['on-call'].length ? ` from ${former}` : ''} at once.`
+}
+
+function describeNext({ before, after }: SchedulePreview): string {
+  if (!before || !after || formatPeople(before.next) === formatPeople(after.next)) return ''
+  return `The next shift goes to ${formatPeople(after.next)} instead of ${formatPeople(before.next)}.`
+}
+
+export function HandoverPreview({ draft }: { draft: ScheduleDraft }) {
+  const [preview, setPreview] = useState<SchedulePreview>({})
+  const text = JSON.stringify(draft)
+  useEffect(() => {
+    let isLatest = true
+    const timer = setTimeout(async () => {
+      const fetched = await fetchPreview(JSON.parse(text))
+      if (isLatest) setPreview(fetched)
+    }, DEBOUNCE_MS)
+    return () => {
+      isLatest = false
+      clearTimeout(timer)
+    }
+  }, [text])
+  const handover = describeHandover(preview)
+  const staying = preview.after?.['on-call'] ?? []
+  return (
+    <p class={handover ? 'error-text' : 'muted'} aria-live="polite">
+      {handover || (staying.length > 0 && `${addVerb(staying, 'stay')} on call.`)} {describeNext(preview)}
+    </p>
+  )
+}

@@ -1,0 +1,215 @@
+/* The screen "On call": each schedule with its shifts, overrides and escalation steps, followed by the people. */
+
+import { useRef, useState } from 'preact/hooks'
+import { deleteResource, request } from '../api/client'
+import { mayChange, mayRespond } from '../api/session'
+import type { OnCallOverview, Schedule } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { Avatar } from '../components/avatar'
+import { ErrorBanner, ResponseStatus } from '../components/banners'
+import { Button } from '../components/button'
+import { EmptyState } from '../components/empty_state'
+import { Hints } from '../components/hints'
+import { LevelIcon } from '../components/level_icon'
+import { useTitle } from '../components/page_title'
+import { Section } from '../components/section'
+import { showMessage } from '../components/toast'
+import { formatDuration, formatList, now, pluralize } from '../lib/format'
+import { buildPath } from '../lib/router'
+import { PeopleSection } from './people'
+import { ScheduleDialog } from './schedule_dialog'
+import { STEP_NAMES } from './schedule_draft'
+import { formatPeople, ShiftCalendar } from './shift_calendar'
+import { createTimeZone, formatWallTime, type TimeZone } from './time_zone'
+
+function formatHeadline({ schedules }: OnCallOverview): string {
+  const [first] = schedules
+  if (!first) return 'There is no schedule'
+  return schedules.length === 1 ? `${formatPeople(first['on-call'])} ${first['on-call'].length > 1 ? 'are' : 'is'} on call` : 'On call'
+}
+
+function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: string[]; zone: TimeZone }) {
+  const form = useRef<HTMLFormElement>(null)
+  const [runAction, error] = useAction()
+  const save = async () => {
+    const formData = new FormData(form.current as HTMLFormElement)
+    const time = (name: string) =>
+      formData.get(name) ? { [name]: new Date(zone.toInstant(Date.parse(`${formData.get(name)}Z`))).toISOString() } : {}
+    const person = String(formData.get('person'))
+    const { id } = await request<{ id: string }>('POST', '/oncall/overrides', {
+      schedule: schedule.id,
+      person,
+      ...time('from'),
+      ...time('to')
+    })
+    form.current?.reset()
+    showMessage(`${person} takes over.`, () => deleteResource(`/oncall${buildPath('overrides', id)}`))
+  }
+  return (
+    <form
+      ref={form}
+      class="section"
+      onSubmit={(event) => {
+        event.preventDefault()
+        runAction(save)
+      }}
+    >
+      <h2>
+        <span>
+          Somebody else takes over <span class="muted">times in {zone.name}</span>
+        </span>
+      </h2>
+      <div class="field-row stacked">
+        <label>
+          Person{' '}
+          <select class="field" name="person">
+            {people.map((p) => (
+              <option key={p}>{p}</option>
+            ))}
+          </select>
+        </label>
+        <label>
+          Start (optional) <input class="field" type="datetime-local" name="from" />
+        </label>
+        <label>
+          End <input class="field" type="datetime-local" name="to" required />
+        </label>
+      </div>
+      <ErrorBanner error={error} title="Not saved." />
+      <div class="actions">
+        <button class="button primary" type="submit">
+          Take over
+        </button>
+      </div>
+    </form>
+  )
+}
+
+/* `people` is missing in a response of an earlier release that the browser has stored. */
+function describeStep({ notify, names: given, people = [] }: Schedule['steps'][number]): string {
+  const role = notify === 'schedule' ? `Who is on call in ${formatList(given)}` : STEP_NAMES[notify]
+  return role ? `${role}: ${formatList(people) || 'nobody'}` : formatPeople(people)
+}
+
+/* Lists only the first gap in the coverage. A schedule for office hours has many, and the calendar shows them all. */
+function listProblems(schedule: Schedule): string[] {
+  const isGap = (text: string) => text.startsWith('nobody is on call from')
+  const [first, ...later] = schedule.problems.filter(isGap)
+  return [...schedule.problems.filter((text) => !isGap(text)), ...(first ? [first + (later.length ? ', and at later times' : '')] : [])]
+}
+
+function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {
+  const [runAction, error] = useAction()
+  const zone = createTimeZone(schedule.zone)
+  const { steps = [] } = schedule // The browser may have stored the response of an earlier release.
+  const formatInZone = (time: string) => formatWallTime(zone.toWallTime(Date.parse(time)))
+  return (
+    <section class="card" aria-label={schedule.id}>
+      <Section title={schedule.id} count={`times in ${zone.name}`} />
+      <div class="split">
+        <div class="pane">
+          <div class="section log two-columns">
+            <div>
+              <span class="muted">Now</span>
+              <span>
+                {schedule['on-call'].map((name) => (
+                  <Avatar key={name} name={name} />
+                ))}
+                <b>{formatPeople(schedule['on-call'])}</b> {schedule.until && `until ${formatInZone(schedule.until)}`}
+              </span>
+            </div>
+            <div>
+              <span class="muted">Next shift</span>
+              <span>
+                {schedule.next.map((name) => (
+                  <Avatar key={name} name={name} />
+                ))}
+                {schedule.next.length ? formatPeople(schedule.next) : 'Nobody else'}
+              </span>
+            </div>
+            {schedule.overrides.map((override) => (
+              <div key={override.id}>
+                <span class="muted">Override</span>
+                <span>
+                  {override.person} {Date.parse(override.from) > now() && `from ${formatInZone(override.from)}`} until{' '}
+                  {formatInZone(override.to)}
+                  {override.by && `, set by ${override.by}`}{' '}
+                  {mayRespond() && (
+                    <Button
+                      label={`End ${override.person}’s turn`}
+                      onClick={() => runAction(() => deleteResource(`/oncall${buildPath('overrides', override.id)}`))}
+                    />
+                  )}
+                </span>
+              </div>
+            ))}
+          </div>
+          <ErrorBanner error={error} />
+          {listProblems(schedule).map((text) => (
+            <p class="banner" key={text}>
+              <LevelIcon level="WARNING" decorative />
+              <span>{text}</span>
+            </p>
+          ))}
+          <ShiftCalendar schedule={schedule.id} zone={zone} />
+        </div>
+        <div class="pane">
+          <div class="section">
+            <h2>{pluralize(steps.length, 'step')}, until somebody acknowledges</h2>
+            <div class="log two-columns">
+              {steps.map((step, i) => (
+                <div key={i}>
+                  <span class="muted">{step['after-seconds'] ? `after ${formatDuration(step['after-seconds'] * 1000)}` : 'at once'}</span>
+                  <span>{describeStep(step)}</span>
+                </div>
+              ))}
+            </div>
+            {mayChange() && (
+              <div class="actions">
+                <Button label={`Change the schedule ${schedule.id}…`} onClick={onEdit} />
+              </div>
+            )}
+          </div>
+          {mayRespond() && people.length > 0 && <OverrideForm schedule={schedule} people={people} zone={zone} />}
+        </div>
+      </div>
+    </section>
+  )
+}
+
+export function OnCallScreen() {
+  const response = useResponse<OnCallOverview>('/oncall', '', 10_000)
+  const [dialog, setDialog] = useState<{ schedule?: Schedule }>()
+  const overview = response.value
+  useTitle('On call')
+  return (
+    <main>
+      <ResponseStatus response={{ ...response, value: undefined }} />
+      <div class="screen-header">
+        <h1>{overview ? formatHeadline(overview) : 'On call'}</h1>
+        {mayChange() && !!overview?.people.length && (
+          <Button primary={!overview.schedules.length} label="New schedule…" onClick={() => setDialog({})} />
+        )}
+      </div>
+      {overview?.schedules.length === 0 && (
+        <EmptyState icon="On call">
+          A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first.
+        </EmptyState>
+      )}
+      {overview?.schedules
+        .toSorted((a, b) => a.id.localeCompare(b.id))
+        .map((schedule) => (
+          <ScheduleCard
+            key={schedule.id}
+            schedule={schedule}
+            people={overview.people.map((person) => person.id).sort()}
+            onEdit={() => setDialog({ schedule })}
+          />
+        ))}
+      <Hints kind="schedule" />
+      {overview && <PeopleSection people={overview.people} />}
+      {dialog && overview && <ScheduleDialog existing={dialog.schedule} overview={overview} onClose={() => setDialog(undefined)} />}
+    </main>
+  )
+}

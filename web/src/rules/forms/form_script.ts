@@ -1,0 +1,94 @@
+/* Generates the script of a form, and recognizes the form of a saved script. Nothing in a script marks its form: it opens in a form if
+ * that form generates exactly the same text. */
+
+import { escapeRegex } from '../../silences/terms'
+import { listGroupTags, parseDatabase, splitList } from './entries'
+import { FORMS, type FormEntries, type RuleForm } from './forms'
+import { LEGACY_FORMS } from './legacy_forms'
+import { SIDES } from './script_parts'
+import { formatFilters, parseFilters } from './tag_filters'
+
+/* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
+ * that were saved without this condition have the entry `unchecked`, and stay as they are. */
+function buildWhere(form: RuleForm, entries: FormEntries): string {
+  const fields = entries.unchecked ? [] : form.fields.filter((field) => field.kind === 'field')
+  const terms = [...fields.map((field) => `isPresent("${entries[field.name]}")`), entries.filter].filter(Boolean)
+  return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
+}
+
+const VAR_DECLARATIONS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
+
+/* `values` has the values of the script's vars, in their order. They default to those of the template. */
+export function generateScript(form: RuleForm, entries: FormEntries, values: string[] = []): string {
+  const names = splitList(entries.tags)
+  const placeholders: FormEntries = {
+    ...entries,
+    ...parseDatabase(entries.database),
+    where: buildWhere(form, entries),
+    // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
+    known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
+    tags: listGroupTags(entries)
+      .map((tag) => `'${tag}'`)
+      .join(', '),
+    id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
+    ...SIDES[entries.side === 'below' ? 'below' : 'above'],
+    runbookNode: entries.runbook ? `    |default()\n        .field('runbook_url', '${entries.runbook}')\n` : '',
+    // Only the legacy forms have a message, which uses these two.
+    digits: entries.digits ?? '',
+    more: entries.more ? ` ${entries.more.trim()}` : ''
+  }
+  let i = 0
+  return form.script
+    .replace(VAR_DECLARATIONS, (_, before, initial) => before + (values[i++] ?? initial))
+    .replace(/«(\w+)»/g, (_, name) => placeholders[name] ?? '')
+}
+
+/* Returns the entries from which the form generates this script, or undefined if there are none. */
+function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
+  const seen = new Set<string>()
+  const values: string[] = []
+  // The template becomes a regular expression with a group for each placeholder. «#» stands for the value of a var.
+  const pattern = form.script
+    .replace(VAR_DECLARATIONS, '$1«#»')
+    .split(/(«[\w#]+»)/)
+    .map((part) => {
+      const name = /^«(.+)»$/.exec(part)?.[1]
+      if (!name) return escapeRegex(part)
+      if (name === '#') return '(-?[\\d.]+\\w*)'
+      if (name === 'where') return '(?<where>\\n +\\.where[^\\n]*)?'
+      if (name === 'runbookNode') return "(?: +\\|default\\(\\)\\n +\\.field\\('runbook_url', '(?<runbook>.*)'\\)\\n)?"
+      if (seen.has(name)) return `\\k<${name}>`
+      seen.add(name)
+      return `(?<${name}>[^\\n]*?)`
+    })
+    .join('')
+  const found = new RegExp(`^${pattern}$`).exec(script)
+  if (!found) return undefined
+  for (const match of script.matchAll(VAR_DECLARATIONS)) values.push(match[2] as string)
+  const { db, rp, tags = '', id = '', more = '', where = '', known = '', ...rest } = found.groups ?? {}
+  const idTags = [...id.matchAll(/\.Tags "([^"]*)"/g)].map(([, tag]) => tag)
+  const routingTags = splitList(tags.replaceAll("'", '')).filter((tag) => !idTags.includes(tag))
+  const entries: FormEntries = {
+    ...rest,
+    database: `${db}.${rp}`,
+    tags: idTags.join(', '),
+    routingTags: routingTags.join(', '),
+    more: more.slice(1)
+  }
+  entries.filter = formatFilters(parseFilters(where))
+  const hasChecks = idTags.length > 0 || form.fields.some((field) => field.kind === 'field')
+  if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
+  if (form.fields.some((field) => field.choices?.every(([value]) => value !== entries[field.name]))) return undefined
+  if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
+  return generateScript(form, entries, values) === script ? entries : undefined
+}
+
+export function recognizeForm(script: string): { form: RuleForm; entries: FormEntries } | undefined {
+  for (const form of [...FORMS, ...LEGACY_FORMS]) {
+    const entries = parseAsForm(form, script)
+    if (entries) return { form, entries }
+  }
+  return undefined
+}
+
+export const readVarValues = (script: string): string[] => [...script.matchAll(VAR_DECLARATIONS)].map((match) => match[2] as string)

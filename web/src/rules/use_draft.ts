@@ -1,0 +1,144 @@
+/* Holds the rule that is being edited, and the saved version on which it is based. Unsaved changes are compressed into the fragment of
+ * the URL, so they survive a reload, can be shared, and move along to another member. */
+
+import { useEffect, useState } from 'preact/hooks'
+import { type ApiError, request } from '../api/client'
+import type { OnCallOverview, Responses, Schemas } from '../api/types'
+import { getTaskOfTopic } from '../handlers/receivers'
+import { buildPath } from '../lib/router'
+import { getInitialEntries, parseDatabase } from './forms/entries'
+import { listMeasurements, proposeEntries } from './forms/fit_to_data'
+import { generateScript } from './forms/form_script'
+import { FORMS, type FormEntries, STARTER_SCRIPT } from './forms/forms'
+import type { Rule, Version } from './values/rule_values'
+import { isSameRule } from './versions/diff'
+
+const DEBOUNCE_MS = 300 // Browsers limit how often the URL may change.
+
+interface Draft extends Rule {
+  version: number // The draft is based on this version, which is 0 for a new rule.
+}
+
+async function transformBytes(bytes: BufferSource, stream: CompressionStream | DecompressionStream): Promise<Uint8Array> {
+  return new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer())
+}
+
+async function readDraft(): Promise<Draft | undefined> {
+  try {
+    const text = atob(location.hash.slice(1).replace(/-/g, '+').replace(/_/g, '/'))
+    const bytes = Uint8Array.from(text, (c) => c.charCodeAt(0))
+    const draft = JSON.parse(new TextDecoder().decode(await transformBytes(bytes, new DecompressionStream('deflate-raw'))))
+    return typeof draft.script === 'string' && draft.vars instanceof Object ? draft : undefined
+  } catch {
+    return undefined // The URL has no valid draft.
+  }
+}
+
+async function encodeDraft(draft: Draft): Promise<string> {
+  const packed = await transformBytes(new TextEncoder().encode(JSON.stringify(draft)), new CompressionStream('deflate-raw'))
+  const text = btoa(Array.from(packed, (b) => String.fromCharCode(b)).join(''))
+  return `#${text.replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
+}
+
+const EMPTY_VERSION: Version = {
+  version: 0,
+  time: '',
+  user: '',
+  program: '',
+  note: '',
+  type: '',
+  'template-id': '',
+  dbrps: [],
+  script: '',
+  vars: {}
+}
+
+/* Loads a version of a task, by default the latest. */
+async function loadVersion(id: string, number = 0): Promise<Version> {
+  const versionsPath = `${buildPath('tasks', id)}/versions`
+  const wanted = number || (await request<{ versions: Version[] }>('GET', versionsPath)).versions[0]?.version
+  return request<Version>('GET', `${versionsPath}/${wanted}`).catch((error) => {
+    if (!number || error.status !== 404) throw error
+    return loadVersion(id) // That version is no longer stored.
+  })
+}
+
+/* Returns undefined if the request fails. */
+const fetchOptional = <T>(path: string): Promise<T | undefined> => request<T>('GET', path).catch(() => undefined)
+
+/* Chooses the default topic if it has a handler, and otherwise any topic or schedule that exists. */
+async function chooseReceiver(defaults: FormEntries): Promise<FormEntries> {
+  const [handlers, onCall] = await Promise.all([
+    fetchOptional<Responses['listAllHandlers']>('/alerts/handlers'),
+    fetchOptional<OnCallOverview>('/oncall')
+  ])
+  const topics = handlers?.handlers.map((handler) => handler.topic).filter((t) => t && !getTaskOfTopic(t)) ?? []
+  const topic = topics.find((t) => t === defaults.topic) ?? topics[0]
+  const schedule = onCall?.schedules[0]?.id
+  return topic ? { topic } : schedule ? { to: 'onCall', topic: schedule } : {}
+}
+
+/* Creates a new rule from a form, a template or the starter script, fitted to the data that arrive. */
+async function createInitialRule(formId: string, template: string): Promise<{ base: Version; rule: Rule }> {
+  const form = FORMS.find((form) => form.id === formId) ?? STARTER_SCRIPT
+  const [schema, receiver] = await Promise.all([
+    fetchOptional<Schemas['InputSchema']>('/input/schema'),
+    chooseReceiver(getInitialEntries(form))
+  ])
+  const entries = { ...proposeEntries(form, listMeasurements(schema)), ...receiver }
+  const script = template
+    ? (await request<Rule>('GET', `${buildPath('templates', template)}?script-format=raw`)).script
+    : generateScript(form, entries)
+  return { base: { ...EMPTY_VERSION, 'template-id': template, dbrps: [parseDatabase(entries.database)] }, rule: { script, vars: {} } }
+}
+
+export interface RuleSource {
+  id: string // This is the ID of the task. If it is empty, a new rule is created from `form` or `template`.
+  form?: string
+  template?: string
+}
+
+export function useDraft({ id, form = '', template = '' }: RuleSource) {
+  const [base, setBase] = useState<Version>()
+  const [rule, setRule] = useState<Rule>()
+  const [error, setError] = useState<ApiError>()
+  const [externalEdits, setExternalEdits] = useState(0) // This counts the changes that were made outside the text editor.
+  useEffect(() => {
+    const load = async () => {
+      const draft = await readDraft()
+      const version = id ? await loadVersion(id, draft?.version) : undefined
+      const start = version ? { base: version, rule: version } : await createInitialRule(form, template)
+      setBase(start.base)
+      setRule(draft ?? start.rule)
+    }
+    load().catch(setError)
+  }, [id])
+  const isChanged = !!base && !!rule && !isSameRule(rule, base)
+  useEffect(() => {
+    let isCurrent = true
+    const saveInUrl = async () => {
+      const hash = isChanged ? await encodeDraft({ version: base.version, script: rule.script, vars: rule.vars }) : ''
+      if (isCurrent && location.hash !== hash) history.replaceState(history.state, '', location.pathname + location.search + hash)
+    }
+    const timer = base && setTimeout(saveInUrl, DEBOUNCE_MS)
+    return () => {
+      isCurrent = false
+      clearTimeout(timer)
+    }
+  }, [base, rule])
+  return {
+    base,
+    rule,
+    error,
+    isChanged,
+    externalEdits,
+    setBase,
+    /* The text editor calls this when the user types. */
+    setScript: (script: string) => setRule((rule) => rule && { ...rule, script }),
+    /* Fields and forms call this. The text editor then takes over the new script. */
+    replaceRule: (next: Rule) => {
+      setRule(next)
+      setExternalEdits((n) => n + 1)
+    }
+  }
+}

@@ -1,0 +1,130 @@
+/* Explains why an alert did or did not fire at a given time: in one sentence, in a plot, and in a table of its conditions. */
+
+import type { Evaluation } from '../api/types'
+import { Plot } from '../charts/plot'
+import { LevelIcon } from '../components/level_icon'
+import { formatLevel, formatNumber, formatTime } from '../lib/format'
+import { navigate, withQuery } from '../lib/router'
+
+/* Formats a time for <input type="datetime-local">, with seconds. */
+const toDateTimeInput = (time: string): string => {
+  const at = new Date(time)
+  return new Date(+at - at.getTimezoneOffset() * 60_000).toISOString().slice(0, 19)
+}
+
+export const formatValue = (value: unknown): string => (typeof value === 'number' ? formatNumber(value) : String(value))
+
+const LEVEL_SUBJECTS = { CRITICAL: 'Critical', WARNING: 'A warning', INFO: 'A notice' }
+
+/* Rounds the numbers in the server's sentence, and returns a text such as "used was 84. A warning needs more than 85." */
+export const describeEvaluation = (evaluation: Evaluation): string =>
+  evaluation.sentence
+    ? `${evaluation.sentence.replace(/(?<=was |than |least |most )-?\d+\.\d+(?=$| for )|(?<=was )-?\d+\.\d+/g, (n) => formatNumber(Number(n))).replace(/: (CRITICAL|WARNING|INFO) needs/, (_, l: 'INFO') => `. ${LEVEL_SUBJECTS[l]} needs`)}.`
+    : `${formatLevel(evaluation.level ?? 'OK')}: its conditions compare no numbers.`
+
+function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
+  const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), true)
+  return (
+    <form class="prompt" onSubmit={(event) => event.preventDefault()}>
+      <label>
+        Why did{' '}
+        <input
+          class="field"
+          aria-label="Alert"
+          list="events"
+          defaultValue={evaluation.event}
+          key={evaluation.event}
+          size={Math.max(8, Math.min(40, evaluation.event.length))}
+          onFocus={(event) => event.currentTarget.select()}
+          onChange={(event) => updateQuery({ why: event.currentTarget.value })}
+        />
+      </label>
+      <datalist id="events">
+        {evaluation.events?.map((event) => (
+          <option key={event} value={event} />
+        ))}
+      </datalist>
+      <label>
+        {(evaluation.level ?? 'OK') === 'OK' && 'not '}alert at{' '}
+        <input
+          class="field"
+          type="datetime-local"
+          step="1"
+          value={evaluation.at && toDateTimeInput(evaluation.at)}
+          onChange={(event) =>
+            event.currentTarget.value && updateQuery({ why: evaluation.event, at: new Date(event.currentTarget.value).toISOString() })
+          }
+        />
+      </label>
+    </form>
+  )
+}
+
+function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
+  return (
+    <table class="data-table">
+      <thead>
+        <tr>
+          <th>Level</th>
+          <th>Condition</th>
+          <th>At {formatTime(evaluation.at, true)}</th>
+          <th>Met</th>
+        </tr>
+      </thead>
+      <tbody>
+        {evaluation.conditions?.map((condition) => (
+          <tr key={condition.level + condition.text}>
+            <td>
+              <LevelIcon level={condition.level} size={13} decorative /> {formatLevel(condition.level)}
+            </td>
+            <td class="mono">{condition.text}</td>
+            <td>
+              {condition.operands
+                ?.map((operand) => `${(condition.operands?.length ?? 0) > 1 ? `${operand.text} is ` : ''}${formatValue(operand.value)}`)
+                .join(', ')}
+            </td>
+            <td>
+              {condition.holds === undefined
+                ? 'not known'
+                : condition.holds
+                  ? 'yes'
+                  : condition.nearest
+                    ? `no, ${formatNumber(condition.nearest.short)} short`
+                    : 'no'}
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  )
+}
+
+/* `error` is the error of a node, if no condition could be evaluated. */
+export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluation; error?: string | undefined }) {
+  if (!evaluation.at)
+    return (
+      <div class="padded">
+        <AlertAndTimeForm evaluation={evaluation} />
+        <h1>No values are stored for that time</h1>
+        <p class="muted">
+          The oldest stored value of {evaluation.event} is from {formatTime(evaluation.series?.from, true)}.
+        </p>
+      </div>
+    )
+  return (
+    <>
+      <div class="padded">
+        <AlertAndTimeForm evaluation={evaluation} />
+        <h1>{error ?? describeEvaluation(evaluation)}</h1>
+      </div>
+      <div class="padded">
+        <Plot
+          evaluation={evaluation}
+          height={300}
+          onPickTime={(at) => navigate(withQuery({ why: evaluation.event, at: new Date(at).toISOString() }), true)}
+        />
+      </div>
+      <ConditionsTable evaluation={evaluation} />
+    </>
+  )
+}

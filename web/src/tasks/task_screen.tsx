@@ -1,0 +1,140 @@
+/* The screen of one task: its pipeline, and why it has or has not alerted. */
+
+import { useEffect } from 'preact/hooks'
+import { deleteResource, request } from '../api/client'
+import { mayChange } from '../api/session'
+import type { AlertList, Explanation, Task } from '../api/types'
+import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
+import { useMembers } from '../cluster/use_members'
+import { ErrorBanner } from '../components/banners'
+import { Button } from '../components/button'
+import { Hints } from '../components/hints'
+import { useTitle } from '../components/page_title'
+import { promptForText } from '../components/prompt'
+import { showMessage } from '../components/toast'
+import { copyLink } from '../lib/clipboard'
+import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
+import { buildPath, navigate, route, withQuery } from '../lib/router'
+import { useShortcuts } from '../lib/shortcuts'
+import { EvaluationDetails } from './evaluation'
+import { FileNotice } from './file_notice'
+import { LevelChanges } from './level_changes'
+import { Pipeline, ResourceUse, useRates } from './pipeline'
+import { PrometheusRules } from './prometheus_rules'
+
+const POLL_MS = 5000
+
+/* Returns a summary such as "runs on 2 of 3 members, watches 260 series, 2 open alerts". */
+function useSummary(id: string, series: number): string {
+  const placement = useResponse<{ tasks: { members: unknown[] }[] }>(`/cluster/tasks?task=${encodeURIComponent(id)}`, 'members').value
+    ?.tasks[0]
+  const memberCount = useMembers()?.length ?? 0
+  const counts = useResponse<AlertList>(`/alerts/events?${new URLSearchParams({ task: id, limit: '1' })}`, 'alerts silences').value?.counts
+  const open = counts ? LEVELS.reduce((sum, l) => sum + counts.free[l] + counts.taken[l], 0) : 0
+  const runningCount = placement?.members.length ?? 0
+  return [
+    runningCount === memberCount
+      ? `runs on ${memberCount === 1 ? 'this member' : `all ${memberCount} members`}`
+      : `runs on ${runningCount} of ${memberCount} members`,
+    series > 0 && `watches ${formatNumber(series)} series`,
+    open > 0 ? pluralize(open, 'open alert') : 'no open alerts'
+  ]
+    .filter(Boolean)
+    .join(', ')
+}
+
+export function TaskScreen({ id }: { id: string }) {
+  const { query } = route.use()
+  const taskResponse = useResponse<Task>(`${buildPath('tasks', id)}?script-format=raw`, '', 15_000)
+  const searchTerm = query.get('about') // The search dialog passes a part of an event ID.
+  // The parameters `why` and `at` select the event ID and the time that the screen explains.
+  const event = query.get('why') ?? ''
+  const at = query.get('at') ?? ''
+  const explainQuery = new URLSearchParams({ event, ...(at ? { at } : {}) })
+  const response = useResponse<Explanation>(`${buildPath('explain', id)}?${explainQuery}`, 'alerts', POLL_MS)
+  const [runAction, error] = useAction()
+  const task = taskResponse.value
+  const explanation = response.value
+  const foundEvent = searchTerm && !event && explanation?.why?.events?.find((id) => id.toLowerCase().includes(searchTerm.toLowerCase()))
+  useEffect(() => {
+    if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), true)
+  }, [foundEvent])
+  const evaluation = searchTerm && !event ? undefined : explanation?.why
+  const isUnknown = !evaluation && !!explanation && !!(event || searchTerm)
+  const failing = explanation?.nodes.find((node) => node.errors.length)
+  const rate = useRates(explanation?.nodes, response.receivedAt)
+  const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
+  const isEnabled = task?.status === 'enabled'
+  useTitle(id)
+  useShortcuts({ Escape: () => navigate('/tasks') })
+  const toggle = async () => {
+    if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
+    await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
+  }
+  const remove = async () => {
+    if (!(await promptForText(`Delete ${id}`, 'Its script and versions are deleted, and its alerts end. Type its name.', id))) return
+    await deleteResource(buildPath('tasks', id))
+    showMessage(`${id} is deleted.`)
+    navigate('/tasks')
+  }
+  return (
+    <main class="task">
+      <div class="screen-header">
+        {evaluation || isUnknown ? <h2 class="headline">{id}</h2> : <h1>{id}</h1>}
+        <span class="muted grow">
+          {task && (task.error ? <b class="error-text">{task.error}</b> : isEnabled ? summary : 'is disabled')}
+        </span>
+        <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />
+        {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
+        {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggle)} />}
+        {task && mayChange() && <Button label="Delete…" onClick={() => runAction(remove)} />}
+        <Button shortcut="y" label="Copy link" onClick={copyLink} />
+      </div>
+      <ErrorBanner error={error ?? taskResponse.error} />
+      {task && mayChange() && <FileNotice id={id} />}
+      {task && <Hints kind="task" task={id} />}
+      <div class={evaluation ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
+        <section class="pane" aria-label="Pipeline">
+          <div class="padded">
+            <h2>Pipeline</h2>
+            <p class="muted">
+              Counts are live.
+              {evaluation?.at && ` The shaded values are those of ${evaluation.event} at ${formatTime(evaluation.at, true)}.`}
+            </p>
+          </div>
+          {explanation ? (
+            <Pipeline nodes={explanation.nodes} evaluation={evaluation} script={task?.script ?? ''} rate={rate} />
+          ) : (
+            isEnabled && <ErrorBanner error={response.error} />
+          )}
+          {explanation && <ResourceUse nodes={explanation.nodes} rate={rate} />}
+        </section>
+        <section class="pane" aria-label="Why">
+          {evaluation ? (
+            <EvaluationDetails evaluation={evaluation} error={evaluation.sentence ? undefined : failing?.errors[0]?.error} />
+          ) : (
+            isUnknown && (
+              <div class="padded">
+                <h1>No data for {event || searchTerm}</h1>
+                <p class="muted">
+                  {failing
+                    ? `${failing.node} fails: ${failing.errors[0]?.error}`
+                    : 'The task has evaluated no data for it since it started.'}
+                </p>
+              </div>
+            )
+          )}
+          {isEnabled && task.script?.includes('queryProm') && <PrometheusRules task={id} />}
+          <LevelChanges task={id} field={evaluation?.series?.field} />
+          {task && (
+            <details class="section" open={!evaluation}>
+              <summary>Script</summary>
+              <pre>{task.script}</pre>
+            </details>
+          )}
+        </section>
+      </div>
+    </main>
+  )
+}
