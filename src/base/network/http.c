@@ -184,6 +184,18 @@ CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel)
     return code;
 }
 
+CURLM *kap_http_new_multi(void)
+{
+    CURLM *multi = curl_multi_init();
+#if LIBCURL_VERSION_NUM >= 0x081400
+    /* These versions run lookups in a small pool of threads that belongs to the handle. Lookups that hang must delay
+     * neither those of other names nor the server's shutdown. */
+    curl_multi_setopt(multi, CURLMOPT_RESOLVE_THREADS_MAX, 1000L);
+    curl_multi_setopt(multi, CURLMOPT_QUICK_EXIT, 1L);
+#endif
+    return multi;
+}
+
 void kap_http_follow(CURL *h)
 {
     curl_easy_setopt(h, CURLOPT_FOLLOWLOCATION, 1L);

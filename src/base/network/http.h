@@ -42,6 +42,8 @@ void kap_http_limit_silence(CURL *h);
  * the time in which a server does not read. So a body that may exceed the server's receive buffer gets a connection of
  * its own, with only the limit for connecting. */
 void kap_http_allow_slow_reader(CURL *h, size_t body_bytes);
+/* Returns a libcurl multi handle that does not wait for hanging lookups. Free it with curl_multi_cleanup(). */
+CURLM *kap_http_new_multi(void);
 /* Records the result of a request that ran in a libcurl multi handle; kap_http_perform() does this itself. After a
  * timeout on a reused connection, later requests avoid all connections that have been idle since then, because those
  * are probably dead too. */

@@ -598,7 +598,7 @@ enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struc
     s->jobs = kap_map_new();
     s->targets = kap_map_new();
     kap_heap_init(&s->schedule, compare_due, set_heap_index);
-    s->multi = curl_multi_init();
+    s->multi = kap_http_new_multi();
     s->is_running = s->multi && kap_discoveries_new(on_targets_changed, s, &s->discoveries, err) == KAP_OK &&
                     kap_thread_start(&s->thread, "scraper", run_scraper, s) == 0;
     if (!s->is_running) {

@@ -12,6 +12,7 @@
 
 #include "oncall/calendars/calendar_copies.h"
 #include "base/network/blocked_addresses.h"
+#include "base/network/http.h"
 #include "base/time/duration.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
@@ -416,7 +417,7 @@ enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *e
     struct calendars *c = KAP_NEW(struct calendars);
     c->o = o;
     c->sources = kap_map_new();
-    c->multi = curl_multi_init();
+    c->multi = kap_http_new_multi();
     sync_sources(c);
     kap_calendar_copies_tidy(o->opts.data_dir, get_address, c);
     load_pending_copies(c);

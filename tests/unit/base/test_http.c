@@ -185,7 +185,7 @@ TEST(a_request_ends_while_its_lookup_hangs)
 {
     int running;
     CURL *h = curl_easy_init();
-    CURLM *multi = curl_multi_init();
+    CURLM *multi = kap_http_new_multi();
     sem_init(&lookup_began, 0, 0);
     set_up_request(h, "silent.invalid", 80, 0);
     curl_multi_add_handle(multi, h);
@@ -195,6 +195,12 @@ TEST(a_request_ends_while_its_lookup_hangs)
     curl_multi_remove_handle(multi, h);
     curl_easy_cleanup(h);
     curl_multi_cleanup(multi);
+    assert_false(lookup_ended);
+
+    h = curl_easy_init();
+    set_up_request(h, "silent.invalid", 80, 100);
+    assert_int_not_equal(kap_http_perform(h, NULL), CURLE_OK);
+    curl_easy_cleanup(h);
     assert_false(lookup_ended);
 }
 

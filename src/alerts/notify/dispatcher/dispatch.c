@@ -8,6 +8,7 @@
 #include "alerts/state/escalation/announcement_event.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+#include "base/network/http.h"
 #include "base/threads/thread.h"
 #include "base/time/duration.h"
 
@@ -389,7 +390,7 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     d->http_jobs.last = &d->http_jobs.first;
     d->pool_jobs.last = &d->pool_jobs.first;
     curl_global_init(CURL_GLOBAL_DEFAULT);
-    d->multi = curl_multi_init();
+    d->multi = kap_http_new_multi();
     kap_thread_start(&d->http_thread, "handlers http", dispatch_run_http_thread, d);
     return d;
 }

@@ -13,6 +13,7 @@
  * db->lock protects the fields that the thread shares with others. sender_disk.c handles the disk. */
 #include "net/influxdb/internal.h"
 
+#include "base/network/http.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/logging/log.h"
@@ -398,7 +399,7 @@ struct kap_influxdb_sender *kap_influxdb_sender_new(struct kap_influxdb *db, str
 {
     struct kap_influxdb_sender *s = KAP_NEW(struct kap_influxdb_sender);
     s->db = db;
-    s->multi = curl_multi_init();
+    s->multi = kap_http_new_multi();
     s->settings = c;
     s->cluster = kap_strdup(c->name);
     s->queue_options = c->queue_options;
