@@ -168,6 +168,7 @@ unit_tests = {
     ],
     'inputs/scraping': [
         'prometheus',
+        'zookeeper',
     ],
     'lang/influxql': [
         'query',
