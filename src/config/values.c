@@ -110,6 +110,9 @@ enum kap_status kap_config_set(const struct kap_prop *p, void *element, const st
         *(double *)at = v->kind == KAP_TOML_INT ? (double)v->i : v->f;
         return KAP_OK;
     case KAP_PROP_STRING:
+        if (v->kind == KAP_TOML_INT || v->kind == KAP_TOML_FLOAT)
+            return kap_fail(err, KAP_EINVAL, "must be a string, got %s: put the value in quotes",
+                            kap_toml_kind_name(v->kind));
         if (v->kind != KAP_TOML_STRING)
             return fail_wrong_type(v, "a string", err);
         *(struct kap_str *)at = kap_prop_text(p, v->s, arena);
