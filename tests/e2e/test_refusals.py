@@ -145,8 +145,24 @@ class Members(Pager):
         self.set_key(follower, 'revoked', hook % 'B = "2", A = "1"')
         wait_for('those of the services end', lambda: list_texts().keys() == {'[alert]'})
 
+    def test_a_difference_in_task_settings_points_to_the_edition(self):
+        _, follower = self.start(2)
+        self.set_key(follower, 'revoked', '[task]\nmax-point-age = "2h"\n')
+        restart(follower)
+        advice = 'max-point-age: give all members the same settings and the same edition'
+        wait_for('the problem', lambda: advice in str(self.scene.list_problems('SettingsDiffer')))
+
 
 class Server(Pager):
+    def test_the_alert_about_a_refused_contact_names_its_topic_and_the_contact(self):
+        server, = self.start(1)
+        contacts = [{'kind': 'post', 'options': {'url': self.scene.open_sink(403).url}}]
+        server.post('/oncall/people', {'id': 'ann', 'contacts': contacts})
+        server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann'], 'change': '09:00', 'from': '2020-01-01'}]})
+        server.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        server.write('m,host=a v=2')
+        wait_for('the alert', lambda: self.scene.list_levels('HandlerFails', {'of': 't', 'handler': 'ann/post'}))
+
     def test_a_refusing_pager_is_a_problem_and_a_corrected_key_sends_the_open_alerts(self):
         server, = self.start(1)
         corrections = {'file': lambda: self.set_key(server, 'valid'),

@@ -69,7 +69,9 @@ static json_t *begin_labels(const char *name, const struct kap_problem_type *typ
 static json_t *make_labels(const struct kap_monitor *m, const struct kap_listed_problem *p)
 {
     const struct kap_problem_type *type = &kap_problem_types[p->kind];
-    const char *second_tag = strchr(type->tag, '/'), *second = strrchr(p->subject.p, '/');
+    const char *second_tag = strchr(type->tag, '/');
+    /* A topic with handlers has no slash in its name, but the handler of a contact has one, as in "ann/post". */
+    const char *second = strcmp(type->tag, "of/handler") == 0 ? strchr(p->subject.p, '/') : strrchr(p->subject.p, '/');
     json_t *labels = begin_labels(type->name, type);
     if (type->scope == KAP_SCOPE_MEMBER)
         json_object_set_new(labels, "host", kap_json_tree_str(m->api->hostname));

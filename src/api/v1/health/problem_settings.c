@@ -174,8 +174,9 @@ static void compare_service(const struct comparison *c, const char *service)
         add_to_list(&names, json_object_iter_key(at));
     if (different.n)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                          "the settings on %s differ from those on %s in %s %s: give all members the same settings",
-                          different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p);
+                          "the settings on %s differ from those on %s in %s %s: give all members the same settings%s",
+                          different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p,
+                          strcmp(service, "[task]") == 0 ? " and the same edition" : "");
 }
 
 static void compare_services(const struct comparison *c)
