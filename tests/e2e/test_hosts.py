@@ -276,8 +276,25 @@ class Devices(Site):
         self.assertEqual({a['id'] for a in self.member.get('/alerts/events?filter=no-data%3Dfalse')['events']}, {'poller', 'ups1'})
         for name in 'host=', '=p', 'host=p,', 'host=p,q', 'host=p,host=q':
             self.assertIn('write TAG=VALUE', self.member.client('kapacitor', 'alert', 'retire', name, check=False)[1])
+        for host in 'p', 'host=p':
+            self.assertIn('Join the tags', self.member.client('kapacitor', 'alert', 'retire', host, 'device=ups1', check=False)[1])
+        self.assertEqual(self.run_client('alert', 'retire', '-dry-run', 'host=p', 'device=ups1,host=p').count('Would retire'), 2)
         for body in {'tags': [{}]}, {'tags': [{'a': 1}]}, {'tags': {'a': 'b'}}, {'hosts': ['p'], 'dry-run': 'yes'}:
             self.assertEqual(self.member.request('POST', '/kapacitor/v1/alerts/retire', body)[0], 400, body)
+
+    def test_retiring_a_former_tag_keeps_the_live_alerts_of_the_host(self):
+        self.begin(1, '  max-point-age = "0s"\n')
+        self.define('moved', DISK)
+        self.define('ungrouped', DISK.replace("'team', ", '').replace('{{ .Tags.path }}', 'ungrouped'))
+        self.define('by_team', DISK.replace('.Tags.path', '.Tags.team'))
+        for part in make_volume_story(int(time.time()) - 9 * 60)[:2]:
+            self.member.write(''.join(line for line in part.splitlines(True) if 'mnt' in line), precision='s')
+        self.wait_why('a:mnt', 'taken over by the group')
+        for alert in 'a:ungrouped', 'a:web':
+            self.wait_levels(alert, 'CRITICAL')
+        self.assertEqual(self.run_client('alert', 'retire', 'host=a,team=db').strip(), 'Retired host=a,team=db: 1 open alert, 1 series in by_team')
+        self.wait_levels('a:db', 'CRITICAL', 'OK')
+        self.assertEqual({a['id'] for a in self.member.get('/alerts/events')['events']}, {'a:mnt', 'a:ungrouped', 'a:web'})
 
     def test_a_silent_volume_stays_critical_and_notifies_again_despite_its_acknowledgement(self):
         self.begin(3, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')

@@ -29,6 +29,28 @@ static json_t *parse_tags(const char *text)
     return json_incref(tags);
 }
 
+/* Returns whether all objects in the array have this key. */
+static bool is_key_in_all(const json_t *objects, const char *key)
+{
+    for (size_t i = 0; i < json_array_size(objects); i++)
+        if (!json_object_get(json_array_get(objects, i), key))
+            return false;
+    return true;
+}
+
+/* Returns whether all arguments share the name of a tag. Otherwise they were probably meant as one filter, such as
+ * "host=a path=/mnt", and retiring each by itself would end far more alerts than intended. */
+static bool have_common_tag(const json_t *hosts, const json_t *tags)
+{
+    json_t *first = json_array_get(tags, 0);
+    if (json_array_size(hosts) || !first)
+        return is_key_in_all(tags, "host");
+    for (void *it = json_object_iter(first); it; it = json_object_iter_next(first, it))
+        if (is_key_in_all(tags, json_object_iter_key(it)))
+            return true;
+    return false;
+}
+
 /* Posts the elements of `list` as the member `key`, in as many requests as needed, and adds the responses to `all`. */
 static enum kap_status post_in_parts(struct kap_client *c, const char *key, const json_t *list,
                                      struct kap_retire_flags flags, json_t *all, struct kap_error *err)
@@ -93,6 +115,10 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
             return kap_command_usage_error(out.p);
         }
     }
+    if (!have_common_tag(hosts, tags))
+        return kap_command_usage_error(
+            "Each argument would be retired by itself. Join the tags of one thing by commas, "
+            "as in host=a,path=/mnt, or use one command for each kind of thing.");
     const json_t *retired = json_object_get(all, "retired"), *unknown = json_object_get(all, "unknown");
     if (post_in_parts(c, "hosts", hosts, flags, all, &err) != KAP_OK ||
         post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {

@@ -92,6 +92,8 @@ struct subject {
     /* The affected groups, alerts and tasks. The keys of the object `tasks` are the IDs of the tasks. */
     size_t ngroups, nalerts;
     json_t *tasks;
+    /* If the subject is a part of a host, the keys are the tasks that have any group of that host. Otherwise NULL. */
+    json_t *host_tasks;
 };
 
 struct retire_request {
@@ -174,6 +176,28 @@ static void skip_task(struct kap_instance *s, void *ctx)
 {
 }
 
+/* Returns a new object for `host_tasks` of a subject with these tags, or NULL if they do not name a part of a host. */
+static json_t *find_host_tasks(const struct kap_api *api, const struct kap_tags *tags)
+{
+    const struct kap_sym *key = kap_sym_c(KAP_HOST_TAG);
+    const struct kap_str *host = kap_tags_get(tags, key);
+    if (!host || tags->n == 1)
+        return NULL;
+    const struct kap_tags *host_tag = kap_tags_new(&(struct kap_tag){ key, *host }, 1);
+    json_t *tasks = json_object();
+    (void)kap_engine_find_groups(api->engine, host_tag, add_task, tasks);
+    kap_tags_unref(host_tag);
+    return tasks;
+}
+
+/* Returns whether the alert may belong to a live group of the host that is not being retired. The tags of an alert are
+ * those of a past event, so they can match the subject although the host has changed them since. */
+static bool may_belong_to_other_group(const struct kap_listed_alert *a, const struct subject *s)
+{
+    return !a->no_data_ns && !json_object_getn(s->tasks, a->task.p, a->task.n) &&
+           json_object_getn(s->host_tasks, a->task.p, a->task.n);
+}
+
 /* Counts an open alert for the subjects that it belongs to. It also ends the alert if its task cannot, because that has
  * lost the groups, as by an edit while the host was down, or runs in a cell. */
 static void visit_alert(void *ctx, const struct kap_listed_alert *a)
@@ -185,7 +209,7 @@ static void visit_alert(void *ctx, const struct kap_listed_alert *a)
     if (a->ended_ns || (is_posted && !kap_labels_are_from_cell(a->tags, a->fields, a->nfields)))
         return;
     for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
-        if (!kap_retirement_has_all_tags(a->tags, s->tags))
+        if (!kap_retirement_has_all_tags(a->tags, s->tags) || (!is_posted && may_belong_to_other_group(a, s)))
             continue;
         s->nalerts++;
         s->ngroups += is_posted; /* The cell has a group for the alert. */
@@ -204,6 +228,7 @@ static enum kap_status retire_subjects(struct retire_request *r, struct kap_erro
     for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
         s->tasks = json_object();
         s->ngroups = kap_engine_find_groups(r->api->engine, s->tags, add_task, s->tasks).count;
+        s->host_tasks = find_host_tasks(r->api, s->tags);
     }
     struct kap_listing *listing = kap_listing_new(r->api->topics);
     kap_listing_each(listing, visit_alert, r);
@@ -272,6 +297,7 @@ static void handle_retire(void *ctx, struct kap_request *rq)
     for (size_t i = 0; i < r.n; i++) {
         kap_tags_unref(r.subjects[i].tags);
         json_decref(r.subjects[i].tasks);
+        json_decref(r.subjects[i].host_tasks);
     }
 }
 
