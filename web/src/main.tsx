@@ -14,7 +14,7 @@ import { isCurrentScreen, MobileTabs, NavBar, overlay } from './app/navigation'
 import { ScreenReaderStatus } from './components/page_title'
 import { PromptDialog } from './components/prompt'
 import { Toast } from './components/toast'
-import { ignoreDoubleTaps } from './lib/double_press'
+import { startIgnoringDoubleTaps } from './lib/double_press'
 import { formatCurrentTime } from './lib/format'
 import { navigate, route, startRouter, withQuery } from './lib/router'
 import { listenForShortcuts } from './lib/shortcuts'
@@ -22,17 +22,17 @@ import { useIsWideScreen } from './lib/viewport'
 
 function CurrentScreen({ isWide }: { isWide: boolean }) {
   const { path } = route.use()
-  const [first, second] = path
+  const [section, subsection] = path
   const screens = lazyScreens.use()
   if (isCurrentScreen('')) return <AlertsScreen isWide={isWide} />
   if (!screens) return <main />
   const { ClusterScreen, DeliveriesScreen, NewSilenceScreen, OnCallScreen, SilencesScreen, TaskRoutes, TimelineScreen } = screens
-  if (first === 'silences') return second === 'new' && mayRespond() ? <NewSilenceScreen /> : <SilencesScreen />
-  if (first === 'deliveries') return <DeliveriesScreen />
-  if (first === 'timeline') return <TimelineScreen />
-  if (first === 'account') return <screens.AccountScreen />
-  if (first === 'cluster') return <ClusterScreen />
-  if (first === 'oncall') return <OnCallScreen />
+  if (section === 'silences') return subsection === 'new' && mayRespond() ? <NewSilenceScreen /> : <SilencesScreen />
+  if (section === 'deliveries') return <DeliveriesScreen />
+  if (section === 'timeline') return <TimelineScreen />
+  if (section === 'account') return <screens.AccountScreen />
+  if (section === 'cluster') return <ClusterScreen />
+  if (section === 'oncall') return <OnCallScreen />
   return <TaskRoutes /> // This also handles unknown URLs.
 }
 
@@ -81,9 +81,10 @@ function start(root: HTMLElement): void {
   root.dataset.on = 'on'
   startRouter()
   loginError.set(root.querySelector('[role=alert]')?.textContent ?? '')
-  if (route.value.query.has('p')) navigate(withQuery({ u: '', p: '' }), true) // Remove credentials, because users share URLs.
+  // The parameters `u` and `p` hold a user name and a password.
+  if (route.value.query.has('p')) navigate(withQuery({ u: '', p: '' }), { replace: true }) // Remove credentials, because users share URLs.
   listenForShortcuts()
-  ignoreDoubleTaps()
+  startIgnoringDoubleTaps()
   setTimeout(formatCurrentTime) // This creates the date formatters while the first requests are under way.
   // The server-rendered list stays until the first responses have arrived.
   Promise.allSettled([loadCurrentUser(), isCurrentScreen('') ? prefetch(getAlertListPath(route.value.query)) : loadLazyScreens()]).then(

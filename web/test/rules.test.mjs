@@ -109,7 +109,7 @@ test('a value is written at its place, and nothing else changes', () => {
   assert.equal(applyVars(values, vars)[0].text, '70')
   const given = setRuleValue({ script, vars }, values, values[0], '72.0').rule
   assert.deepEqual([given.script, given.vars.warn.value], [script, 72])
-  const ofTemplate = setRuleValue({ script, vars: {} }, values, values[1], '96.0', true).rule
+  const ofTemplate = setRuleValue({ script, vars: {} }, values, values[1], '96.0', { isFromTemplate: true }).rule
   assert.deepEqual([ofTemplate.script, ofTemplate.vars], [script, { crit: { type: 'float', value: 96 } }])
   const limit = value('80.0', 'float', { name: undefined, level: 'warn' })
   assert.equal(
@@ -255,7 +255,7 @@ test('typed options get the type of their descriptor', () => {
   const typed = { string: ' ', number: '5', bool: false, duration: '1m30s', list: 'a, b\n\nc', map: 'X-Key: a: b' }
   const wanted = { string: undefined, number: 5, bool: false, duration: 90e9, list: ['a, b', 'c'], map: { 'X-Key': 'a: b' } }
   assert.deepEqual(parseChangedOptions(all, typed), wanted)
-  assert.deepEqual(parseChangedOptions(all, { duration: '30s' }, true), { duration: '30s' })
+  assert.deepEqual(parseChangedOptions(all, { duration: '30s' }, { isForService: true }), { duration: '30s' })
   for (const wrong of [{ number: '5,5' }, { duration: '30' }, { map: 'a' }]) assert.throws(() => parseChangedOptions(all, wrong))
 })
 

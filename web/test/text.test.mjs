@@ -108,7 +108,7 @@ test('times', () => {
 test('the head is the answer', () => {
   const none = { CRITICAL: 0, WARNING: 0, INFO: 0 }
   const head = (free, taken, isFiltered) =>
-    formatAlertsHeadline({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, isFiltered)
+    formatAlertsHeadline({ free: { ...none, ...free }, taken: { ...none, ...taken }, silenced: { ...none, CRITICAL: 1 } }, { isFiltered })
   assert.equal(head({ CRITICAL: 2, WARNING: 1 }, { CRITICAL: 1 }), '3 critical alerts, 2 not acknowledged')
   assert.equal(head({ CRITICAL: 1 }), '1 critical alert, not acknowledged')
   assert.equal(head({}, { CRITICAL: 2 }), '2 critical alerts, acknowledged')

@@ -1,7 +1,7 @@
 /* The form in which a user signs in with a name and a password, and the banner that says when the login has ended. */
 
 import { useState } from 'preact/hooks'
-import { getLastContact, loadCurrentUser, request } from '../api/client'
+import { getLastContactTime, loadCurrentUser, request } from '../api/client'
 import { currentUser, loginError, loginRequired } from '../api/session'
 import { useAction } from '../api/use_action'
 import { refetch } from '../api/use_response'
@@ -92,7 +92,7 @@ export const SignedOutBanner = () => (
     <LevelIcon level="CRITICAL" decorative />
     <span class="grow">
       <b>Your login has ended, so new alerts do not appear.</b> This page shows the state at{' '}
-      {formatTime(toServerTime(getLastContact()), true)}.
+      {formatTime(toServerTime(getLastContactTime()), { withSeconds: true })}.
     </span>
     {currentUser.value?.login === 'proxy' ? (
       <ExternalLink href="/">Sign in in a new tab</ExternalLink>

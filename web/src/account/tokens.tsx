@@ -18,9 +18,9 @@ type Token = Schemas['Token']
 const getTokenPath = (token: Token): string => `${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`
 
 function listPermissions(user: CurrentUser): string[] {
-  const included = [...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
+  const impliedPermissions = [...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
   // The permissions exec_api and file_api allow nothing by themselves.
-  return [...new Set([...(user.rights ?? []), ...included])].filter((name) => name !== 'exec_api' && name !== 'file_api')
+  return [...new Set([...(user.rights ?? []), ...impliedPermissions])].filter((name) => name !== 'exec_api' && name !== 'file_api')
 }
 
 function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (token: Token) => void }) {
@@ -71,7 +71,7 @@ function NewTokenForm({ user, onCreated }: { user: CurrentUser; onCreated: (toke
 
 export function TokensSection({ user }: { user: CurrentUser }) {
   const list = useResponse<Responses['listTokens']>('/tokens')
-  const [created, setCreated] = useState<Token>()
+  const [createdToken, setCreatedToken] = useState<Token>()
   const [runAction, error] = useAction()
   const extend = async (token: Token) => {
     const duration = await promptForText(`Extend ${token.name}`, 'For how long from now, such as 90d? Its secret stays the same.')
@@ -82,7 +82,7 @@ export function TokensSection({ user }: { user: CurrentUser }) {
   const revoke = async (token: Token) => {
     if (!(await confirmAction(`Revoke ${token.name}`, 'Programs that use this token are refused from then on.'))) return
     await deleteResource(getTokenPath(token))
-    if (token.name === created?.name && token.user === created.user) setCreated(undefined)
+    if (token.name === createdToken?.name && token.user === createdToken.user) setCreatedToken(undefined)
   }
   return (
     <section aria-label="Tokens">
@@ -102,19 +102,19 @@ export function TokensSection({ user }: { user: CurrentUser }) {
       </ul>
       <ErrorBanner error={error ?? list.error} />
       <div role="status">
-        {created && (
+        {createdToken && (
           <div class="section form-fields">
             <p>
-              <b>The token {created.name} is shown only now.</b> The clients read it from KAPACITOR_TOKEN.
+              <b>The token {createdToken.name} is shown only now.</b> The clients read it from KAPACITOR_TOKEN.
             </p>
-            <code style={{ overflowWrap: 'anywhere' }}>{created.token}</code>
+            <code style={{ overflowWrap: 'anywhere' }}>{createdToken.token}</code>
             <div>
-              <Button label="Copy token" onClick={() => copyToClipboard(created.token ?? '', 'The token')} />
+              <Button label="Copy token" onClick={() => copyToClipboard(createdToken.token ?? '', 'The token')} />
             </div>
           </div>
         )}
       </div>
-      <NewTokenForm user={user} onCreated={setCreated} />
+      <NewTokenForm user={user} onCreated={setCreatedToken} />
     </section>
   )
 }

@@ -1,4 +1,4 @@
-/* Makes stored texts readable where the alert itself is not at hand, as in its history and notifications. */
+/* Formats the raw alert IDs and notes of history entries and notifications for display. */
 import { replaceMemberAddresses } from '../cluster/member_names'
 import { PLACE_LABELS, readAlertname } from './alert_names'
 
@@ -21,6 +21,6 @@ export function quoteNote(note: string): string {
   return link ? `used the link in a notification${link[1] ? ` to ${link[1]}` : ''}` : `“${note}”`
 }
 
-/* Shortens the IDs in a sentence of the server. Those of silences are left out, and those of Prometheus alerts become names. */
+/* Makes a message from the server readable: it removes the UUIDs of silences and acknowledgements, and formats Prometheus alert IDs. */
 export const shortenIds = (text: string): string =>
   text.replace(/\b(acknowledgement|silence) [\da-f-]{36}/g, 'the $1').replace(/[\w:]+\{(?:\w+="(?:\\.|[^"\\])*",?)+\}/g, formatAlertId)

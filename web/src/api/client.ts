@@ -21,9 +21,9 @@ export class ApiError extends Error {
 
 export const disconnected = createStore(false)
 let lastContactAt = Date.now()
-export const getLastContact = (): number => lastContactAt
+export const getLastContactTime = (): number => lastContactAt
 
-export const responseSizes = new WeakMap<object, number>() // This has the length of the JSON text of each parsed response.
+export const responseSizes = new WeakMap<object, number>() // Maps each parsed response to the length of its JSON text.
 
 /* Only a successful response counts as contact. An error may come from a proxy in front of a dead server. */
 function recordContact(response: Response): void {
@@ -71,8 +71,8 @@ export async function request<T>(method: string, path: string, body?: unknown): 
   throw new ApiError(response.status, (value as { error?: string }).error ?? `The server responded with ${response.status}.`)
 }
 
-/* Returns true for a 404, and rethrows other errors. Another user may have deleted the object, or an earlier request whose response was
- * lost. */
+/* An error handler for requests whose object may already be deleted, by another user or by an earlier attempt. It returns true for a
+ * 404, and rethrows all other errors. */
 export const ignoreNotFound = (error: ApiError): boolean => {
   if (error.status !== 404) throw error
   return true

@@ -12,6 +12,7 @@ let hasStreamed = false
  * the changes on this channel. A message is the priority of a tab that has a stream, the kind of a change, or 'closed'. */
 const tabChannel = new BroadcastChannel(API_URL)
 const tabPriority = Math.random() // Of two hidden tabs with a stream, the one with the lower priority closes it.
+/* Informs the other tabs that this tab has a stream. A visible tab sends 1, which outranks every random priority. */
 const announceStream = (): void => tabChannel.postMessage(document.hidden ? tabPriority : 1)
 
 tabChannel.onmessage = ({ data }) => {

@@ -70,8 +70,8 @@ const listPersistedKeys = (): string[] => Object.keys(localStorage).filter((key)
 function persistEntry(key: string, entry: CacheEntry): void {
   if ((responseSizes.get(entry.value as object) ?? 0) > 100_000) return
   const text = JSON.stringify([entry.receivedAt, entry.value])
-  const all = listPersistedKeys()
-  if (all.length > 40) for (const storedKey of all) writeStorage(storedKey, '')
+  const persistedKeys = listPersistedKeys()
+  if (persistedKeys.length > 40) for (const storedKey of persistedKeys) writeStorage(storedKey, '')
   writeStorage(STORAGE_PREFIX + key, text)
 }
 

@@ -5,7 +5,7 @@ import { createStore } from '../lib/store'
 
 export const lazyScreens = createStore<typeof import('./lazy_screens') | undefined>(undefined)
 
-/* This is called right after the start, because the server may be down by the time that the user opens another screen. */
+/* The app calls this at startup instead of on demand, because the server may be down by the time the user opens another screen. */
 export const loadLazyScreens = (): Promise<void> =>
   import('./lazy_screens').then(lazyScreens.set, () =>
     showMessage('Parts of this page could not be loaded. Reload it when the server answers.')

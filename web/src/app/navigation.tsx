@@ -5,7 +5,7 @@ import { request, useOfflineReason } from '../api/client'
 import { currentUser, mayRespond } from '../api/session'
 import { type AlertList, type Handler, SILENCES_PATH, type SilenceList } from '../api/types'
 import { clearResponseCache, useResponse } from '../api/use_response'
-import { useMembers } from '../cluster/use_members'
+import { isServingMember, useMembers } from '../cluster/use_members'
 import { Button } from '../components/button'
 import { LevelIcon } from '../components/level_icon'
 import { formatCurrentTime, formatNumber } from '../lib/format'
@@ -25,7 +25,7 @@ function NavBadge({ screen }: { screen: string }) {
     ?.handlers
   const failing = handlers?.filter((handler) => handler.state === 'failing').length
   const membersDown = screen === 'Cluster' && members?.filter((member) => !member.answers).length
-  const tasks = screen === 'Tasks' && members?.find((member) => member.asked)?.figures?.tasks
+  const taskCount = screen === 'Tasks' && members?.find(isServingMember)?.figures?.tasks
   return (
     <span>
       {alerts && alerts.total > 0 && (
@@ -35,7 +35,7 @@ function NavBadge({ screen }: { screen: string }) {
         </>
       )}
       {!!silenceCount && formatNumber(silenceCount)}
-      {tasks !== false && tasks !== undefined && formatNumber(tasks)}
+      {taskCount !== false && taskCount !== undefined && formatNumber(taskCount)}
       {failing ? <b class="error-text">{failing} failing</b> : null}
       {membersDown ? <b class="error-text">{membersDown} down</b> : null}
     </span>
@@ -73,7 +73,7 @@ export function NavBar({ isWide }: { isWide: boolean }) {
     return () => clearInterval(timer)
   }, [])
   useShortcuts({ '/': () => overlay.set('find'), '?': () => overlay.set('keys') })
-  const name = user?.server?.name ?? location.host
+  const serverName = user?.server?.name ?? location.host
   return (
     <header class="navbar">
       <a class="brand" href="/">
@@ -95,7 +95,7 @@ export function NavBar({ isWide }: { isWide: boolean }) {
       <span class="connection">
         {user?.['may-read'] && !mayRespond() && <b>read only</b>}
         <span class={offlineReason ? 'status is-CRITICAL' : 'status is-OK'}>
-          {offlineReason ? `${offlineReason} from` : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{name}</a>
+          {offlineReason ? `${offlineReason} from` : user ? 'Live from' : 'Connecting to'} <a href="/cluster">{serverName}</a>
         </span>
         {isWide && user?.['signed-in'] && <a href="/account">Account</a>}
         {user?.['signed-in'] && user.login !== 'proxy' && (

@@ -4,21 +4,25 @@ import { currentUser } from '../api/session'
 import type { Responses } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { getMemberName } from '../cluster/member_names'
-import { useMembers } from '../cluster/use_members'
+import { isServingMember, useMembers } from '../cluster/use_members'
 import { BASE_PATH, getUrlOnMember } from '../lib/router'
 
 const POLL_MS = 4000
 
 /* Explains how to send data. If another member has data, it links there, because a member that was just added lacks the earlier data. */
 export function NoDataHelp() {
-  const other = useMembers(POLL_MS)?.find((member) => !member.asked && member.figures?.['last-point'] && member['api-address'])
+  const memberWithData = useMembers(POLL_MS)?.find(
+    (member) => !isServingMember(member) && member.figures?.['last-point'] && member['api-address']
+  )
   const token = currentUser.value?.authentication ? '\n  token = "$KAPACITOR_TOKEN"' : ''
-  if (other)
+  if (memberWithData)
     return (
       <>
-        No data have arrived at this member, but at {getMemberName(other)}.{' '}
-        {/* The link drops the draft of the rule, which was not fitted to those data. */}
-        <a href={getUrlOnMember(other['api-address'] ?? '').replace(/#.*/, '')}>Open this page on {getMemberName(other)}</a>
+        No data have arrived at this member, but at {getMemberName(memberWithData)}.{' '}
+        {/* The link omits the URL fragment, which holds a draft rule that was prepared without that member's data. */}
+        <a href={getUrlOnMember(memberWithData['api-address'] ?? '').replace(/#.*/, '')}>
+          Open this page on {getMemberName(memberWithData)}
+        </a>
       </>
     )
   return (
@@ -35,7 +39,7 @@ export function NoDataHelp() {
 }
 
 export function OnboardingStep() {
-  const stats = useMembers(POLL_MS)?.find((member) => member.asked)?.figures
+  const stats = useMembers(POLL_MS)?.find(isServingMember)?.figures
   const handlers = useResponse<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
   if (!stats || !handlers || (stats.tasks && handlers.length)) return null
   return (

@@ -73,12 +73,12 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
   const keepMatches = (all: SearchResult[]) =>
     all.filter((result) => hasTerm && `${result.name} ${result.text}`.toLowerCase().includes(term.toLowerCase())).slice(0, MAX_PER_GROUP)
 
-  const first = alerts?.events[0]
-  const tag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(term.toLowerCase()))
+  const firstAlert = alerts?.events[0]
+  const matchingTag = Object.entries(alerts?.events[0]?.tags ?? {}).find(([, v]) => v.toLowerCase().includes(term.toLowerCase()))
   const foundTaskIds = tasks?.tasks.map((task) => task.id)
-  const watched = useResponse<WatchingTasks>(hasTerm ? buildUrl('/watching', { filter: term, limit: '20' }) : '').value
-  const watching = (watched?.tasks ?? []).filter((task) => !foundTaskIds?.includes(task.id))
-  const openAlerts = pluralize(alerts?.total ?? 0, 'open alert')
+  const watchingResponse = useResponse<WatchingTasks>(hasTerm ? buildUrl('/watching', { filter: term, limit: '20' }) : '').value
+  const watchingTasks = (watchingResponse?.tasks ?? []).filter((task) => !foundTaskIds?.includes(task.id))
+  const openAlertsText = pluralize(alerts?.total ?? 0, 'open alert')
   const groups: [string, SearchResult[]][] = [
     [
       'Open alerts',
@@ -95,33 +95,35 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
       [
         ...(hasTerm && alerts?.total && mayRespond()
           ? [
-              tag
+              matchingTag
                 ? {
-                    url: buildUrl('/silences/new', { [escapeTagName(tag[0])]: escapeGlob(tag[1]) }),
-                    name: `Silence ${tag[0]}=${tag[1]}…`,
-                    text: openAlerts
+                    url: buildUrl('/silences/new', { [escapeTagName(matchingTag[0])]: escapeGlob(matchingTag[1]) }),
+                    name: `Silence ${matchingTag[0]}=${matchingTag[1]}…`,
+                    text: openAlertsText
                   }
-                : { url: buildUrl('/silences/new', { event: `*${escapeGlob(term)}*` }), name: `Silence ${term}…`, text: openAlerts }
+                : { url: buildUrl('/silences/new', { event: `*${escapeGlob(term)}*` }), name: `Silence ${term}…`, text: openAlertsText }
             ]
           : []),
-        ...(first && getTaskId(first)
+        ...(firstAlert && getTaskId(firstAlert)
           ? [
               {
-                url: buildUrl(buildPath('tasks', getTaskId(first)), { why: first.id }),
-                name: `Why did ${getAlertName(first)} alert?`,
+                url: buildUrl(buildPath('tasks', getTaskId(firstAlert)), { why: firstAlert.id }),
+                name: `Why did ${getAlertName(firstAlert)} alert?`,
                 text: 'Shows its values and conditions'
               }
             ]
           : []),
         ...(hasTerm && alerts && alerts.total > 1
-          ? [{ url: buildUrl('/', { filter: term }), name: 'Show them all', text: openAlerts }]
+          ? [{ url: buildUrl('/', { filter: term }), name: 'Show them all', text: openAlertsText }]
           : [])
       ]
     ],
     ['Tasks', (tasks?.tasks ?? []).map((task) => ({ url: buildPath('tasks', task.id), name: task.id, text: task.status }))],
     [
-      watching.length > MAX_PER_GROUP ? `Tasks that watch it, ${MAX_PER_GROUP} of ${formatNumber(watching.length)}` : 'Tasks that watch it',
-      watching.slice(0, MAX_PER_GROUP).map((task) => {
+      watchingTasks.length > MAX_PER_GROUP
+        ? `Tasks that watch it, ${MAX_PER_GROUP} of ${formatNumber(watchingTasks.length)}`
+        : 'Tasks that watch it',
+      watchingTasks.slice(0, MAX_PER_GROUP).map((task) => {
         const worst = LEVELS.find((l) => task.open[l])
         return {
           url: buildUrl(buildPath('tasks', task.id), { about: term }),
@@ -169,7 +171,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
   ]
   const results = groups.flatMap(([, group]) => group)
   const hasMatches = groups.slice(0, -1).some(([, group]) => group.length)
-  const foundNothing = hasTerm && alerts && tasks && history && watched && !hasMatches
+  const foundNothing = hasTerm && alerts && tasks && history && watchingResponse && !hasMatches
   const selectedIndex = Math.min(cursor, results.length - 1)
   const open = (result?: SearchResult) => {
     if (!result) return

@@ -11,7 +11,7 @@ export function labelTimes(from: number, to: number, widthPx: number): [number, 
     .map(Number)
     .filter((time) => time % 1000 === 0)
   const hasSeconds = times.some((time) => time % 60_000)
-  const labels = times.map((time): [number, string] => [time, formatTime(time, hasSeconds)])
+  const labels = times.map((time): [number, string] => [time, formatTime(time, { withSeconds: hasSeconds })])
   const neededPx = Math.max(...labels.map(([, text]) => text.length)) * CHARACTER_PX + GAP_PX
   let previous = Number.NEGATIVE_INFINITY
   return labels.filter(([time]) => {
@@ -22,5 +22,5 @@ export function labelTimes(from: number, to: number, widthPx: number): [number, 
 }
 
 /* Shortens large values to fit beside the plot, as in "1.25M". */
-export const labelValue = (value: number): string =>
+export const formatAxisValue = (value: number): string =>
   Math.abs(value) < 100_000 ? formatNumber(value) : value.toLocaleString('en', { notation: 'compact', maximumSignificantDigits: 4 })

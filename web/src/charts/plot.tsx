@@ -3,7 +3,7 @@ import { ticks } from 'd3-array'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Evaluation, Level } from '../api/types'
 import { formatDuration, formatLevelLowercase, formatNumber, formatTime, LEVELS } from '../lib/format'
-import { labelTimes, labelValue } from './axis_labels'
+import { formatAxisValue, labelTimes } from './axis_labels'
 
 /* The margins are in pixels, and grow with the font size that the user has set. */
 const fontScale = Number.parseFloat(getComputedStyle(document.documentElement).fontSize) / 16
@@ -41,6 +41,7 @@ function buildBandPath(xs: number[], high: (number | null)[], low: (number | nul
 function listLevelRanges(times: number[], levels: number[]): [number, number, Level][] {
   const ranges: [number, number, Level][] = []
   levels.forEach((n, i) => {
+    // The server numbers the levels from 0 (OK) to 3 (CRITICAL), while LEVELS begins with CRITICAL.
     const level = LEVELS[3 - n] ?? 'OK'
     const from = times[i] ?? 0
     const last = ranges[ranges.length - 1]
@@ -52,10 +53,10 @@ function listLevelRanges(times: number[], levels: number[]): [number, number, Le
 
 /* Returns whether the task's input fits on the axis of the evaluated values. A counter does not fit on the axis of its rate. */
 function hasSimilarScale(evaluated: number[], input: (number | null)[]): boolean {
-  const known = input.filter((value) => value !== null)
+  const nonNullValues = input.filter((value) => value !== null)
   const [low, high] = [Math.min(...evaluated), Math.max(...evaluated)]
   const padding = 3 * (high - low || Math.abs(high) || 1)
-  return known.length > 0 && Math.min(...known) >= low - padding && Math.max(...known) <= high + padding
+  return nonNullValues.length > 0 && Math.min(...nonNullValues) >= low - padding && Math.max(...nonNullValues) <= high + padding
 }
 
 export function Plot({
@@ -65,7 +66,7 @@ export function Plot({
 }: {
   evaluation: Evaluation
   height?: number
-  onPickTime?: (hoverIndex: number) => void
+  onPickTime?: (time: number) => void
 }) {
   const container = useRef<HTMLDivElement>(null)
   const [width, setWidth] = useState(0)
@@ -79,13 +80,13 @@ export function Plot({
 
   const { field = '', times = [], values = [], levels = [] } = evaluation.series ?? {}
   const limits = evaluation.limits ?? []
-  const known = values.filter((value) => value !== null)
+  const nonNullValues = values.filter((value) => value !== null)
   const from = times[0]
   const to = times[times.length - 1]
-  const latest = known[known.length - 1]
+  const latest = nonNullValues[nonNullValues.length - 1]
   if (from === undefined || to === undefined || latest === undefined) return <p class="muted">No values are known yet.</p>
 
-  const evaluated = [...known, ...limits.map((limit) => limit.value)]
+  const evaluated = [...nonNullValues, ...limits.map((limit) => limit.value)]
   // `came` has the values as they entered the task, before windows and other nodes.
   const inputSeries = evaluation.series?.came
   const isUnchanged = inputSeries?.values?.join() === values.join()
@@ -97,14 +98,14 @@ export function Plot({
       : undefined
   const inputValues = input?.values ?? input?.highest ?? []
   const lowest = input?.lowest ?? []
-  const all = [...evaluated, ...[...inputValues, ...lowest].filter((value) => value !== null)]
-  const padding = (Math.max(...all) - Math.min(...all)) * 0.06 || 1
-  const low = Math.min(...all) - padding
-  const high = Math.max(...all) + padding
-  const narrow = width < NARROW_WIDTH
+  const plottedValues = [...evaluated, ...[...inputValues, ...lowest].filter((value) => value !== null)]
+  const padding = (Math.max(...plottedValues) - Math.min(...plottedValues)) * 0.06 || 1
+  const low = Math.min(...plottedValues) - padding
+  const high = Math.max(...plottedValues) + padding
+  const isNarrow = width < NARROW_WIDTH
   const right = Math.max(
     LEFT_MARGIN + 1,
-    width - (narrow ? 56 * fontScale : input ? 150 * fontScale : limits.length ? RIGHT_MARGIN : LEFT_MARGIN)
+    width - (isNarrow ? 56 * fontScale : input ? 150 * fontScale : limits.length ? RIGHT_MARGIN : LEFT_MARGIN)
   )
   const bottom = height - BOTTOM_MARGIN
   const x = (t: number) => LEFT_MARGIN + ((t - from) / (to - from || 1)) * (right - LEFT_MARGIN)
@@ -114,12 +115,12 @@ export function Plot({
 
   // Each label is placed beside its line, and moved down if it would overlap the previous one.
   const labels = [
-    { text: input && !narrow ? `${field} ${labelValue(latest)}` : labelValue(latest), name: 'current-label', y: y(latest) },
-    ...(input && !narrow
+    { text: input && !isNarrow ? `${field} ${formatAxisValue(latest)}` : formatAxisValue(latest), name: 'current-label', y: y(latest) },
+    ...(input && !isNarrow
       ? [{ text: `${input.field} (input)`, name: 'input-label', y: y(inputValues.findLast((value) => value !== null) ?? latest) }]
       : []),
     ...limits.map((limit) => ({
-      text: narrow ? labelValue(limit.value) : `${formatLevelLowercase(limit.level)} ${limit.op} ${labelValue(limit.value)}`,
+      text: isNarrow ? formatAxisValue(limit.value) : `${formatLevelLowercase(limit.level)} ${limit.op} ${formatAxisValue(limit.value)}`,
       name: `label-${limit.level}`,
       y: y(limit.value)
     }))
@@ -127,11 +128,11 @@ export function Plot({
   labels.forEach((label, i) => {
     label.y = Math.max(label.y, (labels[i - 1]?.y ?? -LINE_HEIGHT) + LINE_HEIGHT)
   })
-  const description = `${field}, from ${formatNumber(Math.min(...known))} to ${formatNumber(Math.max(...known))} in ${formatDuration(to - from)}, now ${formatNumber(latest)}${limits.map((limit) => `, ${formatLevelLowercase(limit.level)} at ${formatNumber(limit.value)}`).join('')}`
+  const description = `${field}, from ${formatNumber(Math.min(...nonNullValues))} to ${formatNumber(Math.max(...nonNullValues))} in ${formatDuration(to - from)}, now ${formatNumber(latest)}${limits.map((limit) => `, ${formatLevelLowercase(limit.level)} at ${formatNumber(limit.value)}`).join('')}`
 
   const trackPointer = (event: PointerEvent) => {
     const t = from + ((event.offsetX - LEFT_MARGIN) / (right - LEFT_MARGIN)) * (to - from)
-    const next = times.findIndex((o) => o >= t)
+    const next = times.findIndex((time) => time >= t)
     setHoverIndex(t < from || next < 0 ? undefined : next)
   }
   return (
@@ -151,7 +152,7 @@ export function Plot({
             <g key={value}>
               <line class="grid-line" x1={LEFT_MARGIN} x2={right} y1={y(value)} y2={y(value)} />
               <text x={LEFT_MARGIN - 6} y={y(value) + 4} text-anchor="end">
-                {labelValue(value)}
+                {formatAxisValue(value)}
               </text>
             </g>
           ))}
@@ -160,8 +161,8 @@ export function Plot({
               {label}
             </text>
           ))}
-          {known.length === values.length && (
-            <path class="value-area" d={`${buildLinePath(times.map(x), known.map(y))}V${bottom - 4}H${LEFT_MARGIN}Z`} />
+          {nonNullValues.length === values.length && (
+            <path class="value-area" d={`${buildLinePath(times.map(x), nonNullValues.map(y))}V${bottom - 4}H${LEFT_MARGIN}Z`} />
           )}
           {limits.map((limit) => (
             <line
@@ -216,7 +217,7 @@ export function Plot({
                 y={13}
                 text-anchor={x(selectedTime) > right - 80 ? 'end' : 'start'}
               >
-                {formatTime(selectedTime, true)}
+                {formatTime(selectedTime, { withSeconds: true })}
               </text>
             </>
           )}
@@ -224,7 +225,7 @@ export function Plot({
             <>
               <circle cx={x(times[hoverIndex] ?? 0)} cy={y(hoverValue)} r="3" />
               <text class="current-label" x={LEFT_MARGIN + 6} y={28}>
-                {formatTime(times[hoverIndex], true)}: {formatNumber(hoverValue)}
+                {formatTime(times[hoverIndex], { withSeconds: true })}: {formatNumber(hoverValue)}
               </text>
             </>
           )}

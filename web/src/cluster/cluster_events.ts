@@ -1,4 +1,4 @@
-/* Turns the log entries of all members into the history of the cluster. What several members have logged is one event. */
+/* Turns the log entries of all members into the history of the cluster. Entries of several members about the same event are merged. */
 
 import type { Level, LogEntry, Member } from '../api/types'
 import { capitalize } from '../lib/format'
@@ -33,11 +33,12 @@ export const replaceMemberIds = (text: string, members: Member[]): string =>
 
 function describeEntry({ kind, text, level, name = '', fields = {} }: LogEntry, members: Member[]) {
   const readField = (field: string) => replaceMemberIds(`${fields[field] ?? ''}`, members)
-  const known = kind && MEMBER_EVENTS[kind]
+  const memberEvent = kind && MEMBER_EVENTS[kind]
   const subject = readField('member').replace(/^([\da-f]{8})-[\da-f-]{27}$/, 'Former member $1') || name
-  if (known) return { level: known[0], subject: kind === 'added' ? name : subject, description: known[1] }
-  const about = SUBJECT_FIELDS.map(readField).filter(Boolean).join(', ')
-  const description = kind === 'problem' ? `Problem: ${readField('text') || about}` : capitalize(text) + (about && `: ${about}`)
+  if (memberEvent) return { level: memberEvent[0], subject: kind === 'added' ? name : subject, description: memberEvent[1] }
+  const subjectDetails = SUBJECT_FIELDS.map(readField).filter(Boolean).join(', ')
+  const description =
+    kind === 'problem' ? `Problem: ${readField('text') || subjectDetails}` : capitalize(text) + (subjectDetails && `: ${subjectDetails}`)
   return { level: (level === 'error' ? 'CRITICAL' : 'WARNING') as Level, subject: '', description }
 }
 
@@ -45,7 +46,7 @@ function describeEntry({ kind, text, level, name = '', fields = {} }: LogEntry, 
 export function listClusterEvents(entries: LogEntry[], members: Member[]): ClusterEvent[] {
   const merged: (ReturnType<typeof describeEntry> & { time: string; names: Set<string> })[] = []
   for (const entry of entries) {
-    if (entry.fields?.problem === 'MemberDown') continue // The failure is an event already.
+    if (entry.fields?.problem === 'MemberDown') continue // The log entry of the kind 'failed' reports the same event.
     const event = describeEntry(entry, members)
     const name = event.subject || entry.name || ''
     const duplicate = merged.findLast(
@@ -55,12 +56,12 @@ export function listClusterEvents(entries: LogEntry[], members: Member[]): Clust
         other.subject === event.subject
     )
     // A member that went down, returned and went down again has three events.
-    const isInterrupted =
+    const hasStateChangedBetween =
       duplicate?.subject &&
       merged
         .slice(merged.indexOf(duplicate) + 1)
         .some((other) => other.subject === name && [other.level, duplicate.level].includes('CRITICAL'))
-    if (duplicate && !isInterrupted) duplicate.names.add(name)
+    if (duplicate && !hasStateChangedBetween) duplicate.names.add(name)
     else merged.push({ ...event, time: entry.time, names: new Set([name]) })
   }
   return merged.map(({ time, level, subject, description, names }) => ({

@@ -20,6 +20,7 @@ import { compareMembers } from './compare_members'
 import { DisagreementBanner } from './disagreement_banner'
 import { getMemberName } from './member_names'
 import { useDisagreement } from './use_disagreement'
+import { isServingMember } from './use_members'
 
 function formatHeadline(members: Member[]): string {
   const down = members.filter((member) => !member.answers).map(getMemberName)
@@ -27,11 +28,13 @@ function formatHeadline(members: Member[]): string {
   return members.length > 1 ? `All ${members.length} members are online` : 'This member runs standalone'
 }
 
-/* The headline is the view of one member. This returns a sentence that names the members that share it. */
+/* Returns a sentence that names the members that see the cluster as the serving member does, or '' if no other member does. */
 function describeAgreement(members: Member[]): string {
-  const own = members.find((member) => member.asked)
-  const same = own ? members.filter((member) => member !== own && member.reaches && !compareMembers(own, member)).map(getMemberName) : []
-  return own && same.length ? `${formatShortList([getMemberName(own), ...same])} agree on this.` : ''
+  const servingMember = members.find(isServingMember)
+  const agreeingNames = servingMember
+    ? members.filter((member) => member !== servingMember && member.reaches && !compareMembers(servingMember, member)).map(getMemberName)
+    : []
+  return servingMember && agreeingNames.length ? `${formatShortList([getMemberName(servingMember), ...agreeingNames])} agree on this.` : ''
 }
 
 const formatRounded = (value?: number): string => (value === undefined ? 'unknown' : formatNumber(Math.round(value)))
@@ -43,9 +46,9 @@ const SLOT_MS = 30_000
 function ThroughputChart({ stats, member }: { stats: MemberStats; member: Member }) {
   const values = stats['points-per-second-hour'] ?? []
   const downSlots = member.answers ? 0 : Math.min(SLOTS, Math.ceil((now() - Date.parse(member['away-since'] ?? '')) / SLOT_MS) || 1)
-  const first = SLOTS - downSlots - values.length
+  const firstSlot = SLOTS - downSlots - values.length
   const max = Math.max(1, ...values)
-  const start = Math.min(SLOTS - 1, Math.max(0, first)) // A member that started recently fills the width too.
+  const start = Math.min(SLOTS - 1, Math.max(0, firstSlot)) // A member that started recently fills the width too.
   return (
     <svg
       class="throughput-chart"
@@ -57,7 +60,7 @@ function ThroughputChart({ stats, member }: { stats: MemberStats; member: Member
       <path d={`M0 19H${SLOTS}`} />
       <polyline
         points={values
-          .map((value, i) => [first + i, first + i + 1].map((x) => `${x},${(18 - (16 * value) / max).toFixed(1)}`).join(' '))
+          .map((value, i) => [firstSlot + i, firstSlot + i + 1].map((x) => `${x},${(18 - (16 * value) / max).toFixed(1)}`).join(' '))
           .join(' ')}
       />
       {downSlots > 0 && <path class="downtime" d={`M${SLOTS - downSlots} 19H${SLOTS}`} />}
@@ -78,10 +81,11 @@ function listStats(member: Member, stats: MemberStats): [string, string][] {
   ]
 }
 
+/* `member.answers` is true if the member is online. `figures` has its current statistics, and `last` those from before it went down. */
 function MemberCard({ member, children }: { member: Member; children: ComponentChildren }) {
-  const latest = member.figures ?? member.last
+  const latestStats = member.figures ?? member.last
   const rows = [
-    ...(member.figures ? listStats(member, member.figures) : [['Down since', formatTime(member['away-since'], true)]]),
+    ...(member.figures ? listStats(member, member.figures) : [['Down since', formatTime(member['away-since'], { withSeconds: true })]]),
     ['Address', member['api-address']],
     ['Version', member.version]
   ]
@@ -98,7 +102,7 @@ function MemberCard({ member, children }: { member: Member; children: ComponentC
           <strong class="headline">{formatRounded(member.figures['points-per-second'])}</strong> points per second
         </p>
       )}
-      {latest && <ThroughputChart stats={latest} member={member} />}
+      {latestStats && <ThroughputChart stats={latestStats} member={member} />}
       <dl>
         {rows.map(
           ([name, text]) =>
@@ -209,7 +213,7 @@ export function ClusterScreen() {
           <div class="log events">
             {listClusterEvents(log.value?.entries ?? [], members).map((event) => (
               <div key={event.time + event.text}>
-                <time dateTime={event.time}>{formatTime(event.time, true)}</time>
+                <time dateTime={event.time}>{formatTime(event.time, { withSeconds: true })}</time>
                 <LevelIcon level={event.level} size={13} />
                 <span>
                   {event.text} {event.reporters.length > 0 && <span class="muted">(on {formatShortList(event.reporters)})</span>}

@@ -2,15 +2,14 @@
 
 import type { Member } from '../api/types'
 
-/* Falls back to the address, which may be all that is known of a member that is down. */
+/* Returns the member's name, or else its host or ID. The name of a member that is down may be unknown. */
 export const getMemberName = (member: Member): string => member.name ?? member['api-address']?.replace(/:\d+$/, '') ?? member.id
 
 let knownMembers: Member[] = []
 
-/* Keeps the latest list for replaceMemberAddresses(), and returns its argument. */
-export function rememberMembers(members: Member[] | undefined): Member[] | undefined {
+/* Stores the latest list of members for replaceMemberAddresses(). */
+export function rememberMembers(members: Member[] | undefined): void {
   knownMembers = members ?? knownMembers
-  return members
 }
 
 /* The server's own alerts name a member by its RPC address, without the default port. This puts the member's name in its place. */

@@ -46,15 +46,15 @@ export function useDisagreement(): Disagreement | undefined {
           .map((member) => (member.answers ? member : member['api-address'] ? fetchMemberDirectly(member) : undefined))
       )
       if (isCancelled) return
-      const differing = others.filter((other): other is Member => {
+      const disagreeingMembers = others.filter((other): other is Member => {
         const fingerprint = other ? compareMembers(own, other) : ''
         const id = other?.id ?? ''
-        const before = differences.current.get(id)
+        const previousDifference = differences.current.get(id)
         if (!fingerprint) differences.current.delete(id)
-        else if (before?.fingerprint !== fingerprint) differences.current.set(id, { fingerprint, firstSeenAt: Date.now() })
-        return !!fingerprint && before?.fingerprint === fingerprint && Date.now() - before.firstSeenAt >= GRACE_MS
+        else if (previousDifference?.fingerprint !== fingerprint) differences.current.set(id, { fingerprint, firstSeenAt: Date.now() })
+        return !!fingerprint && previousDifference?.fingerprint === fingerprint && Date.now() - previousDifference.firstSeenAt >= GRACE_MS
       })
-      setDisagreement(differing[0] && { own, other: differing[0] })
+      setDisagreement(disagreeingMembers[0] && { own, other: disagreeingMembers[0] })
       if (differences.current.size) timer = setTimeout(() => refetch('members'), GRACE_MS)
     }
     compare()

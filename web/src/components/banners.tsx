@@ -12,7 +12,7 @@ import { scrollIntoView } from '../lib/viewport'
 import { Button } from './button'
 import { LevelIcon } from './level_icon'
 
-/* Shows the server's message. The status is added where a proxy may have caused it. */
+/* Shows the message of a failed request. A status of 500 or more is shown too, because it may come from a proxy. */
 export const ErrorBanner = ({ error, title }: { error: ApiError | undefined; title?: string }) =>
   error ? (
     <p ref={scrollIntoView} class="banner banner-error" role="alert">
@@ -44,7 +44,7 @@ export function ResponseStatus({ response }: { response: ResponseState<MissingMe
   const isOffline = !!useOfflineReason() // The banner above the screen then says that all data are old.
   const isStale = useDelayedFlag(response.isStale && !isOffline)
   const members = useMembers(missing ? 60_000 : 0)
-  const name = (id: string): string => {
+  const getNameOfMember = (id: string): string => {
     const member = members?.find((other) => other.id === id)
     return member ? getMemberName(member) : 'A member'
   }
@@ -65,7 +65,7 @@ export function ResponseStatus({ response }: { response: ResponseState<MissingMe
         <p class="banner" role="status" key={failure.member} title={failure.error}>
           <LevelIcon level="WARNING" decorative />
           <span>
-            <b>{name(failure.member)} does not answer.</b> This list may be incomplete.
+            <b>{getNameOfMember(failure.member)} does not answer.</b> This list may be incomplete.
           </span>
         </p>
       ))}

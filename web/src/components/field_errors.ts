@@ -24,10 +24,10 @@ export function findingToError({ field, reason, message }: Finding): Error {
   if (key === 'match') return new FieldError(key, MATCH_HELP)
   const row = 1 + Number(segments.find(isIndex) ?? 0)
   // The form shows labels instead of keys, so a reason that begins with its key says "This".
-  const subject = [`${key} `, `"${key}" `].find((prefix) => reason.startsWith(prefix))
-  const sentence = capitalize(subject ? reason.replace(subject, 'This ') : reason).replace(/(?<![.?])$/, '.')
+  const keyPrefix = [`${key} `, `"${key}" `].find((prefix) => reason.startsWith(prefix))
+  const sentence = capitalize(keyPrefix ? reason.replace(keyPrefix, 'This ') : reason).replace(/(?<![.?])$/, '.')
   return new FieldError(getFieldName(key, row), key === 'zone' ? `${sentence} Use a name such as Europe/Berlin.` : sentence)
 }
 
-/* `row` counts from 1. */
+/* Returns the name of the input for `key` in a row of a list, such as "hours" or "hours-2". `row` counts from 1. */
 export const getFieldName = (key: string, row: number): string => (row > 1 ? `${key}-${row}` : key)

@@ -14,7 +14,7 @@ export function FilterInput({ value, hint = '' }: { value: string; hint?: string
         aria-label="Filter"
         placeholder={`Filter${hint}`}
         value={value}
-        onInput={(event) => navigate(withQuery({ filter: event.currentTarget.value, page: '' }), true)}
+        onInput={(event) => navigate(withQuery({ filter: event.currentTarget.value, page: '' }), { replace: true })}
         onKeyDown={(event) => event.key === 'Escape' && event.currentTarget.blur()}
       />
       <kbd>f</kbd>

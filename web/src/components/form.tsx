@@ -45,12 +45,12 @@ export function FormDialog(props: {
   useLayoutEffect(() => {
     const controls = [...(form.current?.querySelectorAll<HTMLInputElement>('.labelled [name]') ?? [])]
     const { error } = props
-    const located = error instanceof FieldError ? error : undefined
-    const control = controls.find((input) => input.name === located?.field)
+    const errorWithField = error instanceof FieldError ? error : undefined
+    const control = controls.find((input) => input.name === errorWithField?.field)
     for (let details = control?.closest('details'); details; details = details.parentElement?.closest('details')) details.open = true
     control?.focus()
-    fieldError.set(control && located)
-    setGeneralError(control ? undefined : located ? new ApiError(400, `${located.field}: ${located.message}`) : error)
+    fieldError.set(control && errorWithField)
+    setGeneralError(control ? undefined : errorWithField ? new ApiError(400, `${errorWithField.field}: ${errorWithField.message}`) : error)
     return () => fieldError.set(undefined)
   }, [props.error])
   return (
@@ -90,8 +90,8 @@ export function LabelledControl({
   children: (props: { id: string; class: string; 'aria-describedby': string; 'aria-invalid'?: boolean }) => ComponentChildren
 }) {
   const id = useId()
-  const located = fieldError.use()
-  const error = located?.field === name && located?.message
+  const errorWithField = fieldError.use()
+  const error = errorWithField?.field === name && errorWithField?.message
   return (
     <div class="labelled">
       <label for={id}>{label}</label>

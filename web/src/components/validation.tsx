@@ -24,9 +24,9 @@ export async function assertValid(proposal: object): Promise<void> {
   if (error) throw findingToError(error)
 }
 
-/* Returns the warnings and hints about a proposal. It is validated again when `stored` changes, which stands for the definitions that it depends
- * on. */
-export function useWarnings(proposal: object | undefined, stored?: unknown): Finding[] {
+/* Returns the warnings and hints about a proposal. Pass the saved definitions that affect the result as `dependencies`, so that a change
+ * to them repeats the validation. */
+export function useWarnings(proposal: object | undefined, dependencies?: unknown): Finding[] {
   const [warnings, setWarnings] = useState<Finding[]>([])
   useEffect(() => {
     if (!proposal) return
@@ -41,7 +41,7 @@ export function useWarnings(proposal: object | undefined, stored?: unknown): Fin
       isCurrent = false
       clearTimeout(timer)
     }
-  }, [JSON.stringify([proposal, stored])])
+  }, [JSON.stringify([proposal, dependencies])])
   return warnings
 }
 

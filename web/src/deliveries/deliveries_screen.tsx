@@ -49,38 +49,42 @@ export function DeliveriesScreen() {
   const waiting =
     useResponse<{ deliveries: Delivery[] }>(getListPath('', 50), 'deliveries').value?.deliveries.filter((delivery) => !delivery.ended) ?? []
   const deadLetters = (failed.value?.deliveries ?? []).filter((delivery) => delivery['dead-letter'] !== undefined)
-  const unreached = (failed.value?.deliveries ?? []).filter(isReceipt)
-  // The history of a member that is down has been copied, but its dead letters are out of reach.
+  const failedReceipts = (failed.value?.deliveries ?? []).filter(isReceipt)
+  // Other members have a copy of the delivery history of a member that is down, but not of its dead letters. Its failed deliveries can
+  // therefore be listed, but not sent again.
   const failedOnDownMembers = failed.value?.missing?.length
     ? failed.value.deliveries.filter((delivery) => !deadLetters.includes(delivery) && !isReceipt(delivery))
     : []
   const detailsPane = useRef<HTMLElement>(null)
   // On a phone, the details are below the lists.
   const onSelect = (delivery: Delivery) => {
-    navigate(withQuery({ one: getDeliveryKey(delivery) }), true)
+    navigate(withQuery({ one: getDeliveryKey(delivery) }), { replace: true })
     if (!wideScreenQuery.matches) detailsPane.current?.scrollIntoView()
   }
-  // The user has inverted the default mark of these dead letters.
-  const [toggled, setToggled] = useState<ReadonlySet<number>>(new Set())
+  // These are the IDs of the dead letters whose checkbox the user has changed from its default.
+  const [toggledIds, setToggledIds] = useState<ReadonlySet<number>>(new Set())
   const [runAction, error] = useAction()
   // By default, the latest dead letter of each alert is marked, which is the first in the list. Sending it discards the older ones.
-  const findLatest = (delivery: Delivery) =>
+  const findLatestDeadLetter = (delivery: Delivery) =>
     deadLetters.find((other) => other.topic === delivery.topic && other.handler === delivery.handler && other.event === delivery.event) ??
     delivery
   const marked = new Set(
-    deadLetters.filter((delivery) => (findLatest(delivery) === delivery) !== toggled.has(getDeadLetterId(delivery))).map(getDeadLetterId)
+    deadLetters
+      .filter((delivery) => (findLatestDeadLetter(delivery) === delivery) !== toggledIds.has(getDeadLetterId(delivery)))
+      .map(getDeadLetterId)
   )
   const onToggleMark = (id: number) => {
-    const next = new Set(toggled)
+    const next = new Set(toggledIds)
     if (!next.delete(id)) next.add(id)
-    setToggled(next)
+    setToggledIds(next)
   }
   const allHandlers = handlers.value?.handlers ?? []
 
   const editedHandler = allHandlers.find((handler) => handler.topic === query.get('topic') && handler.handler === query.get('handler'))
-  const closeDialog = () => navigate(withQuery({ new: '', topic: '', handler: '' }), true)
+  const closeDialog = () => navigate(withQuery({ new: '', topic: '', handler: '' }), { replace: true })
   const queuedCount = allHandlers.reduce((sum, handler) => sum + (handler.waiting ?? 0), 0)
   const rows = [...waiting, ...(failed.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
+  // The query parameter `one` holds the key of the selected notification.
   const selected =
     rows.find((delivery) => getDeliveryKey(delivery) === query.get('one')) ??
     deadLetters[0] ??
@@ -91,8 +95,8 @@ export function DeliveriesScreen() {
     const outdated = deadLetters.filter(
       (delivery) =>
         !marked.has(getDeadLetterId(delivery)) &&
-        !toggled.has(getDeadLetterId(delivery)) &&
-        marked.has(getDeadLetterId(findLatest(delivery)))
+        !toggledIds.has(getDeadLetterId(delivery)) &&
+        marked.has(getDeadLetterId(findLatestDeadLetter(delivery)))
     )
     let sent = 0
     for (const id of marked) sent += (await request('POST', `/alerts/dead-letters/${id}/replay`).catch(ignoreNotFound)) ? 0 : 1
@@ -112,10 +116,14 @@ export function DeliveriesScreen() {
       <div class="screen-header">
         <h1>{handlers.value ? formatHeadline(allHandlers, handlers.value['dead-letters']) : 'Deliveries'}</h1>
         {allHandlers.some((handler) => handler.topic && !getTaskOfTopic(handler.topic)) && (
-          <Button label="Who would be notified?" onClick={() => navigate(withQuery({ route: 'yes' }), true)} />
+          <Button label="Who would be notified?" onClick={() => navigate(withQuery({ route: 'yes' }), { replace: true })} />
         )}
         {mayChange() && handlers.value && (
-          <Button primary={!allHandlers.length} label="New handler…" onClick={() => navigate(withQuery({ new: DEFAULT_TOPIC }), true)} />
+          <Button
+            primary={!allHandlers.length}
+            label="New handler…"
+            onClick={() => navigate(withQuery({ new: DEFAULT_TOPIC }), { replace: true })}
+          />
         )}
       </div>
       {handlers.value && !allHandlers.length && (
@@ -125,7 +133,7 @@ export function DeliveriesScreen() {
         </EmptyState>
       )}
       <Hints kind="handler" />
-      {query.has('route') && <RouteDialog onClose={() => navigate(withQuery({ route: '' }), true)} />}
+      {query.has('route') && <RouteDialog onClose={() => navigate(withQuery({ route: '' }), { replace: true })} />}
       {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? DEFAULT_TOPIC} onClose={closeDialog} />}
       {mayChange() && editedHandler && (
         <HandlerDialog key={getHandlerSettingsUrl(editedHandler)} existing={editedHandler} onClose={closeDialog} />
@@ -177,9 +185,9 @@ export function DeliveriesScreen() {
               <DeliveryTable rows={failedOnDownMembers} selected={selected} onSelect={onSelect} />
             </Section>
           )}
-          {unreached.length > 0 && (
-            <Section title="Calls and SMS that reached nobody" count={unreached.length}>
-              <DeliveryTable rows={unreached} selected={selected} onSelect={onSelect} />
+          {failedReceipts.length > 0 && (
+            <Section title="Calls and SMS that reached nobody" count={failedReceipts.length}>
+              <DeliveryTable rows={failedReceipts} selected={selected} onSelect={onSelect} />
             </Section>
           )}
           <ErrorBanner error={sent.error} />

@@ -40,17 +40,19 @@ const formatBody = (text: string): string => {
 function SentBody({ delivery }: { delivery: Delivery }) {
   const query = { body: 'true', done: 'true', topic: delivery.topic, event: delivery.event, handler: delivery.handler }
   const all = useResponse<{ deliveries: Delivery[] }>(`/alerts/deliveries?${new URLSearchParams(query)}`, 'deliveries').value?.deliveries
-  const withBody = all?.find((other) => other.since === delivery.since && other.ended === delivery.ended)
+  const deliveryWithBody = all?.find((other) => other.since === delivery.since && other.ended === delivery.ended)
   const [isExpanded, setExpanded] = useState(false)
-  if (withBody?.body === undefined) return null
-  const short = formatBody(withBody.body)
+  if (deliveryWithBody?.body === undefined) return null
+  const shortBody = formatBody(deliveryWithBody.body)
   return (
     <div class="section">
       <h2>What was sent</h2>
-      <p class="muted">{withBody.to}</p>
-      <pre>{isExpanded ? withBody.body : short}</pre>
-      {short.includes(' …') && <Button label="Show in full" pressed={isExpanded} onClick={() => setExpanded(!isExpanded)} />}
-      {withBody['body-bytes'] && <p class="muted">This is the beginning of {formatNumber(withBody['body-bytes'])} bytes.</p>}
+      <p class="muted">{deliveryWithBody.to}</p>
+      <pre>{isExpanded ? deliveryWithBody.body : shortBody}</pre>
+      {shortBody.includes(' …') && <Button label="Show in full" pressed={isExpanded} onClick={() => setExpanded(!isExpanded)} />}
+      {deliveryWithBody['body-bytes'] && (
+        <p class="muted">This is the beginning of {formatNumber(deliveryWithBody['body-bytes'])} bytes.</p>
+      )}
     </div>
   )
 }
@@ -60,7 +62,7 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
   const sender = members?.find((member) => member.id === delivery.member)
   const testable = useHandlerKinds()?.find((kind) => kind.kind === delivery.kind)?.testable
   const [runAction, error] = useAction()
-  const test = async () => {
+  const sendTestMessage = async () => {
     await sendTest(delivery)
     showMessage(`${delivery.handler} accepted a test message.`)
   }
@@ -69,13 +71,13 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
       <div class="section">
         <h2>
           <span>
-            <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, true)}
+            <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, { withSeconds: true })}
           </span>{' '}
           <a href={buildPath('alerts', delivery.topic, delivery.event)}>Open the alert</a>
         </h2>
         <div class="log two-columns">
           <div>
-            <time>{formatTime(delivery.since, true)}</time>
+            <time>{formatTime(delivery.since, { withSeconds: true })}</time>
             <span>
               {isReceipt(delivery) ? 'Receipt for a message' : sender ? `${getMemberName(sender)} sent it` : 'Sent'} to {delivery.handler}{' '}
               {delivery.kind && `(${delivery.kind})`}
@@ -84,7 +86,7 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
           </div>
           {delivery.ended && (
             <div>
-              <time>{formatTime(delivery.ended, true)}</time>
+              <time>{formatTime(delivery.ended, { withSeconds: true })}</time>
               <span>
                 {delivery.status && (
                   <>
@@ -106,8 +108,8 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
           delivery.kind &&
           mayChange() && (
             <div class="actions">
-              {testable && <Button label={`Try ${delivery.handler} with a test message`} onClick={() => runAction(test)} />}
-              <Button label="Change its settings" onClick={() => navigate(getHandlerSettingsUrl(delivery), true)} />
+              {testable && <Button label={`Try ${delivery.handler} with a test message`} onClick={() => runAction(sendTestMessage)} />}
+              <Button label="Change its settings" onClick={() => navigate(getHandlerSettingsUrl(delivery), { replace: true })} />
             </div>
           )
         )}

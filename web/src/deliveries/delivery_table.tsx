@@ -51,7 +51,7 @@ export function DeliveryTable({
                 )}
               </td>
               <td>
-                <time dateTime={delivery.since}>{formatTime(delivery.since, true)}</time>
+                <time dateTime={delivery.since}>{formatTime(delivery.since, { withSeconds: true })}</time>
               </td>
               <td>
                 <LevelIcon level={delivery.level} size={13} />

@@ -53,31 +53,31 @@ function mergeHandlers(handlers: Handler[], receivers: Receiver[]): HandlerRow[]
   return [...rows.values()]
 }
 
-const listTopics = ({ topics }: HandlerRow): string => (topics.length > 4 ? `${topics.length} topics` : topics.join(', '))
+const formatTopics = ({ topics }: HandlerRow): string => (topics.length > 4 ? `${topics.length} topics` : topics.join(', '))
 
 export const getHandlerSettingsUrl = ({ topic, handler }: { topic: string; handler: string }): string => withQuery({ topic, handler })
 
 /* Links to the settings of a handler. A merged row has a link for each topic. */
 function HandlerName({ row }: { row: HandlerRow }) {
   const topics = mayChange() ? row.topics.filter((topic) => topic && !getTaskOfTopic(topic)) : []
-  const link = (topic: string, text: string) => (
+  const renderLink = (topic: string, text: string) => (
     <button
       key={topic}
       type="button"
       class="link-button block-link"
-      onClick={() => navigate(getHandlerSettingsUrl({ ...row, topic }), true)}
+      onClick={() => navigate(getHandlerSettingsUrl({ ...row, topic }), { replace: true })}
     >
       {text}
     </button>
   )
   if (!topics[0]) return <b>{row.handler}</b>
-  if (row.topics.length === 1) return <b>{link(topics[0], row.handler)}</b>
+  if (row.topics.length === 1) return <b>{renderLink(topics[0], row.handler)}</b>
   return (
     <details>
       <summary>
         <b>{row.handler}</b>
       </summary>
-      {topics.map((topic) => link(topic, `of ${topic}`))}
+      {topics.map((topic) => renderLink(topic, `of ${topic}`))}
     </details>
   )
 }
@@ -107,10 +107,10 @@ export function HandlerTable({ handlers }: { handlers: Handler[] }) {
               <td>
                 <HandlerName row={handler} />
                 <p class="phone-only muted">
-                  {listTopics(handler)}: {handler.conditions} → {handler.destination}
+                  {formatTopics(handler)}: {handler.conditions} → {handler.destination}
                 </p>
               </td>
-              <td class="desktop-only wraps">{listTopics(handler)}</td>
+              <td class="desktop-only wraps">{formatTopics(handler)}</td>
               <td class="desktop-only wraps">{handler.conditions}</td>
               <td class="desktop-only wraps">{handler.destination}</td>
               <td class={`status ${STATE_CLASSES[handler.state]}`}>

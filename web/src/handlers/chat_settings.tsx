@@ -1,23 +1,25 @@
-/* The settings that only chats have. They are on in a new handler. */
+/* The checkboxes that only chat handlers, such as Slack, have. They are checked by default for a new handler. */
 import { useState } from 'preact/hooks'
 import { CheckboxField } from '../components/form'
 import type { Options } from './options'
 
-const CHATS = ['discord', 'googlechat', 'mattermost', 'rocketchat', 'slack', 'teams', 'telegram']
+const CHAT_KINDS = ['discord', 'googlechat', 'mattermost', 'rocketchat', 'slack', 'teams', 'telegram']
 const SETTINGS = [
-  { name: 'acknowledgements', label: 'Say who has acknowledged an alert', kinds: CHATS },
+  { name: 'acknowledgements', label: 'Say who has acknowledged an alert', kinds: CHAT_KINDS },
   { name: 'threads', label: 'Reply in the thread of an alert (needs a bot token)', kinds: ['slack'] }
 ]
 
-/* `savedOptions` is undefined for a new handler. `changes` has the keys to save. */
+/* Returns the rendered checkboxes as `fields`, and the values to save as `changes`. `savedOptions` is undefined for a new handler. */
 export function useChatSettings(kind: string, savedOptions: Options | undefined) {
   const [editedValues, setEditedValues] = useState<Record<string, boolean>>({})
-  const offered = SETTINGS.filter((setting) => setting.kinds.includes(kind))
+  const availableSettings = SETTINGS.filter((setting) => setting.kinds.includes(kind))
   const isOn = (name: string) => editedValues[name] ?? (!savedOptions || !!savedOptions[name])
   const changes: Options = Object.fromEntries(
-    offered.filter((setting) => !savedOptions || setting.name in editedValues).map((setting) => [setting.name, isOn(setting.name)])
+    availableSettings
+      .filter((setting) => !savedOptions || setting.name in editedValues)
+      .map((setting) => [setting.name, isOn(setting.name)])
   )
-  const fields = offered.map(({ name, label }) => (
+  const fields = availableSettings.map(({ name, label }) => (
     <CheckboxField
       key={name}
       name={name}

@@ -6,29 +6,30 @@ import { filterToLambda } from './match'
 import { type FieldInputs, formatNanoseconds, joinTexts, type Options } from './options'
 
 /* Returns the rendered fields, and in `changes` the keys that the user has changed. The value of an emptied field is undefined. */
-export function useConditions(savedOptions: Options, owner: 'handler' | 'contact') {
+export function useConditions(savedOptions: Options, receiverType: 'handler' | 'contact') {
   const [editedValues, setEditedValues] = useState<FieldInputs>({})
-  const suggested: FieldInputs = {
-    ...(owner === 'handler' && editedValues.match && !savedOptions.match && savedOptions['always-end'] === undefined
+  // A newly added match also sends recoveries ('always-end') by default, and newly added hours use the browser's time zone.
+  const impliedDefaults: FieldInputs = {
+    ...(receiverType === 'handler' && editedValues.match && !savedOptions.match && savedOptions['always-end'] === undefined
       ? { 'always-end': true }
       : {}),
     ...(editedValues.hours && !savedOptions.hours && !savedOptions.zone ? { zone: getBrowserZone() } : {})
   }
-  const changed = { ...suggested, ...editedValues }
+  const changedInputs = { ...impliedDefaults, ...editedValues }
   const changes: Options = Object.fromEntries(
-    Object.entries(changed).map(([name, value]) => [name, typeof value === 'string' ? value.trim() || undefined : value])
+    Object.entries(changedInputs).map(([name, value]) => [name, typeof value === 'string' ? value.trim() || undefined : value])
   )
   const expression = filterToLambda(`${editedValues.match ?? ''}`)
   const isFilter = !!expression && expression !== changes.match
   if (isFilter) changes.match = expression
-  const shown = { ...savedOptions, ...changed }
+  const displayedValues = { ...savedOptions, ...changedInputs }
   const getFieldProps = (name: string, label: string) => ({
     name,
     label,
     onChange: (value: string | boolean) => setEditedValues({ ...editedValues, [name]: value })
   })
   const renderTextField = (name: string, label: string, placeholder: string, help: string) => {
-    const value = shown[name]
+    const value = displayedValues[name]
     return (
       <TextField
         {...getFieldProps(name, label)}
@@ -38,7 +39,7 @@ export function useConditions(savedOptions: Options, owner: 'handler' | 'contact
       />
     )
   }
-  const renderCheckbox = (name: string, label: string) => <CheckboxField {...getFieldProps(name, label)} value={!!shown[name]} />
+  const renderCheckbox = (name: string, label: string) => <CheckboxField {...getFieldProps(name, label)} value={!!displayedValues[name]} />
   const fields = (
     <>
       {renderTextField(
@@ -47,12 +48,12 @@ export function useConditions(savedOptions: Options, owner: 'handler' | 'contact
         'all alerts',
         isFilter ? `Saved as ${expression}` : 'Such as team=db host=db-* level=critical, or a lambda expression.'
       )}
-      {owner === 'handler' && !!shown.match && renderCheckbox('always-end', 'Also send their recoveries')}
-      {owner === 'handler' && renderCheckbox('fallback', 'Only alerts that no other handler of the topic matches')}
+      {receiverType === 'handler' && !!displayedValues.match && renderCheckbox('always-end', 'Also send their recoveries')}
+      {receiverType === 'handler' && renderCheckbox('fallback', 'Only alerts that no other handler of the topic matches')}
       <div class="field-row">
         {renderTextField('hours', 'Hours', 'always', 'Such as mon-fri 08:00-18:00')}
-        {!!shown.hours && renderTextField('zone', 'Time zone', 'UTC', '')}
-        {owner === 'handler'
+        {!!displayedValues.hours && renderTextField('zone', 'Time zone', 'UTC', '')}
+        {receiverType === 'handler'
           ? renderTextField('repeat', 'Repeat every', 'never', 'Such as 4h, until acknowledged')
           : renderTextField('after', 'After', 'at once', 'Such as 5m, unless acknowledged')}
       </div>

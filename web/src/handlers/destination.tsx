@@ -50,7 +50,7 @@ export function useDestination(
   const allOptions = (savedOptions && kind?.options.filter((option) => option.name !== service.elementOption)) || []
   const destinationOption = allOptions.find((option) => option.name !== kind?.service?.['named-by'])
   const isMailSender = (name: string) => kind?.kind === 'smtp' && name === 'from'
-  const prominent = allOptions.filter(
+  const prominentOptions = allOptions.filter(
     (option) =>
       option === destinationOption ||
       isMailSender(option.name) ||
@@ -58,7 +58,7 @@ export function useDestination(
       !kind?.testable ||
       savedOptions?.[option.name] !== undefined
   )
-  const values = {
+  const optionFieldProps = {
     kind: kind?.kind,
     savedOptions: savedOptions ?? {},
     editedValues,
@@ -69,15 +69,16 @@ export function useDestination(
     isLoaded,
     wasLoaded: wasLoaded.current,
     readOptions,
-    save: (owner: string, saveHandler: (options: Options) => Promise<unknown>) => service.save(owner, readOptions(), saveHandler),
+    save: (receiverName: string, saveHandler: (options: Options) => Promise<unknown>) =>
+      service.save(receiverName, readOptions(), saveHandler),
     kindField: kinds && kind && <KindField kinds={kinds} kind={kind} onChange={(name) => setDraft({ kind: name })} />,
     fields: (
       <>
         {service.mainFields}
-        <OptionFields options={prominent} {...values} />
-        {savedOptions && (prominent.length < allOptions.length || hasExtraOptions) && (
+        <OptionFields options={prominentOptions} {...optionFieldProps} />
+        {savedOptions && (prominentOptions.length < allOptions.length || hasExtraOptions) && (
           <Collapsible title="More options">
-            <OptionFields options={allOptions.filter((option) => !prominent.includes(option))} {...values} />
+            <OptionFields options={allOptions.filter((option) => !prominentOptions.includes(option))} {...optionFieldProps} />
             {hasExtraOptions && (
               <TextField
                 name="more"

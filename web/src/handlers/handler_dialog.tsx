@@ -18,7 +18,7 @@ import { useHandlerKinds, WEBHOOK } from './option_fields'
 import { findUnusedName, type Options } from './options'
 import { getProductName } from './products'
 import { getTaskOfTopic, type ReceiverId } from './receivers'
-import { changeReceivers } from './service_settings'
+import { changeReceiversAndCleanUp } from './service_settings'
 
 /* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
@@ -26,7 +26,7 @@ export const useTopicHandlers = (): Handler[] | undefined =>
     (handler) => handler.topic && !getTaskOfTopic(handler.topic)
   )
 
-/* Throws with the reason if the message is not accepted. */
+/* Sends a test message through a handler. Throws an error with the reason if the message is not accepted. */
 export async function sendTest({ topic, handler }: ReceiverId): Promise<void> {
   const response = await request<Responses['testHandler']>('POST', `/alerts/test${buildPath(topic, handler)}`, {})
   if (!response.success) throw new Error(`${handler} did not accept the test message: ${response.message}`)
@@ -36,7 +36,7 @@ const getHandlerPath = ({ topic, handler }: ReceiverId): string => buildPath('al
 
 export function HandlerDialog({
   existing,
-  topic: wantedTopic,
+  topic: initialTopic,
   onCreated,
   onClose
 }: {
@@ -47,29 +47,31 @@ export function HandlerDialog({
 }) {
   const usedNames = useTopicHandlers()?.flatMap((handler) => [handler.handler, handler.topic]) ?? []
   const [created, setCreated] = useState<ReceiverId>() // If the test of a new handler fails, saving again updates that handler.
-  const [names, setNames] = useState<Partial<ReceiverId>>({})
+  const [enteredNames, setEnteredNames] = useState<Partial<ReceiverId>>({})
   const [runAction, error] = useAction()
   const task = existing && getTaskOfTopic(existing.topic)
-  const stored = useFetchOnce<Schemas['Handler']>(existing && !task ? getHandlerPath(existing) : '')
+  const storedHandler = useFetchOnce<Schemas['Handler']>(existing && !task ? getHandlerPath(existing) : '')
   const destination = useDestination(
     useHandlerKinds(),
     existing?.kind ?? WEBHOOK,
-    task ? undefined : (stored.value?.options ?? {}),
+    task ? undefined : (storedHandler.value?.options ?? {}),
     existing
   )
-  const conditions = useConditions({ ...stored.value }, 'handler')
+  const conditions = useConditions({ ...storedHandler.value }, 'handler')
   const { kind = WEBHOOK, testable, service } = destination.kind ?? {}
-  const chat = useChatSettings(kind, existing && { ...stored.value })
+  const chat = useChatSettings(kind, existing && { ...storedHandler.value })
   const changes = { ...conditions.changes, ...chat.changes }
   const savedHandler = existing ?? created
-  const shownName = savedHandler?.handler ?? names.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
-  const shownTopic = savedHandler?.topic ?? names.topic ?? wantedTopic ?? shownName
+  const shownName = savedHandler?.handler ?? enteredNames.handler ?? findUnusedName(kind === WEBHOOK ? 'webhook' : kind, usedNames)
+  const shownTopic = savedHandler?.topic ?? enteredNames.topic ?? initialTopic ?? shownName
   const [topic, handler] = [shownTopic.trim(), shownName.trim()]
-  const isRead = !existing || !!task || !!stored.value
-  const canSave = isRead && destination.isLoaded
+  const isDefinitionLoaded = !existing || !!task || !!storedHandler.value
+  const canSave = isDefinitionLoaded && destination.isLoaded
 
   const buildProposal = () => ({
-    handlers: { [`${topic}/${handler}`]: { ...stored.value, topic, id: handler, kind, ...changes, options: destination.readOptions() } },
+    handlers: {
+      [`${topic}/${handler}`]: { ...storedHandler.value, topic, id: handler, kind, ...changes, options: destination.readOptions() }
+    },
     configures: [service?.section ?? ''] // The dialog saves the service too.
   })
   const tryBuildProposal = () => {
@@ -89,26 +91,26 @@ export function HandlerDialog({
     onCreated?.(topic)
     return setCreated({ topic, handler })
   }
-  const save = async (test: boolean) => {
+  const save = async ({ shouldSendTest }: { shouldSendTest: boolean }) => {
     if (!task) await assertValid(buildProposal())
     await destination.save(handler, saveHandler)
-    if (test) await sendTest({ topic, handler })
-    showMessage(`${handler} is saved${test ? ', and accepted a test message' : ''}.`)
+    if (shouldSendTest) await sendTest({ topic, handler })
+    showMessage(`${handler} is saved${shouldSendTest ? ', and accepted a test message' : ''}.`)
     onClose()
   }
   const remove = async () => {
     if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
-    await changeReceivers(() => deleteResource(getHandlerPath({ topic, handler })))
+    await changeReceiversAndCleanUp(() => deleteResource(getHandlerPath({ topic, handler })))
     showMessage(`${handler} is deleted.`)
     onClose()
   }
   return (
     <FormDialog
       title={savedHandler ? `Settings of ${handler}` : 'New handler'}
-      isReady={isRead && destination.wasLoaded}
-      onSubmit={() => runAction(() => save(!existing && !!testable))}
+      isReady={isDefinitionLoaded && destination.wasLoaded}
+      onSubmit={() => runAction(() => save({ shouldSendTest: !existing && !!testable }))}
       onClose={onClose}
-      error={error ?? stored.error}
+      error={error ?? storedHandler.error}
       footer={
         <>
           <Warnings findings={warnings} />
@@ -120,7 +122,7 @@ export function HandlerDialog({
               <Button
                 label={existing ? 'Save and send a test message' : 'Only save'}
                 disabled={!canSave}
-                onClick={() => runAction(() => save(!!existing))}
+                onClick={() => runAction(() => save({ shouldSendTest: !!existing }))}
               />
             )}
             {savedHandler && !task && <Button label="Delete…" disabled={!canSave} onClick={() => runAction(remove)} />}
@@ -139,14 +141,20 @@ export function HandlerDialog({
       {destination.fields}
       {!savedHandler && (
         <div class="field-row">
-          <TextField name="id" label="Name" required value={shownName} onChange={(text) => setNames({ ...names, handler: text })} />
+          <TextField
+            name="id"
+            label="Name"
+            required
+            value={shownName}
+            onChange={(text) => setEnteredNames({ ...enteredNames, handler: text })}
+          />
           <TextField
             name="topic"
             label="Topic"
             help="It gets the alerts of all rules with this topic."
             required
             value={shownTopic}
-            onChange={(text) => setNames({ ...names, topic: text })}
+            onChange={(text) => setEnteredNames({ ...enteredNames, topic: text })}
           />
         </div>
       )}

@@ -7,10 +7,11 @@ export function describeHandlerHealth(handlers: Handler[]): string {
   const [first] = failing
   if (!handlers.length) return 'There are no handlers: nobody is notified'
   if (failing.length > 1) return `${failing.length} handlers are failing`
+  // `fault` is set if the server knows a reason why the handler cannot work at all.
   if (first) return `${first.handler} ${first.fault ? 'cannot work' : `has been failing since ${formatTime(first['failing-since'])}`}`
   // A handler of the kind oncall sends nothing itself. The contacts of its people do.
   const senders = handlers.filter((handler) => handler.kind !== 'oncall')
-  const untried = senders.filter((handler) => handler.state === 'idle').length
-  if (untried === senders.length) return 'No handler has been tried yet'
-  return untried ? `${untried} of ${senders.length} handlers not tried yet` : 'All handlers work'
+  const untriedCount = senders.filter((handler) => handler.state === 'idle').length
+  if (untriedCount === senders.length) return 'No handler has been tried yet'
+  return untriedCount ? `${untriedCount} of ${senders.length} handlers not tried yet` : 'All handlers work'
 }

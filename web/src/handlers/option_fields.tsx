@@ -39,9 +39,9 @@ export function KindField({ kinds, kind, onChange }: { kinds: HandlerKind[]; kin
       >
         {(props) => (
           <select {...props} name="kind" value={kind.kind} onChange={(event) => onChange(event.currentTarget.value)}>
-            {Object.entries(groups).map(([label, members]) => (
+            {Object.entries(groups).map(([label, kindsInGroup]) => (
               <optgroup key={label} label={label}>
-                {members.map((kind) => (
+                {kindsInGroup.map((kind) => (
                   <option key={kind.kind} value={kind.kind}>
                     {getProductName(kind.kind)}
                   </option>

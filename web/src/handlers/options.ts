@@ -38,7 +38,7 @@ function parsePair(option: HandlerOption, line: string): [string, string] {
   return [name, text]
 }
 
-/* Durations are nanoseconds for a handler, and text for a service. */
+/* Parses the text of one field. A duration becomes nanoseconds in a handler's options, but stays text in a service's configuration. */
 function parseOption(option: HandlerOption, text: string, isForService: boolean): unknown {
   if (option.type === 'list') return splitLines(text)
   if (option.type === 'map') return Object.fromEntries(splitLines(text).map((line) => parsePair(option, line)))
@@ -53,7 +53,7 @@ function parseOption(option: HandlerOption, text: string, isForService: boolean)
 
 /* Returns the changed options. An emptied field gives undefined, except that an empty secret stays as it is. Throws if a text is not
  * valid for its type. */
-export function parseChangedOptions(options: HandlerOption[], editedValues: FieldInputs, isForService = false): Options {
+export function parseChangedOptions(options: HandlerOption[], editedValues: FieldInputs, { isForService = false } = {}): Options {
   const changes: Options = {}
   for (const option of options) {
     const text = editedValues[option.name]

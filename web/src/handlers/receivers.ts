@@ -8,7 +8,7 @@ import { getProductName } from './products'
 
 export const RECEIVERS_PATH = '/alerts/receivers'
 
-/* The topic of a contact is ''. */
+/* Identifies a handler or a contact. For a contact, `topic` is '' and `handler` is an ID such as "ann/ntfy". */
 export interface ReceiverId {
   topic: string
   handler: string
@@ -32,7 +32,7 @@ export function getReceiverName({ topic, handler }: ReceiverId): string {
 export const describeDestination = (receiver: Receiver): string =>
   [getProductName(receiver.kind), receiver.to?.join(', '), receiver.element && `(${receiver.element})`].filter(Boolean).join(' ')
 
-/* Returns '' for a receiver that gets each alert once, at any time. */
+/* Describes which alerts a receiver gets, and when. Returns '' if it gets every alert once, at any time. */
 export const describeConditions = (receiver: Receiver): string =>
   [
     receiver.match || (!receiver.fallback && (receiver.hours || receiver.repeat) && 'all alerts'),

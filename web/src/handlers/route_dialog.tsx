@@ -13,9 +13,9 @@ import { useTopicHandlers } from './handler_dialog'
 
 export function RouteDialog({ onClose }: { onClose: () => void }) {
   const topics = [...new Set(useTopicHandlers()?.map((handler) => handler.topic))]
-  const [chosen, setTopic] = useState<string>()
+  const [chosenTopic, setChosenTopic] = useState<string>()
   const [text, setText] = useState('')
-  const topic = chosen ?? topics[0]
+  const topic = chosenTopic ?? topics[0]
   const labels = text.match(/[^\s=]+=("[^"]*"|\S*)/g) ?? []
   const query = new URLSearchParams(labels.map((label) => ['label', label.replaceAll('"', '')]))
   const { value, error } = useResponse<Responses['showRoute']>(
@@ -27,7 +27,7 @@ export function RouteDialog({ onClose }: { onClose: () => void }) {
       <div class="padded form-fields">
         <h2 class="headline">Who would be notified?</h2>
         <div class="field-row">
-          <SelectField name="topic" label="Topic" value={topic ?? ''} choices={topics.map((t) => [t, t])} onChange={setTopic} />
+          <SelectField name="topic" label="Topic" value={topic ?? ''} choices={topics.map((t) => [t, t])} onChange={setChosenTopic} />
           <TextField
             name="labels"
             label="Tags of the alert"

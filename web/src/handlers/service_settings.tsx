@@ -24,8 +24,8 @@ const removeElement = (section: string, name: string) =>
     if (error.status !== 403) throw error // The element stays if the user may not change the configuration.
   })
 
-/* Changes or deletes handlers or contacts. An element that a form has created is removed with its last user. */
-export async function changeReceivers(change: () => Promise<unknown>): Promise<void> {
+/* Runs `change`, which edits or deletes receivers. Then removes the console's own configuration elements that no receiver uses any more. */
+export async function changeReceiversAndCleanUp(change: () => Promise<unknown>): Promise<void> {
   const before = (await loadReceivers()).filter((receiver) => receiver.element?.startsWith(ELEMENT_PREFIX))
   await change()
   const after = before.length ? await loadReceivers() : []
@@ -43,46 +43,48 @@ export function useServiceSettings(
 ) {
   const descriptor = kind?.service
   const hasEnabledOption = !!descriptor?.options.some((option) => option.name === 'enabled')
-  // `key` is the setting that names an element, and `namedBy` the handler's option that refers to it. Only [[httppost]] has no setting
+  // `key` is the setting that names an element, and `referringOption` the handler's option that refers to it. Only [[httppost]] has no setting
   // "enabled", and a handler uses that section only if it names an endpoint.
-  const [key, namedBy] = hasEnabledOption ? [descriptor?.key, descriptor?.['named-by']] : ['endpoint', 'endpoint']
+  const [key, referringOption] = hasEnabledOption ? [descriptor?.key, descriptor?.['named-by']] : ['endpoint', 'endpoint']
   const receiverList = useFetchOnce<Responses['listReceivers']>(RECEIVERS_PATH)
   const receivers = receiverList.value?.receivers ?? []
-  const savedElementName = `${(handlerOptions ? namedBy && handlerOptions[namedBy] : receivers.find((receiver) => isSameReceiver(receiver, editedReceiver))?.element) || ''}`
+  const savedElementName = `${(handlerOptions ? referringOption && handlerOptions[referringOption] : receivers.find((receiver) => isSameReceiver(receiver, editedReceiver))?.element) || ''}`
   const service = hasEnabledOption || savedElementName ? descriptor : undefined
   const section = service?.section ?? ''
   const config = useFetchOnce<Schemas['ConfigSection']>(section && buildPath('config', section))
   const [draft, setDraft] = useState<{ choice?: string; editedValues?: FieldInputs; isUnlocked?: boolean }>({})
-  const created = useRef('') // Saving again after a failed test reuses the element that was created.
+  const createdElementName = useRef('') // Saving again after a failed test reuses the element that was created.
   useLayoutEffect(() => setDraft({}), [section, savedElementName])
 
   const isLoaded = !!(receiverList.value || receiverList.error) && (!service || !!(config.value || config.error))
   // A section without elements responds with 404.
-  const mayChange = !!receiverList.value && (!!config.value || config.error?.status === 404)
+  const mayChangeConfig = !!receiverList.value && (!!config.value || config.error?.status === 404)
   const elements = config.value?.elements ?? []
-  const getElementName = (e: (typeof elements)[number]) => `${e.options[key ?? ''] ?? ''}`
+  const getElementName = (candidate: (typeof elements)[number]) => `${candidate.options[key ?? ''] ?? ''}`
   const findElement = (name = '') =>
-    name ? elements.find((e) => getElementName(e) === name) : (elements.find((e) => e.options.default) ?? elements[0])
-  const elementOption = hasEnabledOption && mayChange && handlerOptions ? namedBy : undefined
+    name
+      ? elements.find((candidate) => getElementName(candidate) === name)
+      : (elements.find((candidate) => candidate.options.default) ?? elements[0])
+  const elementOption = hasEnabledOption && mayChangeConfig && handlerOptions ? referringOption : undefined
   const name = draft.choice ?? (elementOption && !editedReceiver ? NEW_ELEMENT : savedElementName)
   const element = findElement(name)
   const savedOptions = element?.options ?? {}
   const isDisabled = hasEnabledOption && !savedOptions.enabled
   // The server applies a change of an element without a name to the other elements, too.
-  const otherUsers = receivers.filter(
+  const sharingReceivers = receivers.filter(
     (receiver) =>
       element &&
       receiver.section === section &&
       !isSameReceiver(receiver, editedReceiver) &&
       (!getElementName(element) || findElement(receiver.element) === element)
   )
-  const isShared = otherUsers.length > 0 && (!isDisabled || !!key)
-  const isEditable = mayChange && (!isShared || !!draft.isUnlocked)
+  const isShared = sharingReceivers.length > 0 && (!isDisabled || !!key)
+  const isEditable = mayChangeConfig && (!isShared || !!draft.isUnlocked)
   const editedValues: FieldInputs = isEditable
     ? { ...(isDisabled && (!editedReceiver || !element) ? { enabled: true } : {}), ...draft.editedValues }
     : {}
 
-  // Such a setting is only the default for the handler's option of the same name.
+  // Returns whether a setting of the service is only the default for a handler option of the same name.
   const isHandlerDefault = (option: HandlerOption) =>
     !!handlerOptions && !!kind?.options.some((candidate) => candidate.name === option.name)
   const settings =
@@ -101,53 +103,59 @@ export function useServiceSettings(
 
   const readChanges = (options: Options): Options => {
     // A section such as [teams] cannot be enabled without a default, so it gets that of its first handler.
-    const lacking = editedValues.enabled
+    const missingDefaults = editedValues.enabled
       ? settings.filter((option) => option.needed && isHandlerDefault(option) && !savedOptions[option.name])
       : []
     const changes = {
-      ...Object.fromEntries(lacking.map((option) => [option.name, options[option.name]])),
-      ...parseChangedOptions(settings, editedValues, true)
+      ...Object.fromEntries(missingDefaults.map((option) => [option.name, options[option.name]])),
+      ...parseChangedOptions(settings, editedValues, { isForService: true })
     }
     const missing = editedValues.enabled && settings.find((option) => option.needed && !changes[option.name] && !savedOptions[option.name])
     if (missing) throw new FieldError(missing.name, 'Fill in this field.')
     return changes
   }
-  /* Saves the service, and then calls `saveHandler` with options that name its element. A new element is named after `owner`. */
-  const save = async (owner: string, options: Options, saveHandler: (options: Options) => Promise<unknown>) => {
+  /* Saves the service, and then calls `saveHandler` with options that name its element. A new element is named after `receiverName`. */
+  const save = async (receiverName: string, options: Options, saveHandler: (options: Options) => Promise<unknown>) => {
     const changes = readChanges(options)
-    const wanted = ELEMENT_PREFIX + owner.replace(/[^\w-]/g, '-')
-    const target = name === NEW_ELEMENT ? created.current || findUnusedName(wanted, elements.map(getElementName)) : name
+    const preferredName = ELEMENT_PREFIX + receiverName.replace(/[^\w-]/g, '-')
+    const targetElementName =
+      name === NEW_ELEMENT ? createdElementName.current || findUnusedName(preferredName, elements.map(getElementName)) : name
     const isChanged = Object.keys(changes).length > 0
-    const addsElement = isChanged && !element && target !== created.current
-    const emptied = Object.keys(changes).filter((n) => changes[n] === undefined)
-    const address = element?.link.href.slice(API_PATH.length) ?? buildPath('config', section, target)
-    if (addsElement) await request('POST', buildPath('config', section), { add: { ...changes, [key ?? '']: target } })
-    else if (isChanged) await request('POST', address, { set: changes, delete: emptied })
-    await changeReceivers(() =>
-      saveHandler(elementOption ? { ...options, [elementOption]: target || undefined } : options).catch(async (error: ApiError) => {
-        if (addsElement && error.status) await removeElement(section, target) // After a network error, the handler may have been saved.
-        throw error
-      })
+    const addsElement = isChanged && !element && targetElementName !== createdElementName.current
+    const clearedSettings = Object.keys(changes).filter((n) => changes[n] === undefined)
+    const address = element?.link.href.slice(API_PATH.length) ?? buildPath('config', section, targetElementName)
+    if (addsElement) await request('POST', buildPath('config', section), { add: { ...changes, [key ?? '']: targetElementName } })
+    else if (isChanged) await request('POST', address, { set: changes, delete: clearedSettings })
+    await changeReceiversAndCleanUp(() =>
+      saveHandler(elementOption ? { ...options, [elementOption]: targetElementName || undefined } : options).catch(
+        async (error: ApiError) => {
+          if (addsElement && error.status) await removeElement(section, targetElementName) // After a network error, the handler may have been saved.
+          throw error
+        }
+      )
     )
-    created.current = !element && isChanged ? target : ''
+    createdElementName.current = !element && isChanged ? targetElementName : ''
   }
 
-  const values = {
+  const optionFieldProps = {
     kind: kind?.kind,
     savedOptions,
     editedValues,
     onChange: (next: FieldInputs) => setDraft({ ...draft, editedValues: next })
   }
-  const names = new Set([...(editedReceiver ? [savedElementName] : []), ...elements.filter((e) => e.options.enabled).map(getElementName)])
-  const choices: Choice[] = [[NEW_ELEMENT, 'A new one'], ...[...names].map((n): Choice => [n, n || 'The default one'])]
-  const sharers = formatShortList([...new Set(otherUsers.map(getReceiverName))])
+  const elementNames = new Set([
+    ...(editedReceiver ? [savedElementName] : []),
+    ...elements.filter((candidate) => candidate.options.enabled).map(getElementName)
+  ])
+  const choices: Choice[] = [[NEW_ELEMENT, 'A new one'], ...[...elementNames].map((n): Choice => [n, n || 'The default one'])]
+  const sharingReceiverNames = formatShortList([...new Set(sharingReceivers.map(getReceiverName))])
   const mainFields = service && isLoaded && (
     <>
-      {elementOption && names.size > 0 && (
+      {elementOption && elementNames.size > 0 && (
         <SelectField
           name={elementOption}
           label={getOptionLabel(elementOption)}
-          help={isShared ? `Shared with ${sharers}. For another destination, choose a new one.` : ''}
+          help={isShared ? `Shared with ${sharingReceiverNames}. For another destination, choose a new one.` : ''}
           value={name}
           choices={choices}
           onChange={(choice) => setDraft({ choice })}
@@ -158,7 +166,7 @@ export function useServiceSettings(
           The address and credentials of this service are in its configuration. To change them, you need the permission config_api.
         </p>
       )}
-      {isEditable && !isShared && <OptionFields options={required} {...values} />}
+      {isEditable && !isShared && <OptionFields options={required} {...optionFieldProps} />}
     </>
   )
   const advancedFields = service && isLoaded && (
@@ -167,21 +175,21 @@ export function useServiceSettings(
       title={`Settings of ${elementOption ? `this ${elementOption}` : `[${section}], for all ${getProductName(kind?.kind ?? '')} handlers`}`}
       open={!handlerOptions || (isDisabled && !!element)}
     >
-      {!mayChange && (
+      {!mayChangeConfig && (
         <p class="muted">They are in kapacitor.conf, and cannot be changed here: {(config.error ?? receiverList.error)?.message}.</p>
       )}
-      {mayChange && isShared && (
+      {mayChangeConfig && isShared && (
         <CheckboxField
           name="for-all"
-          label={`Change them, also for ${sharers}`}
+          label={`Change them, also for ${sharingReceiverNames}`}
           value={!!draft.isUnlocked}
           onChange={(isUnlocked) => setDraft({ ...draft, isUnlocked })}
         />
       )}
-      {isEditable && <OptionFields options={isShared ? [...required, ...prominent] : prominent} {...values} />}
+      {isEditable && <OptionFields options={isShared ? [...required, ...prominent] : prominent} {...optionFieldProps} />}
       {isEditable && prominent.length < optional.length && (
         <Collapsible title="More settings">
-          <OptionFields options={optional.filter((option) => !prominent.includes(option))} {...values} />
+          <OptionFields options={optional.filter((option) => !prominent.includes(option))} {...optionFieldProps} />
         </Collapsible>
       )}
     </Collapsible>

@@ -2,7 +2,8 @@
 
 import { showMessage } from '../components/toast'
 
-/* Uses execCommand(), because navigator.clipboard needs HTTPS. `html` is an alternative for programs that accept rich text. */
+/* Copies `text`, and shows a confirmation that calls it `description`. Programs that accept rich text paste `html` instead, if it is
+ * given. execCommand() is used because navigator.clipboard needs HTTPS. */
 export function copyToClipboard(text: string, description: string, html = ''): void {
   const area = document.createElement('textarea')
   area.value = text

@@ -17,9 +17,13 @@ export function noteActionEnded(): void {
   lastActionAt = Date.now()
 }
 
-/* Records a press, and returns whether it repeats the one that has just started an action. */
-export function isDoublePress(key: string, x = 0, y = 0): boolean {
+export function recordPress(key: string, x = 0, y = 0): void {
   lastPress = [key, x, y]
+}
+
+/* Returns whether the last recorded press repeats the one that has just started an action. */
+export function isDoublePress(): boolean {
+  const [key, x, y] = lastPress
   return (
     key === actionPress[0] &&
     Math.hypot(x - actionPress[1], y - actionPress[2]) < SAME_SPOT_PX &&
@@ -27,16 +31,17 @@ export function isDoublePress(key: string, x = 0, y = 0): boolean {
   )
 }
 
-export function ignoreDoubleTaps(): void {
+export function startIgnoringDoubleTaps(): void {
   addEventListener(
     'click',
     (event) => {
-      if (!isDoublePress('', event.clientX, event.clientY)) return
+      recordPress('', event.clientX, event.clientY)
+      if (!isDoublePress()) return
       event.stopPropagation()
       event.preventDefault()
     },
-    true
+    { capture: true }
   )
   // Submitting a form with Enter counts as a tap at (0, 0). It is no repetition if the user has typed in between.
-  addEventListener('input', () => (lastActionAt = 0), true)
+  addEventListener('input', () => (lastActionAt = 0), { capture: true })
 }

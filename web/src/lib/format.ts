@@ -44,7 +44,7 @@ const dayFormat = lazy(() => new Intl.DateTimeFormat('en-GB', { day: 'numeric', 
 const zoneFormat = lazy(() => new Intl.DateTimeFormat('en-GB', { ...HOURS_AND_MINUTES, timeZoneName: 'short' }))
 
 /* Returns "02:43" for today, "Mon 16:20" within six days, and otherwise "8 Jan". */
-export function formatTime(time: string | number | undefined, withSeconds = false): string {
+export function formatTime(time: string | number | undefined, { withSeconds = false } = {}): string {
   if (!time) return ''
   const date = new Date(time)
   const distance = Math.abs(now() - +date)

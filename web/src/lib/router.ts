@@ -52,7 +52,7 @@ function restoreScrollAndFocus(top = 0): void {
   }, 50)
 }
 
-export function navigate(to: string, replace = false): void {
+export function navigate(to: string, { replace = false } = {}): void {
   if (replace) history.replaceState(history.state, '', BASE_PATH + to)
   else if (to !== getCurrentPath() + location.search) {
     history.replaceState({ ...history.state, top: document.querySelector('main')?.scrollTop }, '')

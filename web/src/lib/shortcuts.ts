@@ -3,7 +3,7 @@
 
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { loginRequired } from '../api/session'
-import { isDoublePress } from './double_press'
+import { isDoublePress, recordPress } from './double_press'
 import { navigate } from './router'
 import { readStorage, writeStorage } from './storage'
 
@@ -22,7 +22,7 @@ const SCREEN_KEYS: Record<string, string> = {
 }
 let prefixPressedAt = 0 // The prefix "g", followed by a letter, opens a screen.
 
-export function useShortcuts(shortcuts: Shortcuts, hasPriority = false): void {
+export function useShortcuts(shortcuts: Shortcuts, { hasPriority = false } = {}): void {
   const ref = useRef(shortcuts)
   ref.current = shortcuts
   // A layout effect binds the keys before the paint, because the user may type as soon as the screen appears.
@@ -60,7 +60,8 @@ function handleKeyDown(event: KeyboardEvent): void {
   const binding = [...priorityBindings, ...bindings].find((candidate) => candidate.current[key])
   if (!binding) return
   event.preventDefault()
-  if (isDoublePress(key)) return
+  recordPress(key)
+  if (isDoublePress()) return
   binding.current[key]?.()
 }
 

@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks'
 /* A wide screen shows two panes side by side, and a narrow one shows one at a time. */
 export const wideScreenQuery = matchMedia('(min-width: 62.5em)')
 
-/* As the `ref` of an element, it moves the focus there when the element appears. */
+/* Focuses an element. Pass this function as a `ref` to focus the element when it appears. */
 export const focusElement = (element?: HTMLElement | null): void => element?.focus()
 
 /* Moves the focus after the list has rendered, but before the next key press. */
@@ -16,9 +16,9 @@ export const scrollIntoView = (element: Element | null): void => element?.scroll
 export function useIsWideScreen(): boolean {
   const [isWide, setIsWide] = useState(wideScreenQuery.matches)
   useEffect(() => {
-    const change = () => setIsWide(wideScreenQuery.matches)
-    wideScreenQuery.addEventListener('change', change)
-    return () => wideScreenQuery.removeEventListener('change', change)
+    const updateIsWide = () => setIsWide(wideScreenQuery.matches)
+    wideScreenQuery.addEventListener('change', updateIsWide)
+    return () => wideScreenQuery.removeEventListener('change', updateIsWide)
   }, [])
   return isWide
 }

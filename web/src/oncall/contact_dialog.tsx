@@ -13,7 +13,7 @@ import { useConditions } from '../handlers/conditions'
 import { useDestination } from '../handlers/destination'
 import { useHandlerKinds } from '../handlers/option_fields'
 import type { Options } from '../handlers/options'
-import { changeReceivers } from '../handlers/service_settings'
+import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
 
 type Contact = Options & { kind: string; options?: Options }
@@ -34,8 +34,8 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
   const kinds = useHandlerKinds()?.filter((kind) => kind.testable)
   const [person, setPerson] = useState(existing?.person ?? '')
   const [runAction, error] = useAction()
-  const stored = useFetchOnce<PersonDefinition>(existing ? buildPath('oncall', 'people', existing.person) : '')
-  const savedContact = existing && stored.value?.contacts[existing.index]
+  const storedPerson = useFetchOnce<PersonDefinition>(existing ? buildPath('oncall', 'people', existing.person) : '')
+  const savedContact = existing && storedPerson.value?.contacts[existing.index]
   const destination = useDestination(
     kinds,
     existing ? (savedContact?.kind ?? '') : 'smtp',
@@ -47,12 +47,14 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
   /* Loads the current definition of the person. Schedules ignore the case of names, so "Ann" finds "ann". */
   const loadPerson = async (): Promise<PersonDefinition> => {
     const { people } = await request<OnCallOverview>('GET', '/oncall')
-    const known =
+    const existingPerson =
       people.find((candidate) => candidate.id === person) ?? people.find((candidate) => candidate.id.toLowerCase() === person.toLowerCase())
-    const latest = known ? await request<PersonDefinition>('GET', buildPath('oncall', 'people', known.id)) : { id: person, contacts: [] }
-    if (existing && JSON.stringify(latest.contacts[existing.index]) !== JSON.stringify(savedContact))
+    const latestPerson = existingPerson
+      ? await request<PersonDefinition>('GET', buildPath('oncall', 'people', existingPerson.id))
+      : { id: person, contacts: [] }
+    if (existing && JSON.stringify(latestPerson.contacts[existing.index]) !== JSON.stringify(savedContact))
       throw new Error(`Somebody else has changed ${existing.id}. Open it again.`)
-    return latest
+    return latestPerson
   }
   // Saves the person with the edited contact replaced or added. Without a contact, it removes the edited one.
   const putContact = (definition: PersonDefinition, ...contact: Contact[]) =>
@@ -61,18 +63,18 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
       contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
     })
   const save = async () => {
-    const latest = await loadPerson()
-    const id = latest.id ?? person
+    const latestPerson = await loadPerson()
+    const id = latestPerson.id ?? person
     const contact = { ...savedContact, kind: destination.kind?.kind ?? '', ...changes }
     await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
-    await destination.save(person, (options) => putContact(latest, { ...contact, options }))
+    await destination.save(person, (options) => putContact(latestPerson, { ...contact, options }))
     const saved = await request<PersonDefinition>('GET', buildPath('oncall', 'people', id))
     showMessage(`${person} is saved.${await describeWarnings({ people: { [id]: saved } })}`)
     onClose()
   }
   const remove = async ({ id }: ContactRef) => {
     if (!(await confirmAction(`Delete ${id}`, `The other contacts of ${person} stay.`))) return
-    await changeReceivers(async () => putContact(await loadPerson()))
+    await changeReceiversAndCleanUp(async () => putContact(await loadPerson()))
     showMessage(`${id} is deleted.`)
     onClose()
   }
@@ -82,13 +84,13 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
       isReady={destination.wasLoaded}
       onSubmit={() => runAction(save)}
       onClose={onClose}
-      error={error ?? stored.error}
+      error={error ?? storedPerson.error}
       footer={
         <div class="actions">
           <button class="button primary" type="submit" disabled={!destination.isLoaded}>
             Save
           </button>
-          {existing && !!stored.value?.contacts[1] && (
+          {existing && !!storedPerson.value?.contacts[1] && (
             <Button label="Delete…" disabled={!destination.isLoaded} onClick={() => runAction(() => remove(existing))} />
           )}
           <Button label="Cancel" onClick={onClose} />

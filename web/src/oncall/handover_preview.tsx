@@ -8,7 +8,7 @@ import { type ScheduleDraft, serializeSchedule } from './schedule_draft'
 
 const DEBOUNCE_MS = 250
 
-/* An invalid draft has an empty preview. Its mistake is reported when it is saved. */
+/* Asks the server who is on call before and after the change. Returns an empty preview on failure; saving reports an invalid draft. */
 export async function fetchPreview(draft: ScheduleDraft): Promise<SchedulePreview> {
   try {
     return await request<SchedulePreview>('POST', '/oncall/preview', serializeSchedule(draft))
@@ -24,11 +24,11 @@ const addVerb = (people: string[], verb: string): string => `${formatPeople(peop
 /* Returns a sentence if the current shift may go to other people, and otherwise ''. */
 export function describeHandover({ before, after }: SchedulePreview): string {
   if (!before) return ''
-  const former = formatPeople(before['on-call'])
-  if (!after) return `The new calendar decides who is on call, which is ${former} so far.`
-  if (former === formatPeople(after['on-call'])) return ''
-  if (!after['on-call'].length) return `Nobody is on call in place of ${former}.`
-  return `${addVerb(after['on-call'], 'take')} over${before['on-call'].length ? ` from ${former}` : ''} at once.`
+  const previousPeople = formatPeople(before['on-call'])
+  if (!after) return `The new calendar decides who is on call, which is ${previousPeople} so far.`
+  if (previousPeople === formatPeople(after['on-call'])) return ''
+  if (!after['on-call'].length) return `Nobody is on call in place of ${previousPeople}.`
+  return `${addVerb(after['on-call'], 'take')} over${before['on-call'].length ? ` from ${previousPeople}` : ''} at once.`
 }
 
 function describeNext({ before, after }: SchedulePreview): string {
@@ -38,18 +38,18 @@ function describeNext({ before, after }: SchedulePreview): string {
 
 export function HandoverPreview({ draft }: { draft: ScheduleDraft }) {
   const [preview, setPreview] = useState<SchedulePreview>({})
-  const text = JSON.stringify(draft)
+  const draftJson = JSON.stringify(draft)
   useEffect(() => {
     let isLatest = true
     const timer = setTimeout(async () => {
-      const fetched = await fetchPreview(JSON.parse(text))
+      const fetched = await fetchPreview(JSON.parse(draftJson))
       if (isLatest) setPreview(fetched)
     }, DEBOUNCE_MS)
     return () => {
       isLatest = false
       clearTimeout(timer)
     }
-  }, [text])
+  }, [draftJson])
   const handover = describeHandover(preview)
   const staying = preview.after?.['on-call'] ?? []
   return (

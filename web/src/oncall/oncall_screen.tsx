@@ -86,17 +86,17 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
   )
 }
 
-/* `people` is missing in a response of an earlier release that the browser has stored. */
-function describeStep({ notify, names: given, people = [] }: Schedule['steps'][number]): string {
-  const role = notify === 'schedule' ? `Who is on call in ${formatList(given)}` : STEP_NAMES[notify]
+/* Describes who an escalation step notifies. `people` may be missing if the browser has cached a response of an earlier release. */
+function describeStep({ notify, names: scheduleNames, people = [] }: Schedule['steps'][number]): string {
+  const role = notify === 'schedule' ? `Who is on call in ${formatList(scheduleNames)}` : STEP_NAMES[notify]
   return role ? `${role}: ${formatList(people) || 'nobody'}` : formatPeople(people)
 }
 
 /* Lists only the first gap in the coverage. A schedule for office hours has many, and the calendar shows them all. */
 function listProblems(schedule: Schedule): string[] {
   const isGap = (text: string) => text.startsWith('nobody is on call from')
-  const [first, ...later] = schedule.problems.filter(isGap)
-  return [...schedule.problems.filter((text) => !isGap(text)), ...(first ? [first + (later.length ? ', and at later times' : '')] : [])]
+  const [first, ...laterGaps] = schedule.problems.filter(isGap)
+  return [...schedule.problems.filter((text) => !isGap(text)), ...(first ? [first + (laterGaps.length ? ', and at later times' : '')] : [])]
 }
 
 function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {

@@ -13,7 +13,7 @@ import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
 import { getProductName } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
-import { changeReceivers } from '../handlers/service_settings'
+import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
 import { ContactDialog, type ContactRef } from './contact_dialog'
 import { TestReceipts } from './test_receipts'
@@ -21,11 +21,11 @@ import { TestReceipts } from './test_receipts'
 function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Receiver[]; onEdit: (contact: ContactRef) => void }) {
   const [testResults, setTestResults] = useState<Responses['testPerson']['contacts']>()
   const [runAction, error] = useAction()
-  const test = async () =>
+  const testContacts = async () =>
     setTestResults((await request<Responses['testPerson']>('POST', buildPath('oncall', 'test', person.id), {})).contacts)
   const remove = async () => {
     if (!(await confirmAction(`Delete ${person.id}`, 'The contacts of this person are deleted too.'))) return
-    await changeReceivers(() => deleteResource(buildPath('oncall', 'people', person.id)))
+    await changeReceiversAndCleanUp(() => deleteResource(buildPath('oncall', 'people', person.id)))
     showMessage(`${person.id} is deleted.`)
   }
   return (
@@ -55,7 +55,7 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
               )}
               {result && `: ${result.success ? 'accepted the test message' : result.message}`}{' '}
               {receiver && <span class="muted">{[receiver.to?.join(', '), describeConditions(receiver)].filter(Boolean).join('; ')}</span>}
-              {result?.receipts && <TestReceipts key={result.receipts} event={result.receipts} asksKey={!!result['asks-key']} />}
+              {result?.receipts && <TestReceipts key={result.receipts} event={result.receipts} expectsKeyPress={!!result['asks-key']} />}
             </p>
           )
         })}
@@ -68,7 +68,7 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
       </div>
       {mayChange() && (
         <span class="group">
-          <Button label={`Test ${person.id}’s contacts`} onClick={() => runAction(test)} />
+          <Button label={`Test ${person.id}’s contacts`} onClick={() => runAction(testContacts)} />
           <Button label={`Delete ${person.id}…`} onClick={() => runAction(remove)} />
         </span>
       )}

@@ -94,18 +94,18 @@ const RotationFields = (props: RowProps) => (
 
 function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: string[] }) {
   const { notify } = props.row
-  const other = (notify as { schedule?: string }).schedule
+  const notifiedSchedule = (notify as { schedule?: string }).schedule
   const choices: Choice[] = [
     ...Object.entries(STEP_NAMES),
     ['', 'Certain people'],
-    ...[...new Set(otherSchedules.concat(other ?? []))].map((id): Choice => [SCHEDULE_PREFIX + id, `Who is on call in ${id}`])
+    ...[...new Set(otherSchedules.concat(notifiedSchedule ?? []))].map((id): Choice => [SCHEDULE_PREFIX + id, `Who is on call in ${id}`])
   ]
   return (
     <div class="field-row">
       <SelectField
         name={`step-${props.position}`}
         label="Notify"
-        value={other ? SCHEDULE_PREFIX + other : isListOfPeople(notify) ? '' : `${notify}`}
+        value={notifiedSchedule ? SCHEDULE_PREFIX + notifiedSchedule : isListOfPeople(notify) ? '' : `${notify}`}
         choices={choices}
         onChange={(value) =>
           props.update({ notify: value.startsWith(SCHEDULE_PREFIX) ? { schedule: value.slice(SCHEDULE_PREFIX.length) } : value || [] })
@@ -119,7 +119,7 @@ function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: s
   )
 }
 
-/* Asks for a confirmation, and returns false if the user cancels. */
+/* Deletes a schedule and its overrides after a confirmation. Returns false if the user cancels. */
 async function deleteSchedule({ id, overrides }: Schedule, overview: OnCallOverview): Promise<boolean> {
   const dependents = [
     ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
@@ -145,16 +145,24 @@ export function ScheduleDialog({
   onClose: () => void
 }) {
   const stored = useFetchOnce<ScheduleDraft>(existing ? buildPath('oncall', 'schedules', existing.id) : '')
-  const [changed, setChanged] = useState<ScheduleDraft>({})
+  const [editedValues, setEditedValues] = useState<ScheduleDraft>({})
   const [runAction, error] = useAction()
   const people = overview.people.map((person) => person.id)
-  const zone = joinTexts(changed.zone ?? existing?.zone ?? getBrowserZone())
-  const rotation = { change: 'mon 09:00', from: new Date(createTimeZone(zone).toWallTime(now())).toISOString().slice(0, 10) }
-  const isFirst = !overview.schedules.length
-  const suggested = { id: isFirst ? 'ops' : '', zone, rotations: [{ people: isFirst ? people : [], ...rotation }] }
-  const draft: ScheduleDraft = { ...(existing ? stored.value : suggested), ...changed }
+  const zone = joinTexts(editedValues.zone ?? existing?.zone ?? getBrowserZone())
+  const defaultRotation = { change: 'mon 09:00', from: new Date(createTimeZone(zone).toWallTime(now())).toISOString().slice(0, 10) }
+  const isFirstSchedule = !overview.schedules.length
+  const newScheduleDefaults = {
+    id: isFirstSchedule ? 'ops' : '',
+    zone,
+    rotations: [{ people: isFirstSchedule ? people : [], ...defaultRotation }]
+  }
+  const draft: ScheduleDraft = { ...(existing ? stored.value : newScheduleDefaults), ...editedValues }
   const steps = draft.steps ?? DEFAULT_STEPS
-  const scheduleFields = { row: draft, position: 1, update: (changedValues: Options) => setChanged({ ...changed, ...changedValues }) }
+  const scheduleFields = {
+    row: draft,
+    position: 1,
+    update: (changedValues: Options) => setEditedValues({ ...editedValues, ...changedValues })
+  }
   const id = existing?.id ?? joinTexts(draft.id).trim()
   const otherSchedules = overview.schedules.filter((schedule) => schedule.id !== id).map((schedule) => schedule.id)
   const isReady = !existing || !!stored.value
@@ -164,10 +172,12 @@ export function ScheduleDialog({
     const latest = await request<OnCallOverview>('GET', '/oncall')
     if (!existing && latest.schedules.some((schedule) => schedule.id === id))
       throw new FieldError('id', `There is a schedule ${id} already.`)
-    const unknown = listPeople(draft).filter((name) => !latest.people.some((person) => person.id.toLowerCase() === name.toLowerCase()))
-    const row = 1 + (draft.rotations ?? []).findIndex((r) => listPeople({ rotations: [r] }).some((name) => unknown.includes(name)))
-    if (unknown.length) {
-      const message = `There is no person ${formatList(unknown)}. Add the people first.`
+    const unknownPeople = listPeople(draft).filter(
+      (name) => !latest.people.some((person) => person.id.toLowerCase() === name.toLowerCase())
+    )
+    const row = 1 + (draft.rotations ?? []).findIndex((r) => listPeople({ rotations: [r] }).some((name) => unknownPeople.includes(name)))
+    if (unknownPeople.length) {
+      const message = `There is no person ${formatList(unknownPeople)}. Add the people first.`
       throw row ? new FieldError(getFieldName('people', row), message) : new Error(message)
     }
     await assertValid({ schedules: { [id]: serializeSchedule(draft) } })
@@ -207,7 +217,7 @@ export function ScheduleDialog({
         noun="rotation"
         rows={draft.rotations ?? []}
         minRows={draft.calendar ? 0 : 1}
-        newRow={rotation}
+        newRow={defaultRotation}
         onChange={(rotations) => scheduleFields.update({ rotations })}
       >
         {(r) => <RotationFields {...r} />}

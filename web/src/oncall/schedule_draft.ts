@@ -1,4 +1,5 @@
-/* The definition of a schedule while a form changes it. A key holds its stored value until the user types a text for it. */
+/* Converts the draft of a schedule to the definition that the API takes. In a draft, edited fields hold the text of their input, and all
+ * other fields hold their saved JSON value. */
 import { joinTexts, type Options } from '../handlers/options'
 
 export type ScheduleDraft = Options & { rotations?: Options[]; steps?: Options[] }

@@ -11,7 +11,7 @@ import { formatList, now } from '../lib/format'
 import { buildPath } from '../lib/router'
 import { clipShiftsToWeek, formatWallDay, formatWallTime, getStartOfWeek, type TimeZone, WEEK } from './time_zone'
 
-const WEEKS = 5
+const WEEKS_PER_PAGE = 5
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
 
 export const formatPeople = (people: string[]): string => formatList(people) || 'Nobody'
@@ -19,10 +19,10 @@ const toPercentOfWeek = (ms: number): string => `${(100 * ms) / WEEK}%`
 
 export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: TimeZone }) {
   const [page, setPage] = useState(0)
-  const present = zone.toWallTime(now())
-  const firstMonday = getStartOfWeek(present) + page * WEEKS * WEEK
+  const wallTimeNow = zone.toWallTime(now())
+  const firstMonday = getStartOfWeek(wallTimeNow) + page * WEEKS_PER_PAGE * WEEK
   const toIsoTime = (wall: number) => new Date(zone.toInstant(wall)).toISOString()
-  const range = new URLSearchParams({ from: toIsoTime(firstMonday), to: toIsoTime(firstMonday + WEEKS * WEEK) })
+  const range = new URLSearchParams({ from: toIsoTime(firstMonday), to: toIsoTime(firstMonday + WEEKS_PER_PAGE * WEEK) })
   const { value, error } = useResponse<Responses['listShifts']>(`/oncall${buildPath('schedules', schedule, 'shifts')}?${range}`)
   return (
     <div class="section">
@@ -34,13 +34,13 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
             <span key={day}>{day}</span>
           ))}
         </div>
-        {Array.from({ length: WEEKS }, (_, i) => firstMonday + i * WEEK).map((monday) => [
+        {Array.from({ length: WEEKS_PER_PAGE }, (_, i) => firstMonday + i * WEEK).map((monday) => [
           <time key={monday}>{formatWallDay(monday)}</time>,
           <ol key={-monday} aria-label={`Week of ${formatWallDay(monday)}`}>
             {clipShiftsToWeek(value?.shifts ?? [], zone, monday).map(({ people, from, to }) => (
               <li
                 key={from}
-                class={!people.length ? 'gap' : from <= present && present < to ? 'active' : ''}
+                class={!people.length ? 'gap' : from <= wallTimeNow && wallTimeNow < to ? 'active' : ''}
                 style={{ left: toPercentOfWeek(from - monday), width: toPercentOfWeek(to - from), ...getPersonColour(people.join()) }}
                 title={`${formatPeople(people)}: ${formatWallTime(from)} to ${formatWallTime(to)}`}
               >
@@ -50,8 +50,8 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
                 <span class="visually-hidden">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
               </li>
             ))}
-            {getStartOfWeek(present) === monday && (
-              <li class="present" aria-hidden="true" style={{ left: toPercentOfWeek(present - monday) }} />
+            {getStartOfWeek(wallTimeNow) === monday && (
+              <li class="present" aria-hidden="true" style={{ left: toPercentOfWeek(wallTimeNow - monday) }} />
             )}
           </ol>
         ])}

@@ -8,7 +8,7 @@ import { capitalize } from '../lib/format'
 const WAIT_MS = 45_000
 
 /* `event` is the ID under which the server lists the receipts of this test. */
-export function TestReceipts({ event, asksKey }: { event: string; asksKey: boolean }) {
+export function TestReceipts({ event, expectsKeyPress }: { event: string; expectsKeyPress: boolean }) {
   const [isOverdue, setOverdue] = useState(false)
   const path = `/alerts/deliveries?${new URLSearchParams({ done: 'true', event })}`
   const receipts = useResponse<{ deliveries: Delivery[] }>(path, 'deliveries', 4000).value?.deliveries ?? []
@@ -18,7 +18,8 @@ export function TestReceipts({ event, asksKey }: { event: string; asksKey: boole
   }, [])
   if (!receipts.length && isOverdue)
     return <span class="block error-text">No receipt from Twilio: check that it can reach /a/twilio/ below console-url.</span>
-  if (!receipts.length) return <span class="block muted">{asksKey ? 'Answer the call, and press 1.' : 'Waiting for the receipt…'}</span>
+  if (!receipts.length)
+    return <span class="block muted">{expectsKeyPress ? 'Answer the call, and press 1.' : 'Waiting for the receipt…'}</span>
   return (
     <>
       {receipts.toReversed().map((receipt, i) => (

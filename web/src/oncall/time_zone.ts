@@ -9,7 +9,7 @@ export interface TimeZone {
   name: string
   toWallTime: (time: number) => number
   /* A wall time that is skipped by daylight saving time gives an instant in an adjacent hour. */
-  toInstant: (toWallTime: number) => number
+  toInstant: (wallTime: number) => number
 }
 
 /* Returns undefined for an unknown zone. The Swedish locale is used because it writes dates as ISO 8601 does. */
@@ -35,12 +35,12 @@ export function createTimeZone(name: string): TimeZone {
   return { name: format ? name : 'UTC', toWallTime, toInstant }
 }
 
-const dateText = (wallTime: number): string => new Date(wallTime).toUTCString()
+const toUtcString = (wallTime: number): string => new Date(wallTime).toUTCString()
 /* Returns a text such as "4 Jan". */
-export const formatWallDay = (wallTime: number): string => dateText(wallTime).slice(5, 11).replace(/^0/, '')
+export const formatWallDay = (wallTime: number): string => toUtcString(wallTime).slice(5, 11).replace(/^0/, '')
 /* Returns a text such as "Mon 4 Jan 09:00". */
 export const formatWallTime = (wallTime: number): string =>
-  `${dateText(wallTime).slice(0, 3)} ${formatWallDay(wallTime)} ${dateText(wallTime).slice(17, 22)}`
+  `${toUtcString(wallTime).slice(0, 3)} ${formatWallDay(wallTime)} ${toUtcString(wallTime).slice(17, 22)}`
 
 /* Returns the preceding Monday at 00:00. The offset is needed because 1 January 1970 was a Thursday. */
 export const getStartOfWeek = (wallTime: number): number => Math.floor((wallTime + 3 * DAY) / WEEK) * WEEK - 3 * DAY

@@ -21,7 +21,7 @@ import { RuleFormFields } from './forms/form_fields'
 import { generateScript, readVarValues, recognizeForm } from './forms/form_script'
 import type { FormEntries } from './forms/forms'
 import { invalidFieldCount } from './invalid_fields'
-import { NotifySection, useRuleWarnings, useUnhandledTopic } from './notify_section'
+import { NotifySection, useUnhandledTopic, useWarningsAndAddRoutingTags } from './notify_section'
 import { ReviewPane } from './review_pane'
 import { type RuleSource, useDraft } from './use_draft'
 import { useRuleValues, ValuesFields } from './values/values_section'
@@ -30,13 +30,13 @@ import { countChangedLines } from './versions/diff'
 
 export function EditRuleScreen(source: RuleSource) {
   const { id } = source
-  const { base, rule, error, isChanged, externalEdits, setBase, setScript, replaceRule } = useDraft(source)
+  const { base, rule, error, isChanged, externalEditCount, setBase, setScript, replaceRule } = useDraft(source)
   const checked = useScriptCheck(rule)
   const values = useRuleValues(rule, base, checked, replaceRule)
   const [isReviewing, setReviewing] = useState(false)
   const [range, setRange] = useState<TimeRange>(Number(readStorage('days')) || 7)
-  const [typedName, setName] = useState<string>()
-  const [typedDatabase, setDatabase] = useState<string>() // A new rule needs this if its script names no database.
+  const [enteredName, setEnteredName] = useState<string>()
+  const [enteredDatabase, setEnteredDatabase] = useState<string>() // A new rule needs this if its script names no database.
   const unhandledTopic = useUnhandledTopic(checked)
   const hasInvalidField = invalidFieldCount.use() > 0
   useTitle(id ? `Edit ${id}` : 'New rule')
@@ -45,7 +45,7 @@ export function EditRuleScreen(source: RuleSource) {
   const scriptError = currentCheck?.errors[0]
   const lacksVars = values.isFromTemplate && !!scriptError?.message.startsWith('missing value for var')
   const needsDatabase = !id && currentCheck?.dbrps?.length === 0
-  const database = typedDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
+  const database = enteredDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
   const dbrps = needsDatabase ? { dbrps: [parseDatabase(database)] } : {}
   const parsedForm = rule && !values.isFromTemplate ? recognizeForm(rule.script) : undefined
   const form = parsedForm &&
@@ -54,8 +54,8 @@ export function EditRuleScreen(source: RuleSource) {
       onChange: (entries: FormEntries) =>
         replaceRule({ ...rule, script: generateScript(parsedForm.form, entries, readVarValues(rule.script)) })
     }
-  const name = typedName ?? (parsedForm ? `${parsedForm.entries.measurement}_${parsedForm.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
-  const warnings = useRuleWarnings(id || name, rule, id ? undefined : form)
+  const name = enteredName ?? (parsedForm ? `${parsedForm.entries.measurement}_${parsedForm.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
+  const warnings = useWarningsAndAddRoutingTags(id || name, rule, id ? undefined : form)
   const parameters =
     scriptError || !values.backtestParameters
       ? undefined
@@ -88,13 +88,13 @@ export function EditRuleScreen(source: RuleSource) {
             </span>
           ) : (
             <label>
-              Name <input class="field" value={name} autocomplete="off" onInput={(event) => setName(event.currentTarget.value)} />
+              Name <input class="field" value={name} autocomplete="off" onInput={(event) => setEnteredName(event.currentTarget.value)} />
             </label>
           )}
           {needsDatabase && (
             <label>
               Database and retention policy{' '}
-              <input class="field" value={database} autocomplete="off" onInput={(event) => setDatabase(event.currentTarget.value)} />
+              <input class="field" value={database} autocomplete="off" onInput={(event) => setEnteredDatabase(event.currentTarget.value)} />
             </label>
           )}
         </div>
@@ -119,7 +119,7 @@ export function EditRuleScreen(source: RuleSource) {
             )}
             <ScriptEditor
               text={rule.script}
-              externalEdits={externalEdits}
+              externalEditCount={externalEditCount}
               onChange={setScript}
               errors={currentCheck ? [...currentCheck.errors, ...(currentCheck.warnings ?? [])] : []}
               readOnly={values.isFromTemplate}

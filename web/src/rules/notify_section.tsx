@@ -30,18 +30,18 @@ export function useUnhandledTopic(checked: CheckedScript | undefined): string | 
 
 /* Returns the warnings about how the rule fits the other definitions, except those that the editor and NoHandlerWarning show. It also
  * groups a new form by the tags that handlers match. Each tag is added only once, so that the user can remove it. */
-export function useRuleWarnings(
+export function useWarningsAndAddRoutingTags(
   id: string,
   rule: Rule | undefined,
   newForm?: { entries: FormEntries; onChange: (entries: FormEntries) => void }
 ): Finding[] {
   const handlers = useTopicHandlers()?.map((handler) => [handler.topic, handler.handler])
   const findings = useWarnings(rule && { tasks: { [id]: { script: rule.script, vars: rule.vars } } }, handlers)
-  const added = useRef<string[]>([])
+  const addedTags = useRef<string[]>([])
   useEffect(() => {
-    const tags = findings.flatMap((finding) => finding.tag ?? []).filter((tag) => !added.current.includes(tag) && !validateName(tag))
+    const tags = findings.flatMap((finding) => finding.tag ?? []).filter((tag) => !addedTags.current.includes(tag) && !validateName(tag))
     if (!newForm || !tags.length) return
-    added.current.push(...tags)
+    addedTags.current.push(...tags)
     newForm.onChange({ ...newForm.entries, routingTags: [...new Set([...splitList(newForm.entries.routingTags), ...tags])].join(', ') })
   }, [findings])
   return findings.filter((finding) => finding.check !== 'script' && finding.check !== 'no-handler')
@@ -82,7 +82,7 @@ export function NotifySection({
     ),
     ...schedules.map((schedule): Choice => [SCHEDULE_PREFIX + schedule.id, `who is on call (schedule ${schedule.id})`])
   ]
-  const choose = (value: string) =>
+  const chooseReceiver = (value: string) =>
     form?.onChange({
       ...form.entries,
       to: value.startsWith(SCHEDULE_PREFIX) ? 'onCall' : 'topic',
@@ -99,7 +99,7 @@ export function NotifySection({
             value={to === 'topic' ? name : SCHEDULE_PREFIX + name}
             choices={choices}
             validate={validateName}
-            onChange={choose}
+            onChange={chooseReceiver}
           />
         ) : (
           <p>
@@ -118,7 +118,11 @@ export function NotifySection({
       {isTesting && <TestDialog handlers={testable} onClose={() => setTesting(false)} />}
       {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
       {isAdding && (
-        <HandlerDialog topic={unhandledTopic || (form ? undefined : topics[0])} onCreated={choose} onClose={() => setAdding(false)} />
+        <HandlerDialog
+          topic={unhandledTopic || (form ? undefined : topics[0])}
+          onCreated={chooseReceiver}
+          onClose={() => setAdding(false)}
+        />
       )}
     </>
   )

@@ -32,7 +32,7 @@ async function warnIfOverwritten(id: string, author: string, note: string): Prom
 
 export function ReasonField({ note, onChange }: { note: string; onChange: (note: string) => void }) {
   const ref = useRef<HTMLInputElement>(null)
-  // The user may type as soon as the field is drawn.
+  // A layout effect focuses the field before the paint, so that no key press is lost.
   useLayoutEffect(() => ref.current?.focus(), [])
   return (
     <label class="reason">
@@ -69,50 +69,50 @@ export function ReviewPane({
   onClose: () => void
 }) {
   const [note, setNote] = useState('')
-  const [newer, setNewer] = useState<Version>()
+  const [conflictingVersion, setConflictingVersion] = useState<Version>()
   const [runAction, error] = useAction()
   const save = async () => {
-    const by = !disabled && (await askForAuthor())
-    if (!by) return
+    const author = !disabled && (await askForAuthor())
+    if (!author) return
     const { script, vars } = rule
     if (!id) {
       const template = base['template-id']
       const definition = template ? { 'template-id': template } : { script }
-      await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...by })
+      await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...author })
       showMessage(`${name} runs.`)
       return navigate(buildPath('tasks', name.trim()))
     }
     const definition = base['template-id'] ? { vars } : { script, vars }
     try {
-      await request('PATCH', buildPath('tasks', id), { ...definition, ...by, note, 'if-version': base.version, reload: true })
+      await request('PATCH', buildPath('tasks', id), { ...definition, ...author, note, 'if-version': base.version, reload: true })
     } catch (error) {
       if (!(error instanceof ApiError) || error.status !== 409) throw error
-      return setNewer(await loadLatestVersion(id))
+      return setConflictingVersion(await loadLatestVersion(id))
     }
-    const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...by }
+    const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...author }
     showMessage(`${id} is saved.`, () => request('PATCH', buildPath('tasks', id), undo))
-    setTimeout(() => warnIfOverwritten(id, by.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
+    setTimeout(() => warnIfOverwritten(id, author.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
     navigate(buildPath('tasks', id))
   }
   const continueWith = (next: Rule) => {
-    if (newer) setBase(newer)
+    if (conflictingVersion) setBase(conflictingVersion)
     setRule({ script: next.script, vars: next.vars })
-    setNewer(undefined)
+    setConflictingVersion(undefined)
   }
   const discard = () => {
-    if (newer) continueWith(newer)
+    if (conflictingVersion) continueWith(conflictingVersion)
     onClose()
   }
-  const merged = newer && mergeRules(rule, base, newer)
+  const merged = conflictingVersion && mergeRules(rule, base, conflictingVersion)
   return (
     <section class="pane" aria-label="Review">
-      {newer && (
+      {conflictingVersion && (
         <div class="banner banner-error" role="alert">
           <span>
             <b>
-              {getVersionAuthor(newer)} saved another version {formatAge(newer.time)} ago
+              {getVersionAuthor(conflictingVersion)} saved another version {formatAge(conflictingVersion.time)} ago
             </b>
-            {newer.note && `: “${newer.note}”`}. Yours is not saved.{' '}
+            {conflictingVersion.note && `: “${conflictingVersion.note}”`}. Yours is not saved.{' '}
             {merged ? 'The two changes are in different lines.' : 'Both change the same lines.'}
           </span>
           {merged && <Button primary label="Combine both changes" onClick={() => continueWith(merged)} />}
@@ -123,10 +123,12 @@ export function ReviewPane({
       {unhandledTopic !== undefined && <NoHandlerWarning topic={unhandledTopic} />}
       <Warnings findings={warnings} />
       <div class="section">
-        <h2>{newer ? `What ${getVersionAuthor(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
-        {id ? <RuleDiff from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
+        <h2>
+          {conflictingVersion ? `What ${getVersionAuthor(conflictingVersion)} changed` : id ? 'What changes' : `The script of ${name}`}
+        </h2>
+        {id ? <RuleDiff from={base} to={conflictingVersion ?? rule} /> : <pre>{rule.script}</pre>}
       </div>
-      {!newer && (
+      {!conflictingVersion && (
         <form
           class="section"
           onSubmit={(event) => {

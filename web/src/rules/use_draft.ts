@@ -35,8 +35,8 @@ async function readDraft(): Promise<Draft | undefined> {
 }
 
 async function encodeDraft(draft: Draft): Promise<string> {
-  const packed = await transformBytes(new TextEncoder().encode(JSON.stringify(draft)), new CompressionStream('deflate-raw'))
-  const text = btoa(Array.from(packed, (b) => String.fromCharCode(b)).join(''))
+  const compressed = await transformBytes(new TextEncoder().encode(JSON.stringify(draft)), new CompressionStream('deflate-raw'))
+  const text = btoa(Array.from(compressed, (b) => String.fromCharCode(b)).join(''))
   return `#${text.replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`
 }
 
@@ -56,8 +56,8 @@ const EMPTY_VERSION: Version = {
 /* Loads a version of a task, by default the latest. */
 async function loadVersion(id: string, number = 0): Promise<Version> {
   const versionsPath = `${buildPath('tasks', id)}/versions`
-  const wanted = number || (await request<{ versions: Version[] }>('GET', versionsPath)).versions[0]?.version
-  return request<Version>('GET', `${versionsPath}/${wanted}`).catch((error) => {
+  const versionToLoad = number || (await request<{ versions: Version[] }>('GET', versionsPath)).versions[0]?.version
+  return request<Version>('GET', `${versionsPath}/${versionToLoad}`).catch((error) => {
     if (!number || error.status !== 404) throw error
     return loadVersion(id) // That version is no longer stored.
   })
@@ -102,7 +102,7 @@ export function useDraft({ id, form = '', template = '' }: RuleSource) {
   const [base, setBase] = useState<Version>()
   const [rule, setRule] = useState<Rule>()
   const [error, setError] = useState<ApiError>()
-  const [externalEdits, setExternalEdits] = useState(0) // This counts the changes that were made outside the text editor.
+  const [externalEditCount, setExternalEditCount] = useState(0) // This counts the changes that were made outside the text editor.
   useEffect(() => {
     const load = async () => {
       const draft = await readDraft()
@@ -131,14 +131,14 @@ export function useDraft({ id, form = '', template = '' }: RuleSource) {
     rule,
     error,
     isChanged,
-    externalEdits,
+    externalEditCount,
     setBase,
     /* The text editor calls this when the user types. */
     setScript: (script: string) => setRule((rule) => rule && { ...rule, script }),
     /* Fields and forms call this. The text editor then takes over the new script. */
     replaceRule: (next: Rule) => {
       setRule(next)
-      setExternalEdits((n) => n + 1)
+      setExternalEditCount((n) => n + 1)
     }
   }
 }

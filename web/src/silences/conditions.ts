@@ -40,6 +40,7 @@ export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event
   return { ...patterns, ...(Object.keys(tags).length ? { tags } : {}), ...(matchers.length ? { matchers } : {}) }
 }
 
+/* These query parameters hold the other fields of the form for a new silence. Every other parameter is a term. */
 const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
 
 /* Decodes the terms that appendTermsToQuery() has put into a URL. */

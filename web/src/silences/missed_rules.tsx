@@ -7,12 +7,12 @@ import { Warning } from '../components/validation'
 import { formatList, formatShortList } from '../lib/format'
 export function MissedRules({
   missed,
-  silencesHosts,
+  shouldSilenceHosts,
   onChange
 }: {
   missed: NonNullable<SilencePreview['missed']>
-  silencesHosts: boolean
-  onChange: (silencesHosts: boolean) => void
+  shouldSilenceHosts: boolean
+  onChange: (shouldSilenceHosts: boolean) => void
 }) {
   return (
     <Warning>
@@ -23,7 +23,7 @@ export function MissedRules({
         <CheckboxField
           name="by-host"
           label={`Also silence these hosts by name: ${formatShortList(missed.hosts)}`}
-          value={silencesHosts}
+          value={shouldSilenceHosts}
           onChange={onChange}
         />
       )}

@@ -45,19 +45,24 @@ export function NewSilenceScreen() {
   const [isExpanded, setExpanded] = useState(!alertId || wideScreenQuery.matches)
   const [comment, setComment] = useState(query.get('why') ?? '')
   const [runAction, error] = useAction()
-  const choice = DURATION_CHOICES.find((option) => option.label === period)
-  const customPeriod = choice ? undefined : parseCustomPeriod(period)
+  const durationChoice = DURATION_CHOICES.find((option) => option.label === period)
+  const customPeriod = durationChoice ? undefined : parseCustomPeriod(period)
   const conditions = { ...termsToConditions(terms), ...(levels.length < 3 ? { levels } : {}) }
-  const previewed = useDebounced(terms.length ? conditions : undefined)
-  const response = useResponse<SilencePreview>(previewed ? '/alerts/silences?preview=true' : '', 'alerts silences', 30_000, previewed)
+  const previewedConditions = useDebounced(terms.length ? conditions : undefined)
+  const response = useResponse<SilencePreview>(
+    previewedConditions ? '/alerts/silences?preview=true' : '',
+    'alerts silences',
+    30_000,
+    previewedConditions
+  )
   const preview = response.value
-  const periodAndReason = { ...(comment ? { comment } : {}), ...(choice ? choice.getEnd() : customPeriod) }
+  const periodAndReason = { ...(comment ? { comment } : {}), ...(durationChoice ? durationChoice.getEnd() : customPeriod) }
   const silence = { ...conditions, ...periodAndReason }
-  // The preview lags behind the form, and its hosts must not be silenced for other conditions.
-  const missed = JSON.stringify(previewed) === JSON.stringify(conditions) ? preview?.missed : undefined
-  const [silencesHosts, setSilencesHosts] = useState(false)
+  // The preview lags behind the form. Use its missed rules only if it is up to date, so that the wrong hosts are never silenced.
+  const missed = JSON.stringify(previewedConditions) === JSON.stringify(conditions) ? preview?.missed : undefined
+  const [shouldSilenceHosts, setShouldSilenceHosts] = useState(false)
   const command = formatSilenceCommand(silence)
-  const canSave = terms.length > 0 && levels.length > 0 && !!(choice || customPeriod)
+  const canSave = terms.length > 0 && levels.length > 0 && !!(durationChoice || customPeriod)
   useTitle('New silence')
   // Focus the first empty field, except in the short form on a phone, which the keyboard would cover.
   useLayoutEffect(() => focusElement(isExpanded ? document.getElementById(terms.length ? 'why' : 'where') : null), [])
@@ -74,7 +79,7 @@ export function NewSilenceScreen() {
     if (alertTopic) draft.set('from', alertTopic)
     if (widerTerm) draft.set('wider', formatTerm(widerTerm))
     if (silenceId) draft.set('as', silenceId)
-    navigate(`/silences/new?${draft}`, true)
+    navigate(`/silences/new?${draft}`, { replace: true })
   }
   useEffect(() => saveDraftInUrl(id), [terms, levels, period, comment, id])
 
@@ -87,16 +92,19 @@ export function NewSilenceScreen() {
       const create = (body: object, id: string) =>
         request<Silence>('POST', '/alerts/silences', { ...body, id, ...(author ? { author } : {}) })
       const created = await create(silence, silenceId)
-      const byHost = silencesHosts && missed?.silence ? [await create({ ...missed.silence, ...periodAndReason }, `${silenceId}-hosts`)] : []
+      const hostSilences =
+        shouldSilenceHosts && missed?.silence ? [await create({ ...missed.silence, ...periodAndReason }, `${silenceId}-hosts`)] : []
       saveDraftInUrl()
       navigate('/silences')
       showMessage(`${describeSilence(created)} is silenced.`, () =>
-        Promise.all([created, ...byHost].map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
+        Promise.all([created, ...hostSilences].map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
       )
     })
   const goBack = () => (getPreviousUrl() ? history.back() : navigate('/'))
   useShortcuts({ Escape: goBack, 'Ctrl Enter': save })
-  const hits = preview ? pluralize(preview.hits, 'alert') : ''
+  // In the preview, `hits` counts the open alerts that match, and `loud` those that match except for their level. `kept-back` describes
+  // the notifications of the last 24 hours that the silence would have suppressed.
+  const matchCountText = preview ? pluralize(preview.hits, 'alert') : ''
   const suppressed = preview?.['kept-back']
 
   return (
@@ -200,11 +208,20 @@ export function NewSilenceScreen() {
           <div>
             <div class="group choices" role="group" aria-labelledby="for">
               {DURATION_CHOICES.map((option) => (
-                <Button key={option.label} label={option.label} pressed={option === choice} onClick={() => setPeriod(option.label)} />
+                <Button
+                  key={option.label}
+                  label={option.label}
+                  pressed={option === durationChoice}
+                  onClick={() => setPeriod(option.label)}
+                />
               ))}
-              <Button label="other…" pressed={!choice} onClick={() => setPeriod('')} />
+              <Button label="other…" pressed={!durationChoice} onClick={() => setPeriod('')} />
             </div>
-            {choice ? <p class="muted">{choice.describe()}</p> : <CustomPeriodFields period={period} onChange={setPeriod} />}
+            {durationChoice ? (
+              <p class="muted">{durationChoice.describe()}</p>
+            ) : (
+              <CustomPeriodFields period={period} onChange={setPeriod} />
+            )}
           </div>
         </div>
         <div class="form-row">
@@ -214,15 +231,17 @@ export function NewSilenceScreen() {
             <p class="muted">Everybody sees this, together with your name.</p>
           </div>
         </div>
-        {missed && <MissedRules missed={missed} silencesHosts={silencesHosts} onChange={setSilencesHosts} />}
+        {missed && <MissedRules missed={missed} shouldSilenceHosts={shouldSilenceHosts} onChange={setShouldSilenceHosts} />}
         <ErrorBanner error={error} title="Not silenced." />
         <div class="form-row">
           <span />
           <div class="actions action-bar">
             <button type="button" class="button primary" disabled={!canSave || !mayRespond()} onClick={save}>
               <span>
-                Silence {hits}{' '}
-                <span class="desktop-only">{choice && (choice.label.startsWith('until') ? choice.label : `for ${choice.label}`)}</span>
+                Silence {matchCountText}{' '}
+                <span class="desktop-only">
+                  {durationChoice && (durationChoice.label.startsWith('until') ? durationChoice.label : `for ${durationChoice.label}`)}
+                </span>
               </span>
               <KeyHint name="Ctrl" />
               <KeyHint name="Enter" />

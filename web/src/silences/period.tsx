@@ -8,6 +8,7 @@ import { getBrowserZone } from '../oncall/time_zone'
 /* Returns the next 08:00 in the browser's zone. */
 function getNextMorning(): Date {
   const date = new Date(now())
+  // Hour 32 is 08:00 of the next day.
   date.setHours(date.getHours() >= 8 ? 32 : 8, 0, 0, 0)
   return date
 }

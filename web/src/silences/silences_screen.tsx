@@ -25,17 +25,17 @@ export function SilencesScreen() {
   const [runAction, error] = useAction()
   const lastList = useRef<SilenceList | undefined>(undefined) // The previous list stays visible while the next one loads.
   lastList.current = response.value ?? lastList.current
-  const { silences: all = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
+  const { silences: listedSilences = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
   useTitle('Silences')
-  const extend = (silence: Silence) => {
-    const { hits: _, state: __, ...rest } = silence
+  const extendSilence = (silence: Silence) => {
+    const { hits: _, state: __, ...definition } = silence
     const from = Math.max(now(), Date.parse(silence.expires ?? ''))
-    return request('POST', '/alerts/silences', { ...rest, expires: new Date(from + 2 * HOUR).toISOString() })
+    return request('POST', '/alerts/silences', { ...definition, expires: new Date(from + 2 * HOUR).toISOString() })
   }
-  const end = async (silence: Silence) => {
+  const endSilence = async (silence: Silence) => {
     await deleteResource(`/alerts/silences/${silence.id}`)
-    const { hits: _, state: __, ...rest } = silence
-    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', rest))
+    const { hits: _, state: __, ...definition } = silence
+    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', definition))
   }
   return (
     <main>
@@ -61,8 +61,8 @@ export function SilencesScreen() {
           A silence stops the notifications of matching alerts for a time, for example during maintenance.
         </EmptyState>
       )}
-      {total > all.length && <p class="padded muted">Showing the {formatNumber(all.length)} that end first.</p>}
-      {all.length > 0 && (
+      {total > listedSilences.length && <p class="padded muted">Showing the {formatNumber(listedSilences.length)} that end first.</p>}
+      {listedSilences.length > 0 && (
         <table class="data-table stacks-on-phone">
           <thead>
             <tr>
@@ -77,7 +77,7 @@ export function SilencesScreen() {
             </tr>
           </thead>
           <tbody>
-            {all.map((silence) => (
+            {listedSilences.map((silence) => (
               <tr key={silence.id}>
                 <td class="mono">
                   {describeSilence(silence)}{' '}
@@ -101,9 +101,9 @@ export function SilencesScreen() {
                   {mayRespond() && (
                     <span class="group">
                       {silence.expires && !silence.until && (
-                        <Button label="Extend by 2 h" onClick={() => runAction(() => extend(silence))} />
+                        <Button label="Extend by 2 h" onClick={() => runAction(() => extendSilence(silence))} />
                       )}
-                      <Button label="End it" onClick={() => runAction(() => end(silence))} />
+                      <Button label="End it" onClick={() => runAction(() => endSilence(silence))} />
                     </span>
                   )}
                 </td>
@@ -112,7 +112,7 @@ export function SilencesScreen() {
           </tbody>
         </table>
       )}
-      {total > all.length && limit < 1000 && (
+      {total > listedSilences.length && limit < 1000 && (
         <p class="padded">
           <Button label="Show more" onClick={() => setLimit(1000)} />
         </p>

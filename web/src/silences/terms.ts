@@ -34,8 +34,8 @@ const MAX_TAGS = 12 // More tags would make the form unreadable and its URL too 
 export function buildTermsForRows(rows: AlertRow[]): Term[] {
   const [first, ...others] = rows
   if (!first) return []
-  const tags = Object.entries(first.tags ?? {}).filter(([k, v]) => others.every((alert) => alert.tags?.[k] === v))
-  const usedTags = tags.length <= MAX_TAGS ? tags : []
+  const commonTags = Object.entries(first.tags ?? {}).filter(([k, v]) => others.every((alert) => alert.tags?.[k] === v))
+  const usedTags = commonTags.length <= MAX_TAGS ? commonTags : []
   const terms: Term[] = usedTags.map(([tag, value]) => ({ name: escapeTagName(tag), op: '=', value: escapeGlob(value) }))
   if (others.length && !rows.some(isIncidentRow))
     return [{ name: 'event', op: '=~', value: rows.map((alert) => escapeRegex(alert.id)).join('|') }]
@@ -54,20 +54,20 @@ export const buildTermsForAlert = (topic: string, id: string): Term[] => [
   { name: 'event', op: '=', value: escapeGlob(id) }
 ]
 
-/* Returns the URL of the form that silences the rows. For a single alert, the parameter `wider` suggests a broader term, such as its
+/* Returns the URL of the form that silences the rows. For a single alert, the parameter `widerTerm` suggests a broader term, such as its
  * host. */
 export function getNewSilenceUrl(rows: AlertRow[]): string {
   const query = new URLSearchParams()
   const [first] = rows
-  const single = rows.length === 1 && first && !isIncidentRow(first) ? first : undefined
+  const singleAlert = rows.length === 1 && first && !isIncidentRow(first) ? first : undefined
   const terms = buildTermsForRows(rows)
-  appendTermsToQuery(query, single ? buildTermsForAlert(single.topic, single.id) : terms)
+  appendTermsToQuery(query, singleAlert ? buildTermsForAlert(singleAlert.topic, singleAlert.id) : terms)
   query.set('level', listLevelsUpToWorst(rows).join(',').toLowerCase())
-  if (single) {
-    const wider = terms.find((term) => term.name === 'host') ?? terms.find((term) => single.id.includes(term.value)) ?? terms[0]
-    query.set('about', single.id)
-    query.set('from', single.topic)
-    if (wider && wider.name !== 'topic') query.set('wider', formatTerm(wider))
+  if (singleAlert) {
+    const widerTerm = terms.find((term) => term.name === 'host') ?? terms.find((term) => singleAlert.id.includes(term.value)) ?? terms[0]
+    query.set('about', singleAlert.id)
+    query.set('from', singleAlert.topic)
+    if (widerTerm && widerTerm.name !== 'topic') query.set('wider', formatTerm(widerTerm))
   }
   return `/silences/new?${query}`
 }

@@ -17,7 +17,7 @@ export function TermsField({
   onExpand
 }: {
   terms: Term[]
-  onChange: (t: Term[]) => void
+  onChange: (otherTerms: Term[]) => void
   alertId: string
   alertTerms: Term[]
   widerTerm: Term | undefined
@@ -25,12 +25,12 @@ export function TermsField({
   onExpand: () => void
 }) {
   const [text, setText] = useState('')
-  const add = () => {
+  const addEnteredTerm = () => {
     const term = parseTerm(text) ?? (text.trim() ? ({ name: 'event', op: '=', value: `*${text.trim()}*` } as Term) : undefined)
     if (term) onChange([...terms, term])
     setText('')
   }
-  const isSelected = (t: Term[]) => t.map(formatTerm).join() === terms.map(formatTerm).join()
+  const isSelected = (otherTerms: Term[]) => otherTerms.map(formatTerm).join() === terms.map(formatTerm).join()
   return (
     <div class="form-row">
       <label for="where">Match</label>
@@ -59,11 +59,11 @@ export function TermsField({
             value={text}
             placeholder="tag=pattern, topic=, event="
             onInput={(event) => setText(event.currentTarget.value)}
-            onBlur={add}
+            onBlur={addEnteredTerm}
             onKeyDown={(event) => {
               if (event.key === 'Enter' && !event.ctrlKey) {
                 event.preventDefault()
-                add()
+                addEnteredTerm()
               } else if (event.key === 'Backspace' && !text) onChange(terms.slice(0, -1))
             }}
           />

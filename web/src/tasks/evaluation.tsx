@@ -23,7 +23,7 @@ export const describeEvaluation = (evaluation: Evaluation): string =>
     : `${formatLevel(evaluation.level ?? 'OK')}: its conditions compare no numbers.`
 
 function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
-  const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), true)
+  const updateQuery = (changes: Record<string, string>) => navigate(withQuery(changes), { replace: true })
   return (
     <form class="prompt" onSubmit={(event) => event.preventDefault()}>
       <label>
@@ -60,6 +60,7 @@ function AlertAndTimeForm({ evaluation }: { evaluation: Evaluation }) {
   )
 }
 
+/* Lists the condition of each level. `holds` says whether it was true, and `nearest.short` by how much the value missed its limit. */
 function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
   return (
     <table class="data-table">
@@ -67,7 +68,7 @@ function ConditionsTable({ evaluation }: { evaluation: Evaluation }) {
         <tr>
           <th>Level</th>
           <th>Condition</th>
-          <th>At {formatTime(evaluation.at, true)}</th>
+          <th>At {formatTime(evaluation.at, { withSeconds: true })}</th>
           <th>Met</th>
         </tr>
       </thead>
@@ -107,7 +108,7 @@ export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluatio
         <AlertAndTimeForm evaluation={evaluation} />
         <h1>No values are stored for that time</h1>
         <p class="muted">
-          The oldest stored value of {evaluation.event} is from {formatTime(evaluation.series?.from, true)}.
+          The oldest stored value of {evaluation.event} is from {formatTime(evaluation.series?.from, { withSeconds: true })}.
         </p>
       </div>
     )
@@ -121,7 +122,7 @@ export function EvaluationDetails({ evaluation, error }: { evaluation: Evaluatio
         <Plot
           evaluation={evaluation}
           height={300}
-          onPickTime={(at) => navigate(withQuery({ why: evaluation.event, at: new Date(at).toISOString() }), true)}
+          onPickTime={(at) => navigate(withQuery({ why: evaluation.event, at: new Date(at).toISOString() }), { replace: true })}
         />
       </div>
       <ConditionsTable evaluation={evaluation} />

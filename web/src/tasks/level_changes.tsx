@@ -39,7 +39,7 @@ export function LevelChanges({ task, field }: { task: string; field?: string | u
             return (
               <tr key={change.time + change.id + change.level}>
                 <td>
-                  <time dateTime={change.time}>{formatTime(change.time, true)}</time>
+                  <time dateTime={change.time}>{formatTime(change.time, { withSeconds: true })}</time>
                 </td>
                 <td>
                   <LevelIcon level={change.level} size={13} />

@@ -39,7 +39,7 @@ const simplifyArguments = (text: string): string =>
 
 /* `line` and `character` locate the name of the node, and count from 1. With `onlyProperty`, all other properties are left out. */
 export function describeNodeArguments(script: string, line = 0, character = 0, onlyProperty?: string): string {
-  const from =
+  const nodeOffset =
     script
       .split('\n')
       .slice(0, line - 1)
@@ -49,7 +49,7 @@ export function describeNodeArguments(script: string, line = 0, character = 0, o
     1
   const parts: string[] = []
   const callPattern = /\s*(?:\/\/[^\n]*\n\s*)*(\.?)\s*(\w+)\s*\(/y
-  callPattern.lastIndex = from
+  callPattern.lastIndex = nodeOffset
   for (let match = line && callPattern.exec(script); match; match = callPattern.exec(script)) {
     if (parts.length && !match[1]) break // A call without a dot begins another statement.
     const start = callPattern.lastIndex - 1

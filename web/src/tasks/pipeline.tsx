@@ -53,10 +53,10 @@ function NodeOutput({ node, evaluation }: { node: PipelineNode; evaluation: Eval
   return texts.length ? <div class="node-output">{texts.join(', ')}</div> : null
 }
 
-function NodeItem({ node, evaluation, script, isBranch, width, rate }: NodeItemProps) {
-  const hasRate = rate(node.node, (other) => other.out) !== undefined
+function NodeItem({ node, evaluation, script, isBranch, width, getRate }: NodeItemProps) {
+  const hasRate = getRate(node.node, (other) => other.out) !== undefined
   const formatCounter = (getCounter: (node: PipelineNode) => number): string =>
-    formatNumber(hasRate ? Math.round((rate(node.node, getCounter) ?? 0) * MINUTE) : getCounter(node))
+    formatNumber(hasRate ? Math.round((getRate(node.node, getCounter) ?? 0) * MINUTE) : getCounter(node))
   const text = describeNodeArguments(script, node.line, node.character, node.kind === 'alert' ? 'topic' : undefined)
   return (
     <li class={isBranch ? 'branch' : ''} style={{ '--edge-width': `${width}px` }}>
@@ -93,19 +93,19 @@ interface NodeItemProps {
   script: string
   isBranch: boolean
   width: number
-  rate: ReturnType<typeof useRates>
+  getRate: ReturnType<typeof useRates>
 }
 
 export function Pipeline({
   nodes,
   evaluation,
   script,
-  rate
+  getRate
 }: {
   nodes: PipelineNode[]
   evaluation: Evaluation | undefined
   script: string
-  rate: NodeItemProps['rate']
+  getRate: NodeItemProps['getRate']
 }) {
   const maxOutput = Math.max(1, ...nodes.map((node) => node.out))
   return (
@@ -113,7 +113,7 @@ export function Pipeline({
       {nodes.map((node, i) => (
         <NodeItem
           key={node.node}
-          {...{ node, evaluation, script, rate }}
+          {...{ node, evaluation, script, getRate }}
           isBranch={
             i > 0 && node.parents[0] !== nodes[i - 1]?.node && nodes.slice(i + 1).some((other) => other.parents[0] === node.parents[0])
           }
@@ -125,10 +125,10 @@ export function Pipeline({
 }
 
 /* Shows the processor time and the memory of all nodes together. */
-export function ResourceUse({ nodes, rate }: { nodes: PipelineNode[]; rate: NodeItemProps['rate'] }) {
+export function ResourceUse({ nodes, getRate }: { nodes: PipelineNode[]; getRate: NodeItemProps['getRate'] }) {
   const memoryBytes = nodes.reduce((sum, node) => sum + node.bytes, 0)
   const groups = Math.max(...nodes.map((node) => node.groups))
-  const cpu = nodes.map((node) => rate(node.node, (other) => other.cpu_ns)).reduce<number>((sum, item) => sum + (item ?? 0), 0) / 1e6
+  const cpu = nodes.map((node) => getRate(node.node, (other) => other.cpu_ns)).reduce<number>((sum, item) => sum + (item ?? 0), 0) / 1e6
   return (
     <div class="section at-bottom">
       <h2>Resource use</h2>

@@ -27,7 +27,7 @@ interface RangeResult {
 }
 
 const PROMETHEUS_API = '/../../api/v1' // This path is relative to Kapacitor's API.
-const HOURS = [1, 6, 24, 168]
+const RANGE_HOURS = [1, 6, 24, 168]
 const STEPS = 240
 const MAX_LISTED = 100
 
@@ -45,17 +45,18 @@ async function fetchRange(task: string, hours: number): Promise<RangeResult> {
   return { times: Array.from({ length: STEPS + 1 }, (_, i) => start + i * step), series: data.result }
 }
 
-/* A store may shift the samples to multiples of the step. Missing samples, NaN and Inf are gaps. */
-function makePlot(times: number[], series: Series): Evaluation {
-  const [start = 0, second = 1] = times
-  const samples = new Map(series.values?.map(([time, value]) => [Math.round((time - start) / (second - start)), Number(value)]))
+/* Converts a series to the input of Plot. Each sample goes to the nearest of `times`, because the queried database may shift samples to
+ * multiples of the step. Missing samples, NaN and Inf become gaps. */
+function toEvaluation(times: number[], series: Series): Evaluation {
+  const [start = 0, secondTime = 1] = times
+  const samples = new Map(series.values?.map(([time, value]) => [Math.round((time - start) / (secondTime - start)), Number(value)]))
   const values = times.map((_, i) => (Number.isFinite(samples.get(i)) ? samples.get(i) : null))
   return { series: { field: 'value', times: times.map((t) => t * 1000), values } } as Evaluation
 }
 
 function ExpressionPlot({ task }: { task: string }) {
   const [hours, setHours] = useState(1)
-  const [chosen, setChosen] = useState('')
+  const [chosenSeries, setChosenSeries] = useState('')
   const [{ range, error }, setResult] = useState<{ range?: RangeResult; error?: ApiError }>({})
   useEffect(() => {
     let isCurrent = true
@@ -72,21 +73,21 @@ function ExpressionPlot({ task }: { task: string }) {
     }
   }, [task, hours])
   const names = range?.series.map((s) => formatLabels(s.metric)) ?? []
-  const index = Math.max(0, names.indexOf(chosen))
+  const index = Math.max(0, names.indexOf(chosenSeries))
   const series = range?.series[index]
-  const evaluation = range && series && makePlot(range.times, series)
+  const evaluation = range && series && toEvaluation(range.times, series)
   return (
     <>
       <p>
         <select class="field" aria-label="Range" value={hours} onChange={(event) => setHours(Number(event.currentTarget.value))}>
-          {HOURS.map((h) => (
+          {RANGE_HOURS.map((h) => (
             <option key={h} value={h}>
               {formatDuration(h * 3_600_000)}
             </option>
           ))}
         </select>{' '}
         {series && (
-          <select class="field" aria-label="Series" value={names[index]} onChange={(event) => setChosen(event.currentTarget.value)}>
+          <select class="field" aria-label="Series" value={names[index]} onChange={(event) => setChosenSeries(event.currentTarget.value)}>
             {names.map((name) => (
               <option key={name} value={name}>
                 {name}
@@ -128,8 +129,8 @@ function PendingAlerts({ rule }: { rule: PrometheusRule }) {
               <tr key={formatLabels(alert.labels)}>
                 <td class="mono">{formatLabels(alert.labels)}</td>
                 <td>{Number.isFinite(Number(alert.value)) ? formatNumber(Number(alert.value)) : alert.value}</td>
-                <td>{formatTime(alert.activeAt, true)}</td>
-                <td>{formatTime(Date.parse(alert.activeAt) + rule.duration * 1000, true)}</td>
+                <td>{formatTime(alert.activeAt, { withSeconds: true })}</td>
+                <td>{formatTime(Date.parse(alert.activeAt) + rule.duration * 1000, { withSeconds: true })}</td>
               </tr>
             ))}
           </tbody>
@@ -139,7 +140,7 @@ function PendingAlerts({ rule }: { rule: PrometheusRule }) {
   )
 }
 
-/* The server has the curve of a task's first expression only. */
+/* Shows the rules of a task. Only the first gets a plot, because the server runs range queries only for a task's first expression. */
 export function PrometheusRules({ task }: { task: string }) {
   const path = `${PROMETHEUS_API}/rules?${new URLSearchParams({ task })}`
   const { value, error } = useResponse<{ data: { groups: { rules: PrometheusRule[] }[] } }>(path, 'alerts', 5000)

@@ -19,14 +19,14 @@ function LazyRuleScreen({ id, screen }: { id: string; screen: string }) {
 }
 
 export function TaskRoutes() {
-  const [first, id = '', screen = ''] = route.use().path
-  if (first !== 'tasks' && first !== 'new')
+  const [section, id = '', screen = ''] = route.use().path
+  if (section !== 'tasks' && section !== 'new')
     return (
       <main class="padded">
         <h1>There is no page at this address</h1>
         <a href="/">All alerts</a>
       </main>
     )
-  if (first === 'new' || screen) return <LazyRuleScreen id={id} screen={screen || 'new'} />
+  if (section === 'new' || screen) return <LazyRuleScreen id={id} screen={screen || 'new'} />
   return id ? <TaskScreen key={id} id={id} /> : <TasksScreen />
 }

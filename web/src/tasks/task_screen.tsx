@@ -58,17 +58,17 @@ export function TaskScreen({ id }: { id: string }) {
   const explanation = response.value
   const foundEvent = searchTerm && !event && explanation?.why?.events?.find((id) => id.toLowerCase().includes(searchTerm.toLowerCase()))
   useEffect(() => {
-    if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), true)
+    if (foundEvent) navigate(withQuery({ why: foundEvent, about: '' }), { replace: true })
   }, [foundEvent])
   const evaluation = searchTerm && !event ? undefined : explanation?.why
-  const isUnknown = !evaluation && !!explanation && !!(event || searchTerm)
-  const failing = explanation?.nodes.find((node) => node.errors.length)
-  const rate = useRates(explanation?.nodes, response.receivedAt)
+  const isEventUnknown = !evaluation && !!explanation && !!(event || searchTerm)
+  const failingNode = explanation?.nodes.find((node) => node.errors.length)
+  const getRate = useRates(explanation?.nodes, response.receivedAt)
   const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
   const isEnabled = task?.status === 'enabled'
   useTitle(id)
   useShortcuts({ Escape: () => navigate('/tasks') })
-  const toggle = async () => {
+  const toggleEnabled = async () => {
     if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
     await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
   }
@@ -81,13 +81,13 @@ export function TaskScreen({ id }: { id: string }) {
   return (
     <main class="task">
       <div class="screen-header">
-        {evaluation || isUnknown ? <h2 class="headline">{id}</h2> : <h1>{id}</h1>}
+        {evaluation || isEventUnknown ? <h2 class="headline">{id}</h2> : <h1>{id}</h1>}
         <span class="muted grow">
           {task && (task.error ? <b class="error-text">{task.error}</b> : isEnabled ? summary : 'is disabled')}
         </span>
         <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />
         {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
-        {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggle)} />}
+        {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggleEnabled)} />}
         {task && mayChange() && <Button label="Delete…" onClick={() => runAction(remove)} />}
         <Button shortcut="y" label="Copy link" onClick={copyLink} />
       </div>
@@ -100,26 +100,27 @@ export function TaskScreen({ id }: { id: string }) {
             <h2>Pipeline</h2>
             <p class="muted">
               Counts are live.
-              {evaluation?.at && ` The shaded values are those of ${evaluation.event} at ${formatTime(evaluation.at, true)}.`}
+              {evaluation?.at &&
+                ` The shaded values are those of ${evaluation.event} at ${formatTime(evaluation.at, { withSeconds: true })}.`}
             </p>
           </div>
           {explanation ? (
-            <Pipeline nodes={explanation.nodes} evaluation={evaluation} script={task?.script ?? ''} rate={rate} />
+            <Pipeline nodes={explanation.nodes} evaluation={evaluation} script={task?.script ?? ''} getRate={getRate} />
           ) : (
             isEnabled && <ErrorBanner error={response.error} />
           )}
-          {explanation && <ResourceUse nodes={explanation.nodes} rate={rate} />}
+          {explanation && <ResourceUse nodes={explanation.nodes} getRate={getRate} />}
         </section>
         <section class="pane" aria-label="Why">
           {evaluation ? (
-            <EvaluationDetails evaluation={evaluation} error={evaluation.sentence ? undefined : failing?.errors[0]?.error} />
+            <EvaluationDetails evaluation={evaluation} error={evaluation.sentence ? undefined : failingNode?.errors[0]?.error} />
           ) : (
-            isUnknown && (
+            isEventUnknown && (
               <div class="padded">
                 <h1>No data for {event || searchTerm}</h1>
                 <p class="muted">
-                  {failing
-                    ? `${failing.node} fails: ${failing.errors[0]?.error}`
+                  {failingNode
+                    ? `${failingNode.node} fails: ${failingNode.errors[0]?.error}`
                     : 'The task has evaluated no data for it since it started.'}
                 </p>
               </div>

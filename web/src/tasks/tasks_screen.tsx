@@ -6,7 +6,7 @@ import type { Explanation, TaskList, TaskRow } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { OnboardingStep } from '../app/onboarding'
 import { BarChart } from '../charts/bar_chart'
-import { useMembers } from '../cluster/use_members'
+import { isServingMember, useMembers } from '../cluster/use_members'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
 import { FilterInput } from '../components/filter_input'
@@ -49,6 +49,7 @@ const NameCell = ({ task }: { task: TaskRow }) => (
 )
 
 function TaskTableRow({ task, uptime }: { task: TaskRow; uptime: number }) {
+  // `week` has the totals of the last seven days. `week.brief` counts the alerts that ended within five minutes.
   const { week, activity } = task
   const levels = LEVELS.filter((level) => task.open[level])
   const runningMs = Math.max(1000, Math.min(now() - Date.parse(task['last-enabled'] ?? ''), uptime))
@@ -94,15 +95,17 @@ export function TasksScreen() {
   const lastList = useRef<TaskList | undefined>(undefined) // The previous page stays visible while the next one loads.
   if (response.value) lastList.current = response.value
   const list = lastList.current
-  const cannotAlert = list?.['cannot-alert']
+  const cannotAlertCount = list?.['cannot-alert']
   const troubled = list?.['look-at']
-  const uptime = useMembers()?.find((member) => member.asked)?.figures?.uptime
+  const uptime = useMembers()?.find(isServingMember)?.figures?.uptime
   useTitle('Tasks')
   return (
     <main>
       <div class="screen-header">
         <h1>
-          {!list ? 'Tasks' : pluralize(list.all, 'task') + (cannotAlert ? `, ${formatNumber(cannotAlert)} of them cannot alert` : '')}
+          {!list
+            ? 'Tasks'
+            : pluralize(list.all, 'task') + (cannotAlertCount ? `, ${formatNumber(cannotAlertCount)} of them cannot alert` : '')}
         </h1>
         <FilterInput value={filter} />
         {mayChange() && <Button primary shortcut="n" label="New rule" onClick={() => navigate('/new')} />}

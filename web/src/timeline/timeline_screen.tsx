@@ -47,12 +47,12 @@ const formatReport = (report: IncidentReport): string =>
   [['Open', report.open] as const, ['Ended', report.ended] as const]
     .filter(([, all]) => all.length)
     .map(
-      ([head, all]) =>
-        `${head}\n${all.map((incident) => `  ${getLevel(incident)}  ${formatName(incident)}  ${formatPeriod(incident)}  ${describeResponders(incident)}; ${describeSent(incident)}`).join('\n')}`
+      ([heading, all]) =>
+        `${heading}\n${all.map((incident) => `  ${getLevel(incident)}  ${formatName(incident)}  ${formatPeriod(incident)}  ${describeResponders(incident)}; ${describeSent(incident)}`).join('\n')}`
     )
     .join('\n') || 'No alerts'
 
-/* The bars share an axis, which begins with the first incident, but not before the report. */
+/* Returns the start of the time axis of all bars: the start of the earliest incident, limited to the period of the report. */
 const findAxisStart = (report: IncidentReport): number =>
   Math.max(
     Date.parse(report.from),
@@ -156,7 +156,12 @@ export function TimelineScreen() {
         <h1>{report ? formatHeadline(report) : 'Timeline'}</h1>
         <span class="segments">
           {PERIODS.map((period) => (
-            <Button key={period} label={period} pressed={period === last} onClick={() => navigate(withQuery({ last: period }), true)} />
+            <Button
+              key={period}
+              label={period}
+              pressed={period === last}
+              onClick={() => navigate(withQuery({ last: period }), { replace: true })}
+            />
           ))}
         </span>
         {report && <Button shortcut="y" label="Copy as text" onClick={() => copyToClipboard(formatReport(report), 'The report')} />}

@@ -31,7 +31,7 @@ export async function acknowledge(rows: AlertRow[], note?: string): Promise<void
   if (!by || !rows.length) return
   const acknowledgements: Silence[] = []
   for (const alert of rows) {
-    // With if-free, the server refuses the request if somebody else has acknowledged the alert meanwhile.
+    // With 'if-free', the server refuses the request if somebody else has acknowledged the alert since the list was loaded.
     const body = {
       ...buildAlertSelector(alert),
       ...(currentUser.value?.['signed-in'] ? {} : { by }),

@@ -14,15 +14,16 @@ import { buildAlertSelector } from './acknowledge'
 import { RetireDialog } from './retire_dialog'
 
 async function endAlerts(alert: AlertRow): Promise<void> {
-  const by = await askForAuthor()
-  const effect =
+  const author = await askForAuthor()
+  const consequences =
     'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
-  if (!by || !(await confirmAction(`End ${getAlertName(alert)}`, effect))) return
-  await request('POST', '/alerts/end', { ...buildAlertSelector(alert), ...by })
+  if (!author || !(await confirmAction(`End ${getAlertName(alert)}`, consequences))) return
+  await request('POST', '/alerts/end', { ...buildAlertSelector(alert), ...author })
   showMessage(`You ended ${getAlertName(alert)}.`)
 }
 
 export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
+  // The retire dialog is open while this state is set. It holds the author under whom the retirement is recorded.
   const [retiringAuthor, setRetiringAuthor] = useState<{ by?: string }>()
   const canRetire = !isIncidentRow(alert) && Object.values(alert.tags ?? {}).some(Boolean)
   if (!mayChange()) return null

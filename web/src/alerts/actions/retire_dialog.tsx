@@ -16,12 +16,12 @@ import { formatNumber, formatShortList, pluralize } from '../../lib/format'
 const DEVICE_TAGS = ['agent_host', 'source', 'server', 'url', 'container_name', 'pod', 'instance', 'host']
 
 export function RetireDialog({ tags, author, onClose }: { tags: Record<string, string>; author: { by?: string }; onClose: () => void }) {
-  const [chosen, setChosen] = useState(DEVICE_TAGS.filter((tag) => tags[tag]).slice(0, 1))
+  const [chosenTags, setChosenTags] = useState(DEVICE_TAGS.filter((tag) => tags[tag]).slice(0, 1))
   const [runAction, error] = useAction()
-  const body = { tags: [Object.fromEntries(chosen.map((tag) => [tag, tags[tag]]))], ...author }
-  const dryRun = useResponse<Responses['retireHosts']>(chosen.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })
-  const effect = dryRun.value?.retired[0]
-  const name = chosen.map((tag) => tags[tag]).join(', ')
+  const body = { tags: [Object.fromEntries(chosenTags.map((tag) => [tag, tags[tag]]))], ...author }
+  const dryRun = useResponse<Responses['retireHosts']>(chosenTags.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })
+  const preview = dryRun.value?.retired[0]
+  const name = chosenTags.map((tag) => tags[tag]).join(', ')
   const retire = async () => {
     await request('POST', '/alerts/retire', body)
     showMessage(`You retired ${name}.`)
@@ -38,18 +38,18 @@ export function RetireDialog({ tags, author, onClose }: { tags: Record<string, s
               key={tag}
               name={tag}
               label={`${tag}=${value}`}
-              value={chosen.includes(tag)}
-              onChange={(isChosen) => setChosen(isChosen ? [...chosen, tag] : chosen.filter((other) => other !== tag))}
+              value={chosenTags.includes(tag)}
+              onChange={(isChosen) => setChosenTags(isChosen ? [...chosenTags, tag] : chosenTags.filter((other) => other !== tag))}
             />
           ))}
         <p role="status">
-          {effect &&
-            `This retires ${formatNumber(effect.groups)} series in ${formatShortList(effect.tasks) || 'the running rules'}, and ends ${pluralize(effect.alerts, 'open alert')}.`}
+          {preview &&
+            `This retires ${formatNumber(preview.groups)} series in ${formatShortList(preview.tasks) || 'the running rules'}, and ends ${pluralize(preview.alerts, 'open alert')}.`}
         </p>
         <p class="muted">No rule reports them as missing. They are watched again if they write more than 10 minutes from now.</p>
         <ErrorBanner error={error ?? dryRun.error} />
         <div class="actions">
-          <Button primary label={effect ? `Retire ${name}` : 'Retire'} disabled={!effect} onClick={() => runAction(retire)} />
+          <Button primary label={preview ? `Retire ${name}` : 'Retire'} disabled={!preview} onClick={() => runAction(retire)} />
           <Button label="Cancel" onClick={onClose} />
         </div>
       </div>

@@ -42,22 +42,23 @@ export const BackToAlerts = () => (
   </a>
 )
 
+/* `alert.by` is the alert's acknowledgement, if it has one. `alert.fold` is set if the row groups several alerts. */
 function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; text: string }) {
   const [runAction, error] = useAction()
   const [note, setNote] = useState('')
 
   const isOpen = alert.level !== 'OK'
   const status = alert.by ? `acknowledged by ${alert.by.name}` : alert['silenced-by']?.length ? 'silenced' : 'not acknowledged'
-  const from = isOpen ? alert['level-since'] : alert.ended
+  const levelSince = isOpen ? alert['level-since'] : alert.ended
   return (
     <div class={`padded alert-header is-${alert.level}`}>
       <p class="alert-state">
         <LevelIcon level={alert.level} size={16} />
         <span>
-          {formatLevel(alert.level)} {from && `for ${formatAge(from)}`}
+          {formatLevel(alert.level)} {levelSince && `for ${formatAge(levelSince)}`}
           {isOpen && `, ${status}`}
         </span>
-        <span class="muted">since {formatTime(from, true)}</span>
+        <span class="muted">since {formatTime(levelSince, { withSeconds: true })}</span>
       </p>
       <AlertTitle text={name} />
       <p class="details">

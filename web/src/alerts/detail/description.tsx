@@ -22,10 +22,10 @@ const isUrl = (value: unknown) => /^\s*https?:\/\//i.test(`${value}`)
 
 /* Links to the runbook in a tag, field or annotation of the alert, if it has one. */
 export function RunbookLink({ alert }: { alert: AlertRow }) {
-  const found = Object.entries({ ...alert.tags, ...alert.fields }).find(([name, value]) => isRunbook(name) && isUrl(value))
-  return found ? (
+  const runbookEntry = Object.entries({ ...alert.tags, ...alert.fields }).find(([name, value]) => isRunbook(name) && isUrl(value))
+  return runbookEntry ? (
     <p>
-      <a class="runbook" data-icon="Runbook" href={`${found[1]}`} target="_blank" rel="noreferrer">
+      <a class="runbook" data-icon="Runbook" href={`${runbookEntry[1]}`} target="_blank" rel="noreferrer">
         Runbook
       </a>
     </p>
@@ -52,13 +52,15 @@ export function PlainDescription({ alert }: { alert: AlertRow }) {
     ['generatorURL', 'endsAt', 'summary', 'description'].includes(name) ||
     [alert.message, alert.details].includes(value) ||
     (isRunbook(name) && isUrl(value))
-  const others = Object.entries(alert.fields ?? {}).filter(([name, value]) => typeof value === 'string' && !isShownElsewhere(name, value))
-  if (!text && !others.length) return null
+  const otherAnnotations = Object.entries(alert.fields ?? {}).filter(
+    ([name, value]) => typeof value === 'string' && !isShownElsewhere(name, value)
+  )
+  if (!text && !otherAnnotations.length) return null
   return (
     <div class="section">
       <h2>{alert.advice ? 'What to do' : 'Description'}</h2>
       <p class="details">{linkify(text ?? '')}</p>
-      {others.map(([name, value]) => (
+      {otherAnnotations.map(([name, value]) => (
         <p key={name} class="details">
           <span class="muted">{name}:</span> {linkify(`${value}`)}
         </p>

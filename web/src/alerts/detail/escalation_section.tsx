@@ -16,13 +16,13 @@ import { getAlertName } from '../alert_names'
 
 const formatPeople = (people: string[]): string => formatList(people) || 'nobody'
 
-/* Lists the coming steps of all schedules by time. If several alerts will reach a step, it has the time of the first. */
+/* Lists the coming steps of all schedules in order of time. A step that several alerts will reach is listed once, at its earliest time. */
 function NextSteps({ escalations }: { escalations: Escalation[] }) {
   const steps = escalations
     .flatMap(({ schedule, next }) => next.map((step) => ({ ...step, schedule })))
     .sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
     .filter(({ schedule, step }, i, all) => all.findIndex((other) => other.schedule === schedule && other.step === step) === i)
-  const withoutSteps = [...new Set(escalations.map(({ schedule }) => schedule))].filter(
+  const schedulesWithoutSteps = [...new Set(escalations.map(({ schedule }) => schedule))].filter(
     (schedule) => !steps.some((step) => step.schedule === schedule)
   )
   const isPaused = (schedule: string) => escalations.every((escalation) => escalation.schedule !== schedule || escalation.paused)
@@ -39,51 +39,51 @@ function NextSteps({ escalations }: { escalations: Escalation[] }) {
           </div>
         ))}
       </div>
-      {withoutSteps.map((schedule) => (
+      {schedulesWithoutSteps.map((schedule) => (
         <p key={schedule}>{`The escalation of ${schedule} ${isPaused(schedule) ? 'is paused' : 'has no further steps'}.`}</p>
       ))}
     </>
   )
 }
 
-/* For an incident, `ofIncident` has the escalations of all its alerts. The buttons act only on those of the row, which may be filtered. */
-export function EscalationSection({ alert, ofIncident }: { alert: AlertRow; ofIncident?: Escalation[] | undefined }) {
+/* For an incident, `incidentEscalations` has the escalations of all its alerts. The buttons act only on those of the row, which may be filtered. */
+export function EscalationSection({ alert, incidentEscalations }: { alert: AlertRow; incidentEscalations?: Escalation[] | undefined }) {
   const escalations = alert.escalation ?? []
   const people =
     useResponse<OnCallOverview>(escalations.length ? '/oncall' : '').value?.people.filter((person) => person.id !== alert.by?.name) ?? []
-  const [picked, setPicked] = useState<string>()
+  const [chosenPerson, setChosenPerson] = useState<string>()
   const [runAction, error] = useAction()
-  if (!escalations.length && !ofIncident) return null
+  if (!escalations.length && !incidentEscalations) return null
   const next = escalations.flatMap((escalation) => escalation.next[0]?.people ?? [])
-  const recipient = [picked, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
-  const send = (path: string, body: object, outcome: string) =>
+  const recipient = [chosenPerson, ...next].find((name) => people.some((person) => person.id === name)) ?? people[0]?.id
+  const postAction = (path: string, body: object, outcome: string) =>
     runAction(async () => {
-      const by = await askForAuthor()
-      if (!by) return
-      await request('POST', path, { ...buildAlertSelector(alert), ...by, ...body })
+      const author = await askForAuthor()
+      if (!author) return
+      await request('POST', path, { ...buildAlertSelector(alert), ...author, ...body })
       showMessage(`${getAlertName(alert)} is ${outcome}.`)
     })
   return (
     <div class="section escalation">
       <h2>Who is next?</h2>
-      <NextSteps escalations={ofIncident ?? escalations} />
+      <NextSteps escalations={incidentEscalations ?? escalations} />
       <ErrorBanner error={error} title="The action failed." />
       {mayRespond() && escalations.length > 0 && (
         <div class="actions">
           <Button
             label="Escalate now"
             disabled={!escalations.some((escalation) => escalation['can-escalate'])}
-            onClick={() => send('/alerts/escalate', {}, 'escalated')}
+            onClick={() => postAction('/alerts/escalate', {}, 'escalated')}
           />
           {recipient && (
             <span class="group">
-              <Button label="Hand over to" onClick={() => send('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
+              <Button label="Hand over to" onClick={() => postAction('/alerts/take', { to: recipient }, `handed over to ${recipient}`)} />
               <select
                 name="to"
                 class="field"
                 aria-label="Person to hand over to"
                 value={recipient}
-                onChange={(event) => setPicked(event.currentTarget.value)}
+                onChange={(event) => setChosenPerson(event.currentTarget.value)}
               >
                 {people.map((person) => (
                   <option key={person.id}>{person.id}</option>

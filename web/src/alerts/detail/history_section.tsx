@@ -9,15 +9,15 @@ import { isReceipt } from '../../deliveries/receipt'
 import { DAY, formatDuration, formatLatency, formatLevel, formatList, formatTime, now, parseDuration } from '../../lib/format'
 import { quoteNote } from '../history_texts'
 
-/* Returns phrases such as "pager and chat accepted it within 0.4 s". People's contacts are notified step by step, so each has its own
- * time. */
+/* Returns phrases such as "pager and chat accepted it within 0.4 s". A delivery to a person's contact, named PERSON/CONTACT, gets a
+ * phrase of its own, because an escalation notifies people at different times. */
 function describeDeliveries(deliveries: Delivery[]): string[] {
   const isContact = (delivery: Delivery) => delivery.handler.includes('/')
   const sent = deliveries.filter((delivery) => delivery.state === 'sent' && !isContact(delivery))
-  const slowest = Math.max(...sent.map((delivery) => parseDuration(delivery.duration)))
+  const slowestMs = Math.max(...sent.map((delivery) => parseDuration(delivery.duration)))
   return [
     ...(sent.length
-      ? [`${formatList([...new Set(sent.map((delivery) => delivery.handler))])} accepted it within ${formatLatency(`${slowest}ms`)}`]
+      ? [`${formatList([...new Set(sent.map((delivery) => delivery.handler))])} accepted it within ${formatLatency(`${slowestMs}ms`)}`]
       : []),
     ...deliveries
       .filter((delivery) => delivery.state === 'sent' && isContact(delivery))
@@ -25,7 +25,7 @@ function describeDeliveries(deliveries: Delivery[]): string[] {
       .map((delivery) =>
         isReceipt(delivery)
           ? `${delivery.handler}: ${delivery.answer}`
-          : `${delivery.handler} accepted it at ${formatTime(delivery.ended, true)}`
+          : `${delivery.handler} accepted it at ${formatTime(delivery.ended, { withSeconds: true })}`
       ),
     ...new Set(
       deliveries
@@ -39,13 +39,15 @@ function describeDeliveries(deliveries: Delivery[]): string[] {
   ]
 }
 
-function describeChange(change: AlertChange, deliveries: Delivery[], isGenerated: boolean): string {
-  const by = change.by ? ` ${change.by.name}${change.by.note ? `: ${quoteNote(change.by.note)}` : ' acknowledged it'}.` : ''
+function describeChange(change: AlertChange, deliveries: Delivery[], hasGeneratedMessage: boolean): string {
+  const acknowledgementText = change.by
+    ? ` ${change.by.name}${change.by.note ? `: ${quoteNote(change.by.note)}` : ' acknowledged it'}.`
+    : ''
   // A generated message only repeats the ID and the level.
-  const message = isGenerated || change.message === change.id ? '' : change.message?.replace(/\.$/, '')
+  const message = hasGeneratedMessage || change.message === change.id ? '' : change.message?.replace(/\.$/, '')
   const text =
     change.level === 'OK'
-      ? `OK after ${formatDuration(parseDuration(change['open-for']))}.${by}`
+      ? `OK after ${formatDuration(parseDuration(change['open-for']))}.${acknowledgementText}`
       : `${formatLevel(change.level)}${message && `: ${message}`}.`
   const outcomes = describeDeliveries(deliveries.filter((delivery) => delivery.time === change.time && delivery.level === change.level))
   return text + (change.silenced ? ' Silenced.' : outcomes.length ? ` ${outcomes.join(', ')}.` : '')
@@ -65,10 +67,11 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
   // The handlers in a script have a topic of their own.
   const isOwnTopic = (topic: string) =>
     topic === alert.topic || alert.topics?.includes(topic) || topic.startsWith(`main:${changes?.[0]?.task}:`)
-  const all = deliveries.value?.deliveries.filter((delivery) => delivery.event === alert.id && isOwnTopic(delivery.topic)) ?? []
+  const alertDeliveries = deliveries.value?.deliveries.filter((delivery) => delivery.event === alert.id && isOwnTopic(delivery.topic)) ?? []
   // Find a handler whose latest notification has not been delivered.
-  const undelivered = all.find(
-    (delivery, i) => delivery.state !== 'sent' && !isReceipt(delivery) && all.findIndex((other) => other.handler === delivery.handler) === i
+  const undelivered = alertDeliveries.find(
+    (delivery, i) =>
+      delivery.state !== 'sent' && !isReceipt(delivery) && alertDeliveries.findIndex((other) => other.handler === delivery.handler) === i
   )
   return (
     <div class="section">
@@ -79,9 +82,9 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
       <div class="log events">
         {changes?.map((change) => (
           <div key={change.time + change.level}>
-            <time dateTime={change.time}>{formatTime(change.time, true)}</time>
+            <time dateTime={change.time}>{formatTime(change.time, { withSeconds: true })}</time>
             <LevelIcon level={change.level} size={13} />
-            <span>{describeChange(change, all, alert.summary !== undefined)}</span>
+            <span>{describeChange(change, alertDeliveries, alert.summary !== undefined)}</span>
           </div>
         ))}
       </div>

@@ -32,8 +32,11 @@ const MAX_ALERTS = 200
 const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags.
 
 const listAlertNames = (event: IncidentEvent): string => {
-  const [all, shown] = [event.count ?? 0, event.alerts ?? []]
-  return shown.map(formatAlertId).join(', ') + (all > shown.length ? ` and ${pluralize(all - shown.length, 'other')}` : '')
+  const [totalCount, listedIds] = [event.count ?? 0, event.alerts ?? []]
+  return (
+    listedIds.map(formatAlertId).join(', ') +
+    (totalCount > listedIds.length ? ` and ${pluralize(totalCount - listedIds.length, 'other')}` : '')
+  )
 }
 
 const describeEvent = (event: IncidentEvent): string =>
@@ -76,7 +79,7 @@ function IncidentHistory({ incident }: { incident: IncidentDetails }) {
           .sort((a, b) => Date.parse(b[0]) - Date.parse(a[0]))
           .map(([time, icon, text]) => (
             <div key={time + text}>
-              <time dateTime={time}>{formatTime(time, true)}</time>
+              <time dateTime={time}>{formatTime(time, { withSeconds: true })}</time>
               <span>{icon}</span>
               <span>{text}</span>
             </div>
@@ -160,26 +163,27 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
   const incident = response.value
   const alerts = rows.value?.events ?? []
   const open = alerts.filter((other) => other.state !== 'ended')
-  // The row has the alerts that pass the filter, which are those that the buttons act on.
+  // Prefer the counts of the list's row. Like the buttons, they cover only the alerts that pass the list's filter.
   const counts = row?.incident ?? incident
   const state = row?.state ?? incident?.state
-  const worst = counts?.['open-level'] ?? incident?.level ?? 'OK'
-  const people = formatList(incident?.by.filter((responder) => responder.count).map((responder) => responder.name) ?? [])
-  const share = (counts && describeAcknowledgedShare(counts)) || (state === 'taken' && 'acknowledged')
-  const status = state === 'silenced' ? state : share ? `${share}${people && ` by ${people}`}` : 'not acknowledged'
+  const worstLevel = counts?.['open-level'] ?? incident?.level ?? 'OK'
+  const responderNames = formatList(incident?.by.filter((responder) => responder.count).map((responder) => responder.name) ?? [])
+  const acknowledgedText = (counts && describeAcknowledgedShare(counts)) || (state === 'taken' && 'acknowledged')
+  const status =
+    state === 'silenced' ? state : acknowledgedText ? `${acknowledgedText}${responderNames && ` by ${responderNames}`}` : 'not acknowledged'
   return (
     <article>
       <BackToAlerts />
       <ResponseStatus response={{ ...response, value: incident }} />
       {incident && (
         <>
-          <div class={`padded alert-header is-${worst}`}>
+          <div class={`padded alert-header is-${worstLevel}`}>
             <p class="alert-state">
-              <LevelIcon level={worst} size={16} />
+              <LevelIcon level={worstLevel} size={16} />
               <span>
                 {incident.ended
                   ? `Resolved ${formatAge(incident.ended)} ago`
-                  : `${formatLevel(worst)} incident for ${formatAge(incident.begun)}, ${status}`}
+                  : `${formatLevel(worstLevel)} incident for ${formatAge(incident.begun)}, ${status}`}
               </span>
             </p>
             <AlertTitle text={replaceMemberAddresses(incident.title) || incident.name} />
@@ -191,14 +195,14 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
             {open[0] && <RunbookLink alert={open[0]} />}
             {row && open.length > 0 && mayRespond() && <IncidentActions alert={row} alerts={open} />}
           </div>
-          {row && <EscalationSection alert={row} ofIncident={incident.escalation} />}
+          {row && <EscalationSection alert={row} incidentEscalations={incident.escalation} />}
           {incident.alerts > 1 && <OpenAlertsPlot curve={incident.curve} />}
           <IncidentHistory incident={incident} />
         </>
       )}
       {alerts.length > 0 && (
         <Section title="Alerts" count={rows.value?.total} columns={['Open for', 'Status']}>
-          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} neighbours={alerts} />
+          <AlertRows rows={alerts.slice(0, showsAll ? MAX_ALERTS : INITIAL_ALERTS)} allScreenRows={alerts} />
           {!showsAll && alerts.length > INITIAL_ALERTS && (
             <p class="padded">
               <Button label={`Show ${pluralize(alerts.length, 'alert')}`} onClick={() => setShowsAll(true)} />

@@ -37,7 +37,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
                 <b class="item-name">{receiver.handler}</b> <span class="muted">{getProductName(receiver.kind)}</span>
               </span>
               <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
-                {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, true)}
+                {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, { withSeconds: true })}
               </span>
             </li>
           ))}

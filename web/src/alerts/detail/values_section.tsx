@@ -9,12 +9,13 @@ import { useShortcuts } from '../../lib/shortcuts'
 import { getAlertSummary, getTaskId } from '../alert_names'
 import { getExplanationPath } from '../alert_urls'
 
+/* Fetches the server's explanation of an alert. Its property `why` has the values and conditions that the alert node evaluated. */
 function useExplanation(alert: AlertRow) {
-  const ofNode = useResponse<Explanation>(getTaskId(alert) && getExplanationPath(alert), 'alerts', 15_000)
-  // An edit of the script renumbers its nodes, while the alert stays open.
-  const isRenamed = ofNode.value?.nodes.every((node) => node.node !== alert.node)
-  const ofTask = useResponse<Explanation>(isRenamed ? getExplanationPath({ ...alert, node: '' }) : '', 'alerts', 15_000)
-  return isRenamed ? ofTask : ofNode
+  const nodeExplanation = useResponse<Explanation>(getTaskId(alert) && getExplanationPath(alert), 'alerts', 15_000)
+  // Editing a script can renumber its nodes while the alert stays open. If the alert's node no longer exists, ask without naming a node.
+  const wasNodeRenamed = nodeExplanation.value?.nodes.every((node) => node.node !== alert.node)
+  const taskExplanation = useResponse<Explanation>(wasNodeRenamed ? getExplanationPath({ ...alert, node: '' }) : '', 'alerts', 15_000)
+  return wasNodeRenamed ? taskExplanation : nodeExplanation
 }
 
 /* A deadman compares the number of points, which the node stats() calls "emitted". */
@@ -26,14 +27,14 @@ export function CurrentValue({ alert }: { alert: AlertRow }) {
   if (isDeadman(alert))
     return lastData ? (
       <strong class="block">
-        Last data at {formatTime(lastData, true)}, {formatAge(lastData)} ago
+        Last data at {formatTime(lastData, { withSeconds: true })}, {formatAge(lastData)} ago
       </strong>
     ) : null
   const noDataSince = alert['no-data-since']
   if (noDataSince)
     return (
       <strong class="block">
-        No data since {formatTime(noDataSince, true)}, {formatAge(noDataSince)} ago
+        No data since {formatTime(noDataSince, { withSeconds: true })}, {formatAge(noDataSince)} ago
       </strong>
     )
   const value = series?.values.findLast((v) => v !== null)

@@ -16,16 +16,17 @@ import { Sparkline } from './sparkline'
 function describeNotification(alert: AlertRow): ComponentChildren {
   if (!alert.told?.length)
     return alert.level === 'CRITICAL' && alert.state === 'free' ? <b class="error-text">not notified</b> : 'not notified'
-  const last = alert.told.findLast((notification) => notification.result === 'sent')
-  if (last)
+  const lastSent = alert.told.findLast((notification) => notification.result === 'sent')
+  if (lastSent)
     return (
       <span class="row-detail">
-        {last.handler} <time class="block">{formatTime(last.time)}</time>
+        {lastSent.handler} <time class="block">{formatTime(lastSent.time)}</time>
       </span>
     )
   return alert.told.some((notification) => notification.result === 'given-up') ? <b class="error-text">not delivered</b> : 'sending'
 }
 
+/* Returns the last column of a row. `alert.was` is the level of an alert before it ended, and `alert.by` is its acknowledgement. */
 function describeStatus(alert: AlertRow): ComponentChildren {
   if (alert.state === 'ended')
     return `${formatLevelLowercase(alert.was ?? 'OK')} for ${formatDuration(Date.parse(alert.ended ?? '') - Date.parse(alert['open-since'] ?? ''))}`
@@ -41,12 +42,12 @@ function describeStatus(alert: AlertRow): ComponentChildren {
 
 /* Returns a text such as "8 alerts, 4 more open, 2 ended". The further open ones are silenced or outside the filter. */
 function describeIncident(incident: NonNullable<AlertRow['incident']>, rowCount: number): string {
-  const ended = incident['ended-alerts'] ?? 0
-  const hidden = incident.alerts - ended - incident.open
+  const endedCount = incident['ended-alerts'] ?? 0
+  const hiddenCount = incident.alerts - endedCount - incident.open
   return [
     describeAcknowledgedShare(incident) || pluralize(incident.open || rowCount, 'alert'),
-    hidden > 0 && `${hidden} more open`,
-    incident.open > 0 && ended > 0 && `${ended} ended`
+    hiddenCount > 0 && `${hiddenCount} more open`,
+    incident.open > 0 && endedCount > 0 && `${endedCount} ended`
   ]
     .filter(Boolean)
     .join(', ')
@@ -112,9 +113,9 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
   )
 }
 
-/* `neighbours` has all rows of the screen, if `rows` is only a section of them. */
-export function AlertRows({ rows, neighbours = [], ...options }: ListOptions & { rows: AlertRow[]; neighbours?: AlertRow[] }) {
-  const values = listDistinguishingValues([...rows, ...neighbours])
+/* `allScreenRows` has all rows of the screen, if `rows` is only a section of them. */
+export function AlertRows({ rows, allScreenRows = [], ...options }: ListOptions & { rows: AlertRow[]; allScreenRows?: AlertRow[] }) {
+  const values = listDistinguishingValues([...rows, ...allScreenRows])
   return (
     <ul class="rows">
       {rows.map((alert, i) => (

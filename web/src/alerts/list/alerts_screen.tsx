@@ -9,7 +9,7 @@ import { useResponse } from '../../api/use_response'
 import { OnboardingStep } from '../../app/onboarding'
 import { DisagreementBanner } from '../../cluster/disagreement_banner'
 import { useDisagreement } from '../../cluster/use_disagreement'
-import { useMembers } from '../../cluster/use_members'
+import { isServingMember, useMembers } from '../../cluster/use_members'
 import { ErrorBanner, ResponseStatus } from '../../components/banners'
 import { Button } from '../../components/button'
 import { FilterInput } from '../../components/filter_input'
@@ -42,12 +42,16 @@ const MAX_ROWS = 200 // Further rows are found with the filter.
 /* Returns a sentence if no task runs or no data arrive, and otherwise ''. */
 function useMonitoringOutage(hasOpenAlerts: boolean): string {
   const members = useMembers()
-  const { tasks = 0, 'stream-tasks': streams = tasks, 'last-point': last = '' } = members?.find((member) => member.asked)?.figures ?? {}
+  const {
+    tasks = 0,
+    'stream-tasks': streamTaskCount = tasks,
+    'last-point': lastPointTime = ''
+  } = members?.find(isServingMember)?.figures ?? {}
   if (!members) return ''
   // A server without tasks may still have the alerts that Prometheus posts.
   if (!members.some((member) => member.figures?.['tasks-executing'])) return hasOpenAlerts ? '' : 'No task is running, so nothing can alert'
-  if (!last || !streams || now() - Date.parse(last) < NO_DATA_MS) return ''
-  return `No data for ${formatAge(last)}: ${streams === tasks ? 'nothing can alert' : `${pluralize(streams, 'task')} cannot alert`}`
+  if (!lastPointTime || !streamTaskCount || now() - Date.parse(lastPointTime) < NO_DATA_MS) return ''
+  return `No data for ${formatAge(lastPointTime)}: ${streamTaskCount === tasks ? 'nothing can alert' : `${pluralize(streamTaskCount, 'task')} cannot alert`}`
 }
 
 /* Each section has the state of its alerts, its title, and the headings of its last two columns. */
@@ -89,10 +93,10 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
   const moveSelection = (offset: number) => () => {
     const index = selected ? rows.indexOf(selected) + offset : 0
     const alert = rows[Math.max(0, Math.min(rows.length - 1, index))]
-    if (alert) navigate(getAlertUrl(alert, search), true)
+    if (alert) navigate(getAlertUrl(alert, search), { replace: true })
     focusSelectedRow()
   }
-  const targets = marked.size ? rows.filter((alert) => marked.has(getRowKey(alert))) : selected ? [selected] : []
+  const rowsToActOn = marked.size ? rows.filter((alert) => marked.has(getRowKey(alert))) : selected ? [selected] : []
   useShortcuts({
     j: moveSelection(1),
     k: moveSelection(-1),
@@ -111,26 +115,27 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
   useShortcuts(
     marked.size && mayRespond()
       ? {
-          a: () => runAction(() => acknowledge(targets).then(() => setMarked(new Set()))),
-          s: () => navigate(getNewSilenceUrl(targets))
+          a: () => runAction(() => acknowledge(rowsToActOn).then(() => setMarked(new Set()))),
+          s: () => navigate(getNewSilenceUrl(rowsToActOn))
         }
       : {},
-    true
+    { hasPriority: true }
   )
   const counts = list?.counts
   const levels = LEVELS.filter((level) => !levelFilter || levelFilter.toUpperCase().includes(level))
-  const countState = (state: AlertState) => levels.reduce((sum, level) => sum + (counts?.[state][level] ?? 0), 0)
+  const countAlertsInState = (state: AlertState) => levels.reduce((sum, level) => sum + (counts?.[state][level] ?? 0), 0)
   const outage = useMonitoringOutage(LEVELS.some((level) => countOpen(counts, level)))
   const disagreement = useDisagreement()
-  const headline = outage || (counts ? formatAlertsHeadline(counts, !!(filter || levelFilter)) : 'Alerts')
+  const headline = outage || (counts ? formatAlertsHeadline(counts, { isFiltered: !!(filter || levelFilter) }) : 'Alerts')
+  // The API calls unacknowledged alerts 'free', and acknowledged ones 'taken'.
   const urgentCount = counts && counts.free.CRITICAL + counts.free.WARNING
-  const openedName = path[2] && (selected ? getAlertName(selected) : path.slice(2).join('/'))
+  const openedAlertName = path[2] && (selected ? getAlertName(selected) : path.slice(2).join('/'))
   const offlineReason = useOfflineReason()
-  useTitle((offlineReason ? `${offlineReason}: ` : urgentCount ? `(${urgentCount}) ` : '') + (openedName || 'Alerts'))
+  useTitle((offlineReason ? `${offlineReason}: ` : urgentCount ? `(${urgentCount}) ` : '') + (openedAlertName || 'Alerts'))
 
-  const incident = selected ? isIncidentRow(selected) && getRowKey(selected) : fold
-  const detail = incident ? (
-    <IncidentPane key={incident} id={incident} row={selected} />
+  const incidentId = selected ? isIncidentRow(selected) && getRowKey(selected) : fold
+  const detail = incidentId ? (
+    <IncidentPane key={incidentId} id={incidentId} row={selected} />
   ) : keyInUrl ? (
     <AlertPane key={keyInUrl} topic={path[1] ?? ''} id={path.slice(2).join('/')} row={selected} />
   ) : selected ? (
@@ -159,7 +164,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
               type="button"
               class={`button is-${countOpen(counts, level) ? level : 'empty'}${levelFilter === level ? ' active' : ''}`}
               aria-pressed={levelFilter === level}
-              onClick={() => navigate(withQuery({ level: levelFilter === level ? '' : level }), true)}
+              onClick={() => navigate(withQuery({ level: levelFilter === level ? '' : level }), { replace: true })}
             >
               <LevelIcon level={level} size={12} decorative />
               <strong>{formatNumber(countOpen(counts, level))}</strong> {formatLevel(level)}
@@ -174,32 +179,34 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
         {list && !rows.length && !filter && !levelFilter && mayChange() && <OnboardingStep />}
         {SECTIONS.map(([state, name, columns]) => {
           const sectionRows = rows.filter((alert) => alert.state === state)
-          const total = countState(state)
+          const total = countAlertsInState(state)
           if (!total && !sectionRows.length) return null
           const isHidden = state === 'silenced' && query.get('state') !== state
           const note = isHidden ? (
             <>
               <SilencesSummary />{' '}
-              <button type="button" class="link-button" onClick={() => navigate(withQuery({ state }, '/'), true)}>
+              <button type="button" class="link-button" onClick={() => navigate(withQuery({ state }, '/'), { replace: true })}>
                 Show them
               </button>
             </>
           ) : (
             state === 'ended' && 'in the last hour'
           )
-          const isInIncidents =
+          const hasAlertsInOtherSections =
             state !== 'free' && !isHidden && list?.total === rows.length && sectionRows.reduce((sum, alert) => sum + alert.count, 0) < total
           return (
             <Section key={state} title={name} count={pluralize(total, 'alert')} note={note} {...(sectionRows.length ? { columns } : {})}>
               <AlertRows
                 rows={sectionRows}
-                neighbours={rows}
+                allScreenRows={rows}
                 search={search}
                 selected={isWide ? selected : undefined}
                 marked={marked}
                 withSparkline={isWide}
               />
-              {isInIncidents && <p class="aside">{sectionRows.length ? 'The others' : 'These'} belong to the incidents above.</p>}
+              {hasAlertsInOtherSections && (
+                <p class="aside">{sectionRows.length ? 'The others' : 'These'} belong to the incidents above.</p>
+              )}
             </Section>
           )
         })}
@@ -216,7 +223,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
               <b>{pluralize(marked.size, 'row')} marked:</b> <kbd>a</kbd> acknowledge <kbd>s</kbd> silence <kbd>Esc</kbd> clear
             </span>
           ) : (
-            list && <span>{pluralize(countState('free') + countState('taken'), 'open alert')}</span>
+            list && <span>{pluralize(countAlertsInState('free') + countAlertsInState('taken'), 'open alert')}</span>
           )}
           <span class="key-hints">
             <kbd>j</kbd> <kbd>k</kbd> move <kbd>x</kbd> mark <kbd>?</kbd> shortcuts

@@ -2,24 +2,24 @@
 
 import { type Handler, SILENCES_PATH, type SilenceList } from '../../api/types'
 import { useResponse } from '../../api/use_response'
-import { useMembers } from '../../cluster/use_members'
+import { isServingMember, useMembers } from '../../cluster/use_members'
 import { describeHandlerHealth } from '../../handlers/health'
 import { formatAge, formatNumber, formatTime, pluralize } from '../../lib/format'
 
 export function EmptyListSummary({ filter }: { filter: string }) {
   const members = useMembers(filter ? 0 : 10_000)
   const handlers = useResponse<{ handlers: Handler[] }>(filter ? '' : '/alerts/handlers', 'handlers deliveries').value?.handlers
-  const silences = useResponse<SilenceList>(filter ? '' : SILENCES_PATH, 'silences').value?.total
+  const silenceCount = useResponse<SilenceList>(filter ? '' : SILENCES_PATH, 'silences').value?.total
   if (filter)
     return (
       <p class="padded">
         <a href="/">Show all alerts</a>
       </p>
     )
-  const stats = members?.find((member) => member.asked)?.figures
+  const stats = members?.find(isServingMember)?.figures
   if (!stats) return null
   const failing = handlers?.filter((handler) => handler.state === 'failing') ?? []
-  const lastSent = handlers
+  const lastSentTime = handlers
     ?.map((handler) => handler.last?.time ?? '')
     .sort()
     .pop()
@@ -51,12 +51,12 @@ export function EmptyListSummary({ filter }: { filter: string }) {
           ) : (
             describeHandlerHealth(handlers).toLowerCase()
           )}
-          {lastSent && `; last sent at ${formatTime(lastSent)}`}
+          {lastSentTime && `; last sent at ${formatTime(lastSentTime)}`}
         </dd>
       </div>
       <div>
         <dt>Silenced</dt>
-        <dd>{silences ? pluralize(silences, 'silence') : 'nothing'}</dd>
+        <dd>{silenceCount ? pluralize(silenceCount, 'silence') : 'nothing'}</dd>
       </div>
     </dl>
   )

@@ -11,7 +11,7 @@ export const countOpen = (counts: Counts | undefined, level: (typeof LEVELS)[num
   counts ? counts.free[level] + counts.taken[level] : 0
 
 /* Returns a headline about the highest level, such as "3 critical alerts, 2 not acknowledged". */
-export function formatAlertsHeadline(counts: Counts, isFiltered = false): string {
+export function formatAlertsHeadline(counts: Counts, { isFiltered = false } = {}): string {
   const level = LEVELS.find((l) => countOpen(counts, l))
   if (!level) return isFiltered ? 'No open alert matches' : 'Nothing is wrong'
   const unacknowledged = counts.free[level]

@@ -18,15 +18,15 @@ const NO_DATA_TERM = 'no-data=true'
 
 /* `filter` and `level` are those of the list. The count and the button apply only to the alerts that pass them. */
 export function NoDataBanner({ filter, level }: { filter: string; level: string }) {
-  const isListed = filter.includes(NO_DATA_TERM)
-  const selection = { filter: isListed ? filter : `${NO_DATA_TERM} ${filter}`.trim(), level, state: 'free,taken,silenced' }
+  const isFilterApplied = filter.includes(NO_DATA_TERM)
+  const selection = { filter: isFilterApplied ? filter : `${NO_DATA_TERM} ${filter}`.trim(), level, state: 'free,taken,silenced' }
   const total = useResponse<AlertList>(`/alerts/events?${new URLSearchParams({ ...selection, limit: '1' })}`, 'alerts', 30_000).value?.total
   const [runAction, error] = useAction()
   if (!total) return null
   const endAll = async () => {
     const author = await askForAuthor()
-    const effect = 'Handlers receive a recovery. Make sure that these things were removed, and are not broken.'
-    if (!author || !(await confirmAction(`End ${pluralize(total, 'alert')} without data`, effect))) return
+    const consequences = 'Handlers receive a recovery. Make sure that these things were removed, and are not broken.'
+    if (!author || !(await confirmAction(`End ${pluralize(total, 'alert')} without data`, consequences))) return
     const ended = await request<Schemas['AlertCount']>('POST', '/alerts/end', { 'no-data': true, ...selection, ...author })
     showMessage(`You ended ${pluralize(ended.alerts, 'alert')}.`)
   }
@@ -34,7 +34,7 @@ export function NoDataBanner({ filter, level }: { filter: string; level: string 
     <>
       <div class="banner">
         <span class="grow">The data of {pluralize(total, 'open alert')} have stopped.</span>
-        {!isListed && <a href={withQuery({ filter: selection.filter, state: 'silenced', fold: '' }, '/')}>Show only these</a>}
+        {!isFilterApplied && <a href={withQuery({ filter: selection.filter, state: 'silenced', fold: '' }, '/')}>Show only these</a>}
         {mayChange() && <Button label="End these alerts…" onClick={() => runAction(endAll)} />}
       </div>
       <ErrorBanner error={error} />

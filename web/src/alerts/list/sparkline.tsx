@@ -7,7 +7,7 @@ import { getTaskId } from '../alert_names'
 import { getExplanationPath } from '../alert_urls'
 
 const cache = new Map<string, Promise<Explanation | undefined>>()
-let queue: Promise<unknown> = Promise.resolve()
+let lastQueuedRequest: Promise<unknown> = Promise.resolve()
 
 export function Sparkline({ alert }: { alert: AlertRow }) {
   const ref = useRef<SVGSVGElement>(null)
@@ -22,8 +22,8 @@ export function Sparkline({ alert }: { alert: AlertRow }) {
       let response = cache.get(path)
       if (!response) {
         // The requests run one at a time, so that they leave the browser's connections to more important ones.
-        response = queue.then(() => request<Explanation>('GET', path)).catch(() => undefined)
-        queue = response
+        response = lastQueuedRequest.then(() => request<Explanation>('GET', path)).catch(() => undefined)
+        lastQueuedRequest = response
         cache.set(path, response)
         setTimeout(() => cache.delete(path), 60_000)
       }
@@ -34,15 +34,15 @@ export function Sparkline({ alert }: { alert: AlertRow }) {
   }, [path])
   const values = evaluation?.series?.values.filter((value) => value !== null) ?? []
   const limit = evaluation?.limits?.find((l) => l.level === alert.level)?.value
-  const all = limit === undefined ? values : [...values, limit]
-  const low = Math.min(...all)
-  const y = (value: number) => (16 - (14 * (value - low)) / (Math.max(...all) - low || 1)).toFixed(1)
+  const valuesWithLimit = limit === undefined ? values : [...values, limit]
+  const low = Math.min(...valuesWithLimit)
+  const valueToY = (value: number) => (16 - (14 * (value - low)) / (Math.max(...valuesWithLimit) - low || 1)).toFixed(1)
   return (
     <svg ref={ref} width="64" height="18" aria-hidden="true">
       {values.length > 1 && (
         <>
-          {limit !== undefined && <line x1="0" x2="64" y1={y(limit)} y2={y(limit)} />}
-          <polyline points={values.map((value, i) => `${((64 * i) / (values.length - 1)).toFixed(1)},${y(value)}`).join(' ')} />
+          {limit !== undefined && <line x1="0" x2="64" y1={valueToY(limit)} y2={valueToY(limit)} />}
+          <polyline points={values.map((value, i) => `${((64 * i) / (values.length - 1)).toFixed(1)},${valueToY(value)}`).join(' ')} />
         </>
       )}
     </svg>

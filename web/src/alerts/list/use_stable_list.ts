@@ -27,12 +27,12 @@ export function useStableList(response: ResponseState<AlertList>, listPath: stri
   }, [])
   useEffect(() => {
     if (!latest || shown.list === latest) return
-    const isIdle = () => hasJustActed() || Date.now() - lastInputAt.current >= IDLE_MS
-    if (!wouldMoveRows || isIdle()) return showLatest()
-    const timer = setInterval(() => isIdle() && showLatest(), 250)
+    const mayUpdateNow = () => hasJustActed() || Date.now() - lastInputAt.current >= IDLE_MS
+    if (!wouldMoveRows || mayUpdateNow()) return showLatest()
+    const timer = setInterval(() => mayUpdateNow() && showLatest(), 250)
     return () => clearInterval(timer)
   }, [latest, wouldMoveRows])
-  const before = new Set(listRowKeys(shown.list))
-  const newRowCount = wouldMoveRows ? listRowKeys(latest).filter((k) => !before.has(k)).length : 0
+  const shownKeys = new Set(listRowKeys(shown.list))
+  const newRowCount = wouldMoveRows ? listRowKeys(latest).filter((k) => !shownKeys.has(k)).length : 0
   return [shown.list ?? latest, newRowCount, showLatest]
 }

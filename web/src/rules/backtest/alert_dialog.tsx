@@ -23,7 +23,7 @@ export function BacktestAlertDialog({
   allAlerts: BacktestAlert[]
   parameters: BacktestRequest
   limits: LimitControls | undefined
-  onOpenAlert: (alert?: BacktestAlert) => void
+  onOpenAlert: (alert?: BacktestAlert) => void // Calling this without an alert closes the dialog.
   setRange: (range: TimeRange) => void
 }) {
   const [begin, durationMs] = [Date.parse(alert.begin), parseDuration(alert.duration)]
@@ -31,7 +31,7 @@ export function BacktestAlertDialog({
   const range: TimeRange = [begin - margin, begin + durationMs + margin]
   const { result, error, isRunning } = useBacktest({ ...parameters, values: 'none', curve: alert.group }, range)
   const withSameId = allAlerts.filter((other) => other.id === alert.id).sort((x, y) => Date.parse(x.begin) - Date.parse(y.begin))
-  const [before, after] = [
+  const [earlierAlert, laterAlert] = [
     withSameId.findLast((other) => Date.parse(other.begin) < begin),
     withSameId.find((other) => Date.parse(other.begin) > begin)
   ]
@@ -44,7 +44,7 @@ export function BacktestAlertDialog({
       <div class="padded backtest-alert" aria-busy={isRunning}>
         <p class="alert-state">
           <LevelIcon level={alert.level} size={16} />
-          <span>{`${formatLevel(alert.level)} at ${formatTime(begin, true)}, ${alert.open ? 'still open after' : 'for'} ${formatDuration(durationMs)}`}</span>
+          <span>{`${formatLevel(alert.level)} at ${formatTime(begin, { withSeconds: true })}, ${alert.open ? 'still open after' : 'for'} ${formatDuration(durationMs)}`}</span>
         </p>
         <h2 class="headline">
           <bdi>{alert.id}</bdi>
@@ -58,8 +58,8 @@ export function BacktestAlertDialog({
         {isRunning && <progress aria-label="Progress" />}
         <div class="actions">
           <Button primary label="Close" onClick={() => onOpenAlert()} />
-          <Button label="Earlier alert" disabled={!before} onClick={() => onOpenAlert(before)} />
-          <Button label="Later alert" disabled={!after} onClick={() => onOpenAlert(after)} />
+          <Button label="Earlier alert" disabled={!earlierAlert} onClick={() => onOpenAlert(earlierAlert)} />
+          <Button label="Later alert" disabled={!laterAlert} onClick={() => onOpenAlert(laterAlert)} />
           <Button label="Backtest only this time" onClick={() => zoomTo([range[0], Math.min(now(), range[1])])} />
         </div>
       </div>

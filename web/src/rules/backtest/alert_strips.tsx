@@ -22,37 +22,37 @@ const formatLongest = (alerts: BacktestAlert[]): string => formatDuration(parseD
 
 /* Draws a time line for each alert ID. The alerts that the edited rule raises are above it, and those that it loses are below. */
 export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; onOpenAlert: (alert?: BacktestAlert) => void }) {
-  const [shown, setShown] = useState(INITIAL_ROWS)
+  const [rowLimit, setRowLimit] = useState(INITIAL_ROWS)
   const rows = new Map<string, StripRow>()
   for (const alert of result.alerts) {
     const row = rows.get(alert.id) ?? { id: alert.id, lost: [], raised: [] }
     rows.set(alert.id, row)
     row[alert.change === 'lost' ? 'lost' : 'raised'].push(alert)
   }
-  const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.raised.length - a.raised.length)
+  const sortedRows = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.raised.length - a.raised.length)
   const from = Math.max(
     Date.parse(result.from),
     Math.min(Date.parse(result['data-from'] ?? result.from), ...result.alerts.map((alert) => Date.parse(alert.begin)))
   )
   const to = Date.parse(result.to)
   const x = (time: number) => ((time - from) / (to - from)) * STRIP_WIDTH
-  const renderMarks = (alerts: BacktestAlert[], y: number, lost: boolean) =>
+  const renderMarks = (alerts: BacktestAlert[], { y, isLost }: { y: number; isLost: boolean }) =>
     alerts.map((alert, i) => (
       <rect
         key={i}
-        class={lost ? 'lost' : `fill-${alert.level}`}
+        class={isLost ? 'lost' : `fill-${alert.level}`}
         x={x(Date.parse(alert.begin))}
         width={Math.max(3, x(from + parseDuration(alert.duration)))}
         y={y}
         height="8"
       />
     ))
-  const inside = timeTicks(new Date(from), new Date(to), MAX_TICKS).filter(
+  const innerTicks = timeTicks(new Date(from), new Date(to), MAX_TICKS).filter(
     (tick) => x(+tick) > 0.1 * STRIP_WIDTH && x(+tick) < 0.9 * STRIP_WIDTH
   )
-  const ticks = inside.filter((_, i) => i % Math.ceil(inside.length / MAX_TICKS) === 0)
+  const ticks = innerTicks.filter((_, i) => i % Math.ceil(innerTicks.length / MAX_TICKS) === 0)
   const lost = result.lost ?? 0
-  if (!all.length) return null
+  if (!sortedRows.length) return null
   return (
     <section class="section">
       <h2>
@@ -69,7 +69,7 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
       </h2>
       <table class="strips">
         <tbody>
-          {all.slice(0, shown).map((row) => (
+          {sortedRows.slice(0, rowLimit).map((row) => (
             <tr key={row.id}>
               <th scope="row">
                 <button type="button" class="link-button" onClick={() => onOpenAlert(findLongest(row.lost.length ? row.lost : row.raised))}>
@@ -79,8 +79,8 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
               <td aria-hidden="true">
                 <svg viewBox={`0 0 ${STRIP_WIDTH} 20`} height="20" preserveAspectRatio="none">
                   <line class="grid-line" x2={STRIP_WIDTH} y1="10" y2="10" />
-                  {renderMarks(row.raised, 1, false)}
-                  {renderMarks(row.lost, 11, true)}
+                  {renderMarks(row.raised, { y: 1, isLost: false })}
+                  {renderMarks(row.lost, { y: 11, isLost: true })}
                 </svg>
               </td>
               <td class="align-right">
@@ -103,7 +103,9 @@ export function AlertStrips({ result, onOpenAlert }: { result: BacktestResult; o
           </tr>
         </tbody>
       </table>
-      {all.length > shown && <Button label={`Show more of the ${formatNumber(all.length)} IDs`} onClick={() => setShown(shown * 5)} />}
+      {sortedRows.length > rowLimit && (
+        <Button label={`Show more of the ${formatNumber(sortedRows.length)} IDs`} onClick={() => setRowLimit(rowLimit * 5)} />
+      )}
     </section>
   )
 }

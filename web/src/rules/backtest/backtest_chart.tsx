@@ -19,7 +19,7 @@ export interface Limit {
 }
 
 export interface LimitControls {
-  find: (found: CurveData['limits']) => Limit[]
+  find: (reportedLimits: CurveData['limits']) => Limit[]
   onChange: (source: RuleValue, text: string) => void
 }
 
@@ -27,51 +27,51 @@ const MAX_MARKS = 500
 const MARGINS = { left: 52, right: 12, top: 14, bottom: 38 }
 const HEIGHT = 240
 
-const library = createStore<typeof import('./draw_chart') | undefined>(undefined)
+const chartModule = createStore<typeof import('./draw_chart') | undefined>(undefined)
 const darkModeQuery = matchMedia('(prefers-color-scheme: dark)')
 const isDark = createStore(darkModeQuery.matches)
 /* The chart library loads while the first backtest runs. */
-const loading = import('./draw_chart').then(library.set)
-loading.catch(() => {}) // BacktestChart reports the failure.
+const chartModulePromise = import('./draw_chart').then(chartModule.set)
+chartModulePromise.catch(() => {}) // BacktestChart reports the failure.
 darkModeQuery.addEventListener('change', () => isDark.set(darkModeQuery.matches))
 
-const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 4 })
+const compactFormat = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 4 })
 
 /* Rounds a dragged value to the precision of one pixel. */
-function roundToPixel(source: RuleValue, value: number, perPixel: number): string | undefined {
-  const digits = source.type === 'int' ? 0 : Math.min(20, Math.max(0, -Math.ceil(Math.log10(perPixel))))
-  const unit = 10 ** Math.max(0, Math.floor(Math.log10(perPixel)))
+function roundToPixel(source: RuleValue, value: number, unitsPerPixel: number): string | undefined {
+  const digits = source.type === 'int' ? 0 : Math.min(20, Math.max(0, -Math.ceil(Math.log10(unitsPerPixel))))
+  const unit = 10 ** Math.max(0, Math.floor(Math.log10(unitsPerPixel)))
   return normalizeValue(source.type, (Math.round(value / unit / 10 ** -digits) * unit * 10 ** -digits).toFixed(digits))
 }
 
 function LimitLine({
   limit,
   y: [low, high],
-  shift,
+  labelIndex,
   onChange
 }: {
   limit: Limit
   y: [number, number]
-  shift: number
+  labelIndex: number
   onChange: LimitControls['onChange'] | undefined
 }) {
-  const [dragged, setDragged] = useState<string>()
+  const [draggedText, setDraggedText] = useState<string>()
   const dragStartY = useRef<number | undefined>(undefined)
   const { source, label, level } = limit
-  const value = dragged === undefined ? limit.value : Number(dragged)
-  const perPixel = (high - low) / (HEIGHT - MARGINS.top - MARGINS.bottom)
+  const value = draggedText === undefined ? limit.value : Number(draggedText)
+  const unitsPerPixel = (high - low) / (HEIGHT - MARGINS.top - MARGINS.bottom)
   const style = { top: `${Math.min(100, Math.max(0, (100 * (high - value)) / (high - low)))}%` }
-  const text = <b style={{ right: `${shift * 4}rem` }}>{dragged === undefined ? formatNumber(value) : trimFloat(dragged)}</b>
+  const text = <b style={{ right: `${labelIndex * 4}rem` }}>{draggedText === undefined ? formatNumber(value) : trimFloat(draggedText)}</b>
   if (!source || !onChange)
     return (
       <div class={`limit-line colour-${level}`} style={style}>
         {text}
       </div>
     )
-  const endDrag = (shouldApply: boolean) => {
-    if (shouldApply && dragged !== undefined) onChange(source, dragged)
+  const endDrag = ({ shouldApply }: { shouldApply: boolean }) => {
+    if (shouldApply && draggedText !== undefined) onChange(source, draggedText)
     dragStartY.current = undefined
-    setDragged(undefined)
+    setDraggedText(undefined)
   }
   return (
     <div
@@ -90,10 +90,10 @@ function LimitLine({
       }}
       onPointerMove={(event) =>
         dragStartY.current !== undefined &&
-        setDragged(roundToPixel(source, limit.value + (dragStartY.current - event.clientY) * perPixel, perPixel))
+        setDraggedText(roundToPixel(source, limit.value + (dragStartY.current - event.clientY) * unitsPerPixel, unitsPerPixel))
       }
-      onPointerUp={() => endDrag(true)}
-      onPointerCancel={() => endDrag(false)}
+      onPointerUp={() => endDrag({ shouldApply: true })}
+      onPointerCancel={() => endDrag({ shouldApply: false })}
       onKeyDown={(event) => {
         const steps = { ArrowUp: 1, ArrowRight: 1, ArrowDown: -1, ArrowLeft: -1 }[event.key]
         if (!steps) return
@@ -165,12 +165,12 @@ export function BacktestChart({
   const [width, setWidth] = useState(0)
   const [hoveredRow, setHoveredRow] = useState<number>()
   const [failed, setFailed] = useState(false)
-  const { drawChart } = library.use() ?? {}
+  const { drawChart } = chartModule.use() ?? {}
   const lines =
     limits?.find(curve.limits) ?? curve.limits.map((l, i): Limit => ({ key: `${i}`, label: '', level: 'CRITICAL', value: l.value }))
   const { x, y } = computeScales(curve, lines)
   useEffect(() => {
-    loading.catch(() => setFailed(true))
+    chartModulePromise.catch(() => setFailed(true))
     const observer = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
     if (container.current) observer.observe(container.current)
     return () => observer.disconnect()
@@ -178,14 +178,14 @@ export function BacktestChart({
   useEffect(() => {
     if (!drawChart || !width || !container.current) return undefined
     const frame: ChartFrame = { ...MARGINS, width, height: HEIGHT }
-    const timeText = (ms: number) => formatTime(ms, x[1] - x[0] < 600).replace(' 00:00', '')
+    const timeText = (ms: number) => formatTime(ms, { withSeconds: x[1] - x[0] < 600 }).replace(' 00:00', '')
     const select = (from: number, to: number) => setRange([Math.floor(from), Math.ceil(to)])
     return drawChart(container.current, frame, {
       rows: curve.values,
       x,
       y,
       formatTime: timeText,
-      formatValue: compact.format,
+      formatValue: compactFormat.format,
       onHover: setHoveredRow,
       onSelectRange: select
     })
@@ -193,7 +193,7 @@ export function BacktestChart({
 
   const [lowest, highest] = [Math.min(...curve.values.map((v) => v[1])), Math.max(...curve.values.map((v) => v[3]))]
   const [time, low = lowest, mean, high = highest] = curve.values[hoveredRow ?? -1] ?? []
-  const when = time === undefined ? `in ${formatDuration(1000 * (x[1] - x[0]))}` : `at ${formatTime(1000 * time, true)}`
+  const when = time === undefined ? `in ${formatDuration(1000 * (x[1] - x[0]))}` : `at ${formatTime(1000 * time, { withSeconds: true })}`
   const extent =
     low === high
       ? formatNumber(low)
@@ -214,7 +214,7 @@ export function BacktestChart({
         />
         <div class="chart-overlay" style={{ inset: `${top}px ${right}px ${bottom}px ${left}px` }}>
           {lines.map((limit, i) => (
-            <LimitLine key={limit.key} limit={limit} y={y} shift={i} onChange={limits?.onChange} />
+            <LimitLine key={limit.key} limit={limit} y={y} labelIndex={i} onChange={limits?.onChange} />
           ))}
           <AlertMarks alerts={alerts} x={x} onOpenAlert={onOpenAlert} />
         </div>

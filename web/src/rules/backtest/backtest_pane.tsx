@@ -21,24 +21,25 @@ const chooseMetric = ({ rules }: BacktestResult): 'notifications' | 'alerts' =>
 export function formatBacktestHeadline(result: BacktestResult, requestedRange: TimeRange): string {
   const [rule, savedRule] = result.rules
   const metric = chooseMetric(result)
-  const fewer = savedRule ? savedRule[metric] - rule[metric] : 0
+  const reduction = savedRule ? savedRule[metric] - rule[metric] : 0
   const from = result['data-from'] ?? (result['shortened-from'] && result.from)
   const range = `in ${from ? formatDuration(Date.parse(result.to) - Date.parse(from)) : formatRange(requestedRange)}`
-  if (!fewer) return `${pluralize(rule[metric], metric.slice(0, -1))} ${range}${savedRule ? ', as before' : ''}`
-  return `${pluralize(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${metric.slice(0, -1)}`)} ${range}`
+  if (!reduction) return `${pluralize(rule[metric], metric.slice(0, -1))} ${range}${savedRule ? ', as before' : ''}`
+  return `${pluralize(Math.abs(reduction), `${reduction > 0 ? 'fewer' : 'more'} ${metric.slice(0, -1)}`)} ${range}`
 }
 
+/* Returns the sentences below the headline. `long` counts the alerts of five minutes or more, and `long-lost` the lost ones among them. */
 export function formatBacktestSummary(result: BacktestResult): string {
   const [rule, savedRule] = result.rules
   if (!savedRule) return `${pluralize(rule.alerts, 'alert')}, ${formatNumber(rule.long)} of 5 min or longer.`
   const lost = result['long-lost'] ?? 0
-  const long = lost
+  const longAlertsText = lost
     ? ` ${pluralize(lost, 'alert')} of 5 min or longer would not be raised, or at a lower level.`
     : savedRule.long
       ? ' Every alert of 5 min or longer is still raised, at its level.'
       : ''
   const metric = chooseMetric(result)
-  return `${rule[metric] === savedRule[metric] ? '' : `${formatNumber(rule[metric])} instead of ${formatNumber(savedRule[metric])}.`}${long}`.trim()
+  return `${rule[metric] === savedRule[metric] ? '' : `${formatNumber(rule[metric])} instead of ${formatNumber(savedRule[metric])}.`}${longAlertsText}`.trim()
 }
 
 /* The value of the rule for which the backtest also tries higher and lower alternatives. */
@@ -114,23 +115,23 @@ function NotifiedHandlers({ result }: { result: BacktestResult }) {
 
 /* Says how well the backtest reproduces the alerts that were really raised, and which nodes it had to leave out. */
 function AccuracyNotes({ result, refresh }: { result: BacktestResult; refresh: () => void }) {
-  const [found = 0, all = 0] = result['found-again'] ?? []
-  const failed = result.rules[0]
+  const [reproducedCount = 0, raisedCount = 0] = result['found-again'] ?? []
+  const editedRuleResult = result.rules[0]
   return (
     <section class="section">
       <h2>How exact is this?</h2>
-      {all > 0 && (
+      {raisedCount > 0 && (
         <p>
-          {found < 0.95 * all && <LevelIcon level="WARNING" decorative />} The backtest finds {formatNumber(found)} of the{' '}
-          {pluralize(all, 'alert')} that the server raised.
+          {reproducedCount < 0.95 * raisedCount && <LevelIcon level="WARNING" decorative />} The backtest finds{' '}
+          {formatNumber(reproducedCount)} of the {pluralize(raisedCount, 'alert')} that the server raised.
         </p>
       )}
       <p class="muted">
         {pluralize(result.points, 'point')} from {result.source}. Nothing is sent or written.
       </p>
-      {failed.errors > 0 && (
+      {editedRuleResult.errors > 0 && (
         <p class="error-text">
-          {pluralize(failed.errors, 'error')}, the first one: {failed.error}
+          {pluralize(editedRuleResult.errors, 'error')}, the first one: {editedRuleResult.error}
         </p>
       )}
       {result['left-out'].map((omission) => (
@@ -159,15 +160,15 @@ export function BacktestPane({
   setRange: (range: TimeRange) => void
   staleReason?: string | undefined // This says why the result does not belong to the current script.
   lacksVars?: boolean
-  hasLimit?: boolean // If so, the result has a curve unless no value reaches the alert node.
+  hasLimit?: boolean // The rule compares a value with a limit, so a result without a curve means that no value reached the alert node.
   variedValue?: VariedValue | undefined
   limits?: LimitControls
 }) {
   const [openedAlert, setOpenedAlert] = useState<BacktestAlert>()
-  const fails = backtest.error?.message.includes('fails for each point')
+  const failsForEachPoint = backtest.error?.message.includes('fails for each point')
   const isEmpty = backtest.error?.message.includes('no points')
-  const result = fails || isEmpty ? undefined : backtest.result // An earlier result would hide these errors.
-  const withoutResult = fails
+  const result = failsForEachPoint || isEmpty ? undefined : backtest.result // An earlier result would hide these errors.
+  const fallbackHeadline = failsForEachPoint
     ? 'The rule fails for each point'
     : isEmpty
       ? 'No data in this range'
@@ -186,7 +187,7 @@ export function BacktestPane({
       )}
       <div class="padded">
         <div role="status">
-          <h2 class="headline">{result ? formatBacktestHeadline(result, backtest.range) : withoutResult}</h2>
+          <h2 class="headline">{result ? formatBacktestHeadline(result, backtest.range) : fallbackHeadline}</h2>
         </div>
         {result ? (
           <p class="muted">
@@ -200,7 +201,7 @@ export function BacktestPane({
         {backtest.isRunning && <progress aria-label="Progress" {...(backtest.progress ? { value: backtest.progress } : {})} />}
       </div>
       {!isEmpty && <ErrorBanner error={backtest.error} />}
-      {backtest.error && !fails && <p class="padded muted">The rule can be saved without a backtest.</p>}
+      {backtest.error && !failsForEachPoint && <p class="padded muted">The rule can be saved without a backtest.</p>}
       {result && (
         <>
           {result.curve && (

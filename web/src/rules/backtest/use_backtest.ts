@@ -7,6 +7,7 @@ import { BASE_PATH } from '../../lib/router'
 import { resolveRange, type TimeRange } from './range_picker'
 
 type RuleResult = Item<Schemas['BacktestResult']['rules']>
+/* `rules` has the result of the edited rule, followed by that of the saved rule if the two are compared. */
 export type BacktestResult = Omit<Schemas['BacktestResult'], 'rules'> & { rules: [RuleResult, RuleResult?] }
 export type BacktestAlert = Item<BacktestResult['alerts']>
 type ResponseLine = Omit<Schemas['BacktestLine'], 'result'> & { result?: BacktestResult }
@@ -63,13 +64,13 @@ async function runBacktest(
   }
 }
 
-/* Pass undefined while the rule has an error. The last result then stays. */
+/* Runs a backtest whenever its inputs change. While `parameters` is undefined, as for an invalid rule, the last result is kept. */
 export function useBacktest(parameters: BacktestRequest | undefined, wantedRange: TimeRange): Backtest {
   const [state, setState] = useState<BacktestState>({ range: 0, receivedAt: 0, isRunning: false, progress: 0 })
   const lastDurationMs = useRef(SLOW_MS)
   const hasStarted = useRef(false)
-  const [refreshes, setRefreshes] = useState(0)
-  const refreshed = useRef(0)
+  const [requestedRefreshes, setRequestedRefreshes] = useState(0)
+  const completedRefreshes = useRef(0)
   const handlers =
     useTopicHandlers()
       ?.map((handler) => `${handler.topic}/${handler.handler}`)
@@ -84,17 +85,17 @@ export function useBacktest(parameters: BacktestRequest | undefined, wantedRange
         for (const range of typeof wantedRange === 'number' && wantedRange > 1 && lastDurationMs.current >= SLOW_MS
           ? [1, wantedRange]
           : [wantedRange]) {
-          const began = performance.now()
+          const startedAt = performance.now()
           const result = await runBacktest(
-            { ...parameters, refresh: refreshed.current < refreshes },
+            { ...parameters, refresh: completedRefreshes.current < requestedRefreshes },
             range,
             controller.signal,
             (progress) => update({ progress })
           )
-          if (range === wantedRange) lastDurationMs.current = performance.now() - began
+          if (range === wantedRange) lastDurationMs.current = performance.now() - startedAt
           update({ result, parameters, range, receivedAt: Date.now(), isRunning: range !== wantedRange, progress: 0, error: undefined })
         }
-        refreshed.current = refreshes
+        completedRefreshes.current = requestedRefreshes
       } catch (error) {
         update({ isRunning: false, error: error instanceof ApiError ? error : new ApiError(0, 'The server does not answer.') })
       }
@@ -105,6 +106,6 @@ export function useBacktest(parameters: BacktestRequest | undefined, wantedRange
       clearTimeout(timer)
       controller.abort()
     }
-  }, [JSON.stringify([parameters, wantedRange, handlers]), refreshes])
-  return { ...state, refresh: () => setRefreshes((n) => n + 1) }
+  }, [JSON.stringify([parameters, wantedRange, handlers]), requestedRefreshes])
+  return { ...state, refresh: () => setRequestedRefreshes((n) => n + 1) }
 }

@@ -97,7 +97,7 @@ function findPropertyOwners(before: string, vocabulary: Vocabulary): VocabularyE
   return [...handler.slice(-1), nodeEntry]
 }
 
-const completions =
+const createCompletionSource =
   (loadVocabulary: EditorOptions['loadVocabulary']) =>
   async (context: CompletionContext): Promise<CompletionResult | null> => {
     const word = context.matchBefore(/[|.]?\s*\w*/)
@@ -110,10 +110,10 @@ const completions =
     if (operator === '|') return { from, options: vocabulary.nodes.map((n) => toCompletion(n, 'class')), validFor: /^\w*$/ }
     if (operator === '.') {
       const owners = findPropertyOwners(before, vocabulary)
-      const handlers = owners.some((o) => o.handlers) ? vocabulary.handlers.map((h) => toCompletion(h, 'function')) : []
+      const handlers = owners.some((owner) => owner.handlers) ? vocabulary.handlers.map((h) => toCompletion(h, 'function')) : []
       return {
         from,
-        options: [...owners.flatMap((o) => (o.properties ?? []).map((p) => toCompletion(p, 'property'))), ...handlers],
+        options: [...owners.flatMap((owner) => (owner.properties ?? []).map((p) => toCompletion(p, 'property'))), ...handlers],
         validFor: /^\w*$/
       }
     }
@@ -175,7 +175,7 @@ export function createEditor(parent: HTMLElement, { text, readOnly, onChange, lo
         tickLanguage,
         syntaxHighlighting(colours),
         theme,
-        autocompletion({ override: [completions(loadVocabulary)], icons: false }),
+        autocompletion({ override: [createCompletionSource(loadVocabulary)], icons: false }),
         keymap.of([...completionKeymap, ...lintKeymap, ...defaultKeymap, ...historyKeymap, indentWithTab]),
         EditorState.tabSize.of(4),
         EditorState.readOnly.of(readOnly),
@@ -200,8 +200,8 @@ export function createEditor(parent: HTMLElement, { text, readOnly, onChange, lo
     },
     showErrors: (errors) => {
       const end = view.state.doc.length
-      const inside = errors.map((m) => toDiagnostic({ ...m, from: Math.min(m.from, end), to: Math.min(m.to, end) }))
-      view.dispatch(setDiagnostics(view.state, inside))
+      const diagnostics = errors.map((m) => toDiagnostic({ ...m, from: Math.min(m.from, end), to: Math.min(m.to, end) }))
+      view.dispatch(setDiagnostics(view.state, diagnostics))
     },
     destroy: () => view.destroy()
   }

@@ -32,44 +32,44 @@ function toErrorMark(error: ScriptError, text: string) {
 
 export function ScriptEditor({
   text,
-  externalEdits,
+  externalEditCount,
   onChange,
   errors,
   readOnly
 }: {
   text: string
   // The editor takes over `text` only when this count changes, because `text` lags behind while the user types.
-  externalEdits: number
+  externalEditCount: number
   onChange: (text: string) => void
   errors: ScriptError[]
   readOnly: boolean
 }) {
   const ref = useRef<HTMLDivElement>(null)
   const [editor, setEditor] = useState<Editor>()
-  const latest = useRef({ text, onChange })
-  latest.current = { text, onChange }
+  const latestProps = useRef({ text, onChange })
+  latestProps.current = { text, onChange }
   useEffect(() => {
-    let created: Editor | undefined
+    let createdEditor: Editor | undefined
     let isUnmounted = false
     const load = async () => {
       const { createEditor } = await import('./codemirror')
       if (isUnmounted || !ref.current) return
-      created = createEditor(ref.current, {
-        text: latest.current.text,
+      createdEditor = createEditor(ref.current, {
+        text: latestProps.current.text,
         readOnly,
         loadVocabulary,
-        onChange: (t) => latest.current.onChange(t)
+        onChange: (t) => latestProps.current.onChange(t)
       })
-      setEditor(created)
+      setEditor(createdEditor)
     }
     if (wideScreenQuery.matches) load().catch(() => {}) // Without the editor, the script is shown as plain text.
     return () => {
       isUnmounted = true
-      created?.destroy()
+      createdEditor?.destroy()
       setEditor(undefined)
     }
   }, [readOnly, wideScreenQuery.matches])
-  useLayoutEffect(() => editor?.setText(text), [externalEdits])
+  useLayoutEffect(() => editor?.setText(text), [externalEditCount])
   useEffect(() => editor?.showErrors(errors.map((error) => toErrorMark(error, text))), [editor, JSON.stringify(errors)])
   if (!wideScreenQuery.matches) return null
   return (

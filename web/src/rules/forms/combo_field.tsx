@@ -4,7 +4,7 @@ import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { Choice } from '../../components/form'
 import { useReportInvalid } from '../invalid_fields'
 
-const OTHER = '\n' // No real value contains a line break.
+const CUSTOM_CHOICE = '\n' // This is the value of the choice "Another one…". No real value contains a line break.
 
 export const toChoices = (texts: string[]): Choice[] => [...new Set(texts)].map((t) => [t, t])
 
@@ -29,13 +29,13 @@ export function ComboField({
   const input = useRef<HTMLInputElement>(null)
   const [inputText, setInputText] = useState<string>()
   const error = inputText !== undefined && validate?.(inputText)
-  const isText = inputText !== undefined || !choices.length
+  const showsTextInput = inputText !== undefined || !choices.length
   useReportInvalid(!!error)
-  // The user may type as soon as the field is drawn.
+  // A layout effect focuses the text field before the paint, so that no key press is lost.
   useLayoutEffect(() => {
-    if (isText && choices.length && document.activeElement !== input.current) input.current?.select()
-    if (isText && choices.length) input.current?.focus()
-  }, [isText])
+    if (showsTextInput && choices.length && document.activeElement !== input.current) input.current?.select()
+    if (showsTextInput && choices.length) input.current?.focus()
+  }, [showsTextInput])
   const handleInput = (text: string) => {
     setInputText(text)
     if (!validate?.(text)) onChange(text.trim())
@@ -45,7 +45,7 @@ export function ComboField({
       <label for={id} class={hidesLabel ? 'visually-hidden' : ''}>
         {label}
       </label>
-      {isText ? (
+      {showsTextInput ? (
         <input
           ref={input}
           id={id}
@@ -66,14 +66,14 @@ export function ComboField({
           name={name}
           class="field"
           value={value}
-          onChange={(event) => (event.currentTarget.value === OTHER ? setInputText(value) : onChange(event.currentTarget.value))}
+          onChange={(event) => (event.currentTarget.value === CUSTOM_CHOICE ? setInputText(value) : onChange(event.currentTarget.value))}
         >
           {(choices.some(([v]) => v === value) ? choices : [[value, value] as Choice, ...choices]).map(([v, text]) => (
             <option key={v} value={v}>
               {text}
             </option>
           ))}
-          {validate && <option value={OTHER}>Another one…</option>}
+          {validate && <option value={CUSTOM_CHOICE}>Another one…</option>}
         </select>
       )}
       <span id={`${id}-wrong`} class="error-text" hidden={!error}>

@@ -10,17 +10,17 @@ type Policy = Item<Item<Schema['databases']>['policies']>
 export type Measurement = Pick<Item<Policy['measurements']>, 'name' | 'series' | 'fields' | 'tags'> & { database: string }
 
 /* Returns whether a form can put this name into a script. */
-const isWritable = ({ name }: { name: string }): boolean => !validateName(name)
+const isUsableInScript = ({ name }: { name: string }): boolean => !validateName(name)
 
 /* Leaves out the names that a form cannot put into a script, such as those with quotes. */
 export const listMeasurements = (schema: Schema | undefined): Measurement[] =>
-  (schema?.databases ?? []).filter(isWritable).flatMap((db) =>
-    db.policies.filter(isWritable).flatMap((rp) =>
-      rp.measurements.filter(isWritable).map((measurement) => ({
+  (schema?.databases ?? []).filter(isUsableInScript).flatMap((db) =>
+    db.policies.filter(isUsableInScript).flatMap((rp) =>
+      rp.measurements.filter(isUsableInScript).map((measurement) => ({
         ...measurement,
         database: `${db.name}.${rp.name}`,
-        fields: measurement.fields.filter(isWritable),
-        tags: measurement.tags.filter(isWritable).map((t) => ({ ...t, values: t.values.filter((v) => !validateTagValue(v)) }))
+        fields: measurement.fields.filter(isUsableInScript),
+        tags: measurement.tags.filter(isUsableInScript).map((t) => ({ ...t, values: t.values.filter((v) => !validateTagValue(v)) }))
       }))
     )
   )
@@ -31,13 +31,15 @@ export const listNumericFields = (measurement: Measurement): string[] => [
 export const listTagValues = (measurement: Measurement | undefined, tag = ''): string[] =>
   measurement?.tags.find((t) => t.name === tag)?.values ?? []
 
-/* Returns the tags in which the series of one group differ, or none if each group can be a single series. A tag such as a disk's device
- * follows from other tags, so having several values proves nothing. The proof is that there are more series than possible groups. */
+/* Returns the tags whose values would be mixed in one alert, because the rule neither groups nor filters by them. A tag with several
+ * values may be harmless: a disk's device follows from its host and path. So tags are returned only if the measurement has more series
+ * than the rule can have groups. */
 export function findMixedTags(form: RuleForm, entries: FormEntries, measurement: Measurement): string[] {
-  const equal = parseFilters(entries.filter).filter((filter) => filter.op === '==')
-  const isFixed = (tag: string) => listGroupTags(entries).includes(tag) || equal.filter((filter) => filter.tag === tag).length === 1
-  const combinations = measurement.tags.reduce((n, t) => n * (isFixed(t.name) ? t.count : 1), 1)
-  if (form.combinesSeries || measurement.series <= combinations) return []
+  const equalityFilters = parseFilters(entries.filter).filter((filter) => filter.op === '==')
+  const isFixed = (tag: string) =>
+    listGroupTags(entries).includes(tag) || equalityFilters.filter((filter) => filter.tag === tag).length === 1
+  const possibleGroupCount = measurement.tags.reduce((n, t) => n * (isFixed(t.name) ? t.count : 1), 1)
+  if (form.combinesSeries || measurement.series <= possibleGroupCount) return []
   return measurement.tags
     .filter((t) => t.count > 1 && !isFixed(t.name))
     .sort((a, b) => b.count - a.count || (a.name < b.name ? 1 : -1))
@@ -45,41 +47,41 @@ export function findMixedTags(form: RuleForm, entries: FormEntries, measurement:
 }
 
 /* Makes the message of a legacy form round the field if it is a float. */
-export function withDigits(entries: FormEntries, measurement: Measurement | undefined): FormEntries {
+export function withLegacyRounding(entries: FormEntries, measurement: Measurement | undefined): FormEntries {
   const type = measurement?.fields.find((f) => f.name === entries.field)?.type
   return type ? { ...entries, digits: type === 'float' ? ' | printf "%.1f"' : '' } : entries
 }
 
-/* Telegraf reports each core, and their sum. */
+/* Telegraf reports a series for each core and one for their total. This filter selects the total. */
 const ALL_CORES: TagFilter = { tag: 'cpu', op: '==', value: 'cpu-total' }
 
-/* Keeps the entries that the measurement has, and replaces the others. */
+/* Adapts the entries to a measurement. Fields, tags and filters that exist in it are kept, and the others are replaced or dropped. */
 export function fitToMeasurement(form: RuleForm, entries: FormEntries, measurement: Measurement): FormEntries {
-  const next: FormEntries = { ...entries, database: measurement.database, measurement: measurement.name }
+  const fitted: FormEntries = { ...entries, database: measurement.database, measurement: measurement.name }
   const tags = measurement.tags.map((t) => t.name)
-  let unused = listNumericFields(measurement)
+  let unusedFields = listNumericFields(measurement)
   for (const { name } of form.fields.filter((field) => field.kind === 'field')) {
-    next[name] = unused.find((f) => f === next[name]) ?? unused[0] ?? next[name] ?? ''
-    unused = unused.filter((f) => f !== next[name])
+    fitted[name] = unusedFields.find((f) => f === fitted[name]) ?? unusedFields[0] ?? fitted[name] ?? ''
+    unusedFields = unusedFields.filter((f) => f !== fitted[name])
   }
   const groups = splitList(entries.tags).filter((t) => tags.includes(t))
-  next.tags = (groups.length ? groups : tags.filter((t) => t === 'host')).join(', ')
-  const exists = (filter: TagFilter) => listTagValues(measurement, filter.tag).includes(filter.value)
-  const filters = parseFilters(entries.filter).filter(exists)
-  next.filter = formatFilters(
-    exists(ALL_CORES) && !filters.some((filter) => filter.tag === ALL_CORES.tag) ? [...filters, ALL_CORES] : filters
+  fitted.tags = (groups.length ? groups : tags.filter((t) => t === 'host')).join(', ')
+  const matchesKnownValue = (filter: TagFilter) => listTagValues(measurement, filter.tag).includes(filter.value)
+  const filters = parseFilters(entries.filter).filter(matchesKnownValue)
+  fitted.filter = formatFilters(
+    matchesKnownValue(ALL_CORES) && !filters.some((filter) => filter.tag === ALL_CORES.tag) ? [...filters, ALL_CORES] : filters
   )
-  if (next.tag !== undefined && !tags.includes(next.tag)) {
-    next.tag = tags.find((t) => !splitList(next.tags).includes(t)) ?? next.tag
-    next.is = listTagValues(measurement, next.tag).find((name) => isWritable({ name })) ?? next.is ?? ''
+  if (fitted.tag !== undefined && !tags.includes(fitted.tag)) {
+    fitted.tag = tags.find((t) => !splitList(fitted.tags).includes(t)) ?? fitted.tag
+    fitted.is = listTagValues(measurement, fitted.tag).find((name) => isUsableInScript({ name })) ?? fitted.is ?? ''
   }
   for (
-    let mixed = findMixedTags(form, next, measurement);
+    let mixed = findMixedTags(form, fitted, measurement);
     mixed[0] && !mixed[0].includes(',');
-    mixed = findMixedTags(form, next, measurement)
+    mixed = findMixedTags(form, fitted, measurement)
   )
-    next.tags = [...splitList(next.tags), mixed[0]].join(', ')
-  return withDigits(next, measurement)
+    fitted.tags = [...splitList(fitted.tags), mixed[0]].join(', ')
+  return withLegacyRounding(fitted, measurement)
 }
 
 /* Returns the entries for a new rule. They use the measurement that is most like the form's example, and among equals the largest. */

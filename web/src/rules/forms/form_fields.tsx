@@ -15,7 +15,7 @@ import {
   listNumericFields,
   listTagValues,
   type Measurement,
-  withDigits
+  withLegacyRounding
 } from './fit_to_data'
 import type { FormEntries, FormField, RuleForm } from './forms'
 import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
@@ -26,21 +26,21 @@ function useMeasurements({ database = '', measurement: measurementName = '' }: F
   const { db, rp } = parseDatabase(database)
   const schema = useResponse<Schemas['InputSchema']>('/input/schema').value
   const measurements = schema && listMeasurements(schema)
-  const arrived = measurements?.find((measurement) => measurement.database === database && measurement.name === measurementName)
-  const isTruncated = arrived?.tags.some((t) => t.count > t.values.length)
+  const receivedMeasurement = measurements?.find((measurement) => measurement.database === database && measurement.name === measurementName)
+  const isTruncated = receivedMeasurement?.tags.some((t) => t.count > t.values.length)
   const fullSchema = useResponse<Schemas['InputSchema']>(
     isTruncated ? `/input/schema?${new URLSearchParams({ db, rp, measurement: measurementName })}` : ''
   ).value
   const influxData = useResponse<Responses['listData']>(
-    measurements && !arrived ? `/data?${new URLSearchParams({ db, measurement: measurementName })}` : '',
+    measurements && !receivedMeasurement ? `/data?${new URLSearchParams({ db, measurement: measurementName })}` : '',
     '',
     HOUR
   ).value
   const tags = (influxData?.tags ?? []).map((name) => ({ name, count: 1, values: [] }))
-  const stored = influxData?.fields?.length
+  const influxMeasurement = influxData?.fields?.length
     ? ({ database, name: measurementName, series: 0, fields: influxData.fields, tags } as Measurement)
     : undefined
-  return { measurements, measurement: listMeasurements(fullSchema)[0] ?? arrived ?? stored }
+  return { measurements, measurement: listMeasurements(fullSchema)[0] ?? receivedMeasurement ?? influxMeasurement }
 }
 
 function FilterFields({
@@ -156,21 +156,21 @@ function DataWarnings({
       </Warning>
     )
   const fields = form.fields.filter((field) => field.kind === 'field').map((field) => entries[field.name] ?? '')
-  const lacking = fields.filter((f) => !listNumericFields(measurement).includes(f))
-  const [mixed] = findMixedTags(form, entries, measurement)
+  const missingFields = fields.filter((f) => !listNumericFields(measurement).includes(f))
+  const [mixedTag] = findMixedTags(form, entries, measurement)
   return (
     <>
-      {lacking.length > 0 && (
+      {missingFields.length > 0 && (
         <Warning>
-          <span>{`${measurement.name} has no field ${formatList(lacking)} with numbers. The rule cannot alert.`}</span>
+          <span>{`${measurement.name} has no field ${formatList(missingFields)} with numbers. The rule cannot alert.`}</span>
         </Warning>
       )}
-      {mixed && (
+      {mixedTag && (
         <Warning>
-          <span>{`Several series share one alert: they differ in ${mixed}. Their values alternate, so the alert can flap or never begin.`}</span>
+          <span>{`Several series share one alert: they differ in ${mixedTag}. Their values alternate, so the alert can flap or never begin.`}</span>
           <Button
-            label={`An alert for each ${mixed}`}
-            onClick={() => onChange({ ...entries, tags: [...splitList(entries.tags), mixed].join(', ') })}
+            label={`An alert for each ${mixedTag}`}
+            onClick={() => onChange({ ...entries, tags: [...splitList(entries.tags), mixedTag].join(', ') })}
           />
         </Warning>
       )}
@@ -186,21 +186,23 @@ interface Props {
 
 export function RuleFormFields({ form, entries, onChange }: Props) {
   const { measurements, measurement } = useMeasurements(entries)
-  const inSameDatabase = measurements?.filter((o) => o.database === entries.database) ?? []
+  const inSameDatabase = measurements?.filter((candidate) => candidate.database === entries.database) ?? []
   const suggestions: Partial<Record<FormField['kind'], string[]>> = {
-    database: measurements?.map((o) => o.database) ?? [],
-    measurement: inSameDatabase.map((o) => o.name),
+    database: measurements?.map((candidate) => candidate.database) ?? [],
+    measurement: inSameDatabase.map((candidate) => candidate.name),
     field: measurement ? listNumericFields(measurement) : [],
     tag: measurement?.tags.map((t) => t.name) ?? [],
     value: listTagValues(measurement, entries.tag).filter((v) => !validateName(v))
   }
   const setEntry = (field: FormField, text: string) => {
     const next = { ...entries, [field.name]: text }
-    const inDatabase = measurements?.filter((o) => o.database === next.database) ?? []
-    const other = inDatabase.find((o) => o.name === next.measurement) ?? (field.kind === 'database' ? inDatabase[0] : undefined)
-    if (field.kind === 'database' || field.kind === 'measurement') return onChange(other ? fitToMeasurement(form, next, other) : next)
+    const inDatabase = measurements?.filter((candidate) => candidate.database === next.database) ?? []
+    const nextMeasurement =
+      inDatabase.find((candidate) => candidate.name === next.measurement) ?? (field.kind === 'database' ? inDatabase[0] : undefined)
+    if (field.kind === 'database' || field.kind === 'measurement')
+      return onChange(nextMeasurement ? fitToMeasurement(form, next, nextMeasurement) : next)
     if (field.kind === 'tag') next.is = listTagValues(measurement, text).find((v) => !validateName(v)) ?? next.is ?? ''
-    onChange(withDigits(next, measurement))
+    onChange(withLegacyRounding(next, measurement))
   }
   const renderField = (field: FormField) => {
     const value = entries[field.name] ?? ''

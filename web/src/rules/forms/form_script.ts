@@ -20,17 +20,17 @@ const VAR_DECLARATIONS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
 
 /* `values` has the values of the script's vars, in their order. They default to those of the template. */
 export function generateScript(form: RuleForm, entries: FormEntries, values: string[] = []): string {
-  const names = splitList(entries.tags)
+  const idTagNames = splitList(entries.tags)
   const placeholders: FormEntries = {
     ...entries,
     ...parseDatabase(entries.database),
     where: buildWhere(form, entries),
-    // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
-    known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
+    // «known» restricts a deadman to groups with tags. Before the first point, it has a group without tags, whose alert would never end.
+    known: idTagNames[0] && !entries.unchecked ? `, lambda: isPresent("${idTagNames[0]}")` : '',
     tags: listGroupTags(entries)
       .map((tag) => `'${tag}'`)
       .join(', '),
-    id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
+    id: idTagNames.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
     ...SIDES[entries.side === 'below' ? 'below' : 'above'],
     runbookNode: entries.runbook ? `    |default()\n        .field('runbook_url', '${entries.runbook}')\n` : '',
     // Only the legacy forms have a message, which uses these two.
@@ -45,7 +45,7 @@ export function generateScript(form: RuleForm, entries: FormEntries, values: str
 
 /* Returns the entries from which the form generates this script, or undefined if there are none. */
 function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
-  const seen = new Set<string>()
+  const seenPlaceholders = new Set<string>()
   const values: string[] = []
   // The template becomes a regular expression with a group for each placeholder. «#» stands for the value of a var.
   const pattern = form.script
@@ -57,8 +57,8 @@ function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
       if (name === '#') return '(-?[\\d.]+\\w*)'
       if (name === 'where') return '(?<where>\\n +\\.where[^\\n]*)?'
       if (name === 'runbookNode') return "(?: +\\|default\\(\\)\\n +\\.field\\('runbook_url', '(?<runbook>.*)'\\)\\n)?"
-      if (seen.has(name)) return `\\k<${name}>`
-      seen.add(name)
+      if (seenPlaceholders.has(name)) return `\\k<${name}>`
+      seenPlaceholders.add(name)
       return `(?<${name}>[^\\n]*?)`
     })
     .join('')

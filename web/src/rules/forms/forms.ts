@@ -1,7 +1,7 @@
 /* The forms for ten common rules, for people who do not know TICKscript. Each has its fields and a template of its script. The entries
  * of a form are what the user has entered in its fields. script_parts.ts explains the templates. */
 
-import { alertOnLimit, BEGIN, CHOSEN_SIDE, FROM, NOTIFY, recoveryVars, SIDES } from './script_parts'
+import { buildLimitAlertNodes, buildRecoveryVars, CHOSEN_SIDE, DBRP_STATEMENT, FROM_NODE, NOTIFY_PROPERTIES, SIDES } from './script_parts'
 
 export interface FormField {
   name: string
@@ -40,9 +40,10 @@ const side: FormField = {
   ]
 }
 const notificationFields: FormField[] = [
-  // This is the property of the alert node: topic or onCall.
+  // The entry `to` names the property of the alert node, topic or onCall. The entry `topic` is its argument: a topic or a schedule.
   { name: 'to', label: 'Notify', initial: 'topic', kind: 'receiver' },
-  { name: 'topic', label: 'Notify', initial: 'ops', kind: 'receiver' }, // The rule groups by these tags too, but leaves them out of the event ID. A host that changes its team then keeps its alert.
+  { name: 'topic', label: 'Notify', initial: 'ops', kind: 'receiver' },
+  // The rule groups by the routing tags too, but leaves them out of the event ID. A host that changes its team then keeps its alert.
   { name: 'routingTags', label: 'Also keep for routing and silences', initial: '', kind: 'tags' },
   { name: 'runbook', label: 'Runbook URL (optional)', initial: '', kind: 'text' }
 ]
@@ -53,65 +54,65 @@ export const FORMS: RuleForm[] = [
     title: 'Above or below a limit',
     example: 'CPU usage above 80 %',
     fields: [...cpu, side, allCores, tags(), ...notificationFields],
-    script: `${BEGIN}// Warning «side»
+    script: `${DBRP_STATEMENT}// Warning «side»
 var warn = 80.0
 
 // Critical «side»
 var crit = 95.0
 
-${recoveryVars(10)}${FROM}«runbookNode»${alertOnLimit({ field: '«field»', side: CHOSEN_SIDE, levels: ['warn', 'crit'] })}`
+${buildRecoveryVars(10)}${FROM_NODE}«runbookNode»${buildLimitAlertNodes({ field: '«field»', side: CHOSEN_SIDE, levels: ['warn', 'crit'] })}`
   },
   {
     id: 'for_a_time',
     title: 'Above or below a limit for a time',
     example: 'CPU usage above 90 % for 5 minutes',
     fields: [...cpu, side, allCores, tags(), ...notificationFields],
-    script: `${BEGIN}// Critical «side»
+    script: `${DBRP_STATEMENT}// Critical «side»
 var crit = 90.0
 
 // For at least
 var least = 5m
 
-${recoveryVars(10)}${FROM}«runbookNode»    |stateDuration(lambda: "«field»" «sign» crit)
+${buildRecoveryVars(10)}${FROM_NODE}«runbookNode»    |stateDuration(lambda: "«field»" «sign» crit)
         .as('held')
         .unit(1s)
-${alertOnLimit({ field: '«field»', side: CHOSEN_SIDE, condition: '"held" >= int(least / 1s)' })}`
+${buildLimitAlertNodes({ field: '«field»', side: CHOSEN_SIDE, condition: '"held" >= int(least / 1s)' })}`
   },
   {
     id: 'mean',
     title: 'Mean over a time',
     example: 'the mean of 10 minutes above 85 %',
     fields: [...cpu, side, allCores, tags(), ...notificationFields],
-    script: `${BEGIN}// Critical when the mean is «side»
+    script: `${DBRP_STATEMENT}// Critical when the mean is «side»
 var crit = 85.0
 
 // Mean of the last
 var span = 10m
 
-${recoveryVars(10)}${FROM}    |window()
+${buildRecoveryVars(10)}${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
     |mean('«field»')
         .as('mean_«field»')
-«runbookNode»${alertOnLimit({ field: 'mean_«field»', side: CHOSEN_SIDE })}`
+«runbookNode»${buildLimitAlertNodes({ field: 'mean_«field»', side: CHOSEN_SIDE })}`
   },
   {
     id: 'rate',
     title: 'Rises fast',
     example: '1,000 errors more in a minute',
     fields: [database, measurement('net'), field('err_in'), filter(), tags('host, interface'), ...notificationFields],
-    script: `${BEGIN}// Critical when it rises in a minute by more than
+    script: `${DBRP_STATEMENT}// Critical when it rises in a minute by more than
 var crit = 1000.0
 
 // Recovers after it is within the limit for
 var calm = 10m
 
-${FROM}    |derivative('«field»')
+${FROM_NODE}    |derivative('«field»')
         .unit(1m)
         .nonNegative()
         .as('«field»_per_minute')
-«runbookNode»${alertOnLimit({ field: '«field»_per_minute', side: SIDES.above, hasMargin: false })}`
+«runbookNode»${buildLimitAlertNodes({ field: '«field»_per_minute', side: SIDES.above, hasMargin: false })}`
   },
   {
     id: 'silent',
@@ -120,11 +121,11 @@ ${FROM}    |derivative('«field»')
     // A deadman has no point to which a runbook could be added.
     fields: [database, measurement('cpu'), filter(), tags(), ...notificationFields.filter(({ name }) => name !== 'runbook')],
     combinesSeries: true,
-    script: `${BEGIN}// Critical when no data arrived for
+    script: `${DBRP_STATEMENT}// Critical when no data arrived for
 var silent = 5m
 
-${FROM}    |deadman(0.0, silent«known»)
-${NOTIFY}`
+${FROM_NODE}    |deadman(0.0, silent«known»)
+${NOTIFY_PROPERTIES}`
   },
   {
     id: 'share',
@@ -149,13 +150,13 @@ ${NOTIFY}`
       tags('host, interface'),
       ...notificationFields
     ],
-    script: `${BEGIN}// Critical when the share is above (percent)
+    script: `${DBRP_STATEMENT}// Critical when the share is above (percent)
 var crit = 5.0
 
 // Counted over
 var span = 5m
 
-${recoveryVars(50)}var data = ${FROM}    |window()
+${buildRecoveryVars(50)}var data = ${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
@@ -173,17 +174,17 @@ part
         .as('part', 'all')
     |eval(lambda: if(float("all.value") > 0.0, 100.0 * float("part.value") / float("all.value"), 0.0))
         .as('«field»_percent')
-«runbookNode»${alertOnLimit({ field: '«field»_percent', side: SIDES.above })}`
+«runbookNode»${buildLimitAlertNodes({ field: '«field»_percent', side: SIDES.above })}`
   },
   {
     id: 'change',
     title: 'A value changes',
     example: 'the number of users has changed',
     fields: [database, measurement('system'), field('n_users'), filter(), tags(), ...notificationFields],
-    script: `${BEGIN}// Warning after a change for
+    script: `${DBRP_STATEMENT}// Warning after a change for
 var span = 10m
 
-${FROM}    |window()
+${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
@@ -191,20 +192,20 @@ ${FROM}    |window()
         .as('«field»_change')
 «runbookNode»    |alert()
         .warn(lambda: "«field»_change" > 0)
-${NOTIFY}`
+${NOTIFY_PROPERTIES}`
   },
   {
     id: 'week_ago',
     title: 'Compared with a week ago',
     example: 'half of the connections of last week',
     fields: [database, measurement('netstat'), field('tcp_established'), filter(), tags(), ...notificationFields],
-    script: `${BEGIN}// Critical when it is below this share of last week (percent)
+    script: `${DBRP_STATEMENT}// Critical when it is below this share of last week (percent)
 var crit = 50.0
 
 // Means of
 var span = 10m
 
-${recoveryVars(20)}var now = ${FROM}    |window()
+${buildRecoveryVars(20)}var now = ${FROM_NODE}    |window()
         .period(span)
         .every(span)
         .align()
@@ -220,7 +221,7 @@ now
     |where(lambda: "before.value" > 0.0)
     |eval(lambda: 100.0 * "now.value" / "before.value")
         .as('percent_of_last_week')
-«runbookNode»${alertOnLimit({ field: 'percent_of_last_week', side: SIDES.below })}`
+«runbookNode»${buildLimitAlertNodes({ field: 'percent_of_last_week', side: SIDES.below })}`
   },
   {
     id: 'count',
@@ -236,14 +237,15 @@ now
       ...notificationFields
     ],
     combinesSeries: true,
-    // Only a later point or a barrier closes a window. So the other points pass as zeros, and a barrier follows when there are none.
-    script: `${BEGIN}// Critical when there are more than
+    // Only a later point or a barrier closes a window. So points that do not match are counted as 0 instead of being dropped, and
+    // barrier() closes the window if no points arrive at all.
+    script: `${DBRP_STATEMENT}// Critical when there are more than
 var crit = 5
 
 // Within
 var span = 10m
 
-${recoveryVars(50)}${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
+${buildRecoveryVars(50)}${FROM_NODE}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .as('counted')
     |barrier()
         .idle(1m)
@@ -253,7 +255,7 @@ ${recoveryVars(50)}${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .align()
     |sum('counted')
         .as('count')
-«runbookNode»${alertOnLimit({ field: 'count', side: SIDES.above })}`
+«runbookNode»${buildLimitAlertNodes({ field: 'count', side: SIDES.above })}`
   },
   {
     id: 'full_soon',
@@ -267,10 +269,10 @@ ${recoveryVars(50)}${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
       tags('host, path'),
       ...notificationFields
     ],
-    script: `${BEGIN}// Critical when it is full within (hours)
+    script: `${DBRP_STATEMENT}// Critical when it is full within (hours)
 var crit = 4.0
 
-${recoveryVars(100)}var used = ${FROM}    |window()
+${buildRecoveryVars(100)}var used = ${FROM_NODE}    |window()
         .period(10m)
         .every(10m)
         .align()
@@ -285,7 +287,7 @@ used
         .as('now', 'before')
     |eval(lambda: if("now.used" > "before.used", (100.0 - "now.used") / ("now.used" - "before.used"), 1000.0))
         .as('hours_until_full')
-«runbookNode»${alertOnLimit({ field: 'hours_until_full', side: SIDES.below })}`
+«runbookNode»${buildLimitAlertNodes({ field: 'hours_until_full', side: SIDES.below })}`
   }
 ]
 
@@ -295,7 +297,7 @@ export const STARTER_SCRIPT: RuleForm = {
   title: '',
   example: '',
   fields: [...cpu, allCores, tags(), ...notificationFields],
-  script: `${BEGIN}${FROM}    |alert()
+  script: `${DBRP_STATEMENT}${FROM_NODE}    |alert()
         .id('{{ .TaskName }}:{{ .Group }}')
         .crit(lambda: "«field»" > 90.0)
         .critReset(lambda: "«field»" < 80.0)

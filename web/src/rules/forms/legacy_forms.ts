@@ -3,83 +3,83 @@
 
 import { FORMS, type FormField, type RuleForm } from './forms'
 
-const FROM = `stream
+const FROM_NODE = `stream
     |from()
         .measurement('«measurement»')«where»
         .groupBy(«tags»)
 `
-const BEGIN = `dbrp "«db»"."«rp»"
+const DBRP_STATEMENT = `dbrp "«db»"."«rp»"
 
 `
-const STATE = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
-const VALUE = '«field» is {{ index .Fields "«field»"«digits» }}'
-const alert = (message: string, conditions: string): string => `    |alert()
+const STATE_PREFIX = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
+const VALUE_MESSAGE = '«field» is {{ index .Fields "«field»"«digits» }}'
+const buildAlertNode = (message: string, conditions: string): string => `    |alert()
         .id('{{ .TaskName }}:«id»')
-        .message('${STATE}«id»: ${message}«more»')
+        .message('${STATE_PREFIX}«id»: ${message}«more»')
         ${conditions}
         .stateChangesOnly()
         .«to»('«topic»')
 `
 
 const TEMPLATES: Record<string, string> = {
-  limit: `${BEGIN}// Warning «side»
+  limit: `${DBRP_STATEMENT}// Warning «side»
 var warn = 80.0
 
 // Critical «side»
 var crit = 95.0
 
-${FROM}${alert(
-  VALUE,
+${FROM_NODE}${buildAlertNode(
+  VALUE_MESSAGE,
   `.warn(lambda: "«field»" «sign» warn)
         .crit(lambda: "«field»" «sign» crit)`
 )}`,
-  for_a_time: `${BEGIN}// Critical «side»
+  for_a_time: `${DBRP_STATEMENT}// Critical «side»
 var crit = 90.0
 
 // For at least
 var least = 5m
 
-${FROM}    |stateDuration(lambda: "«field»" «sign» crit)
+${FROM_NODE}    |stateDuration(lambda: "«field»" «sign» crit)
         .as('held')
         .unit(1s)
-${alert(VALUE, '.crit(lambda: "held" >= int(least / 1s))')}`,
-  mean: `${BEGIN}// Critical when the mean is «side»
+${buildAlertNode(VALUE_MESSAGE, '.crit(lambda: "held" >= int(least / 1s))')}`,
+  mean: `${DBRP_STATEMENT}// Critical when the mean is «side»
 var crit = 85.0
 
 // Mean of the last
 var span = 10m
 
-${FROM}    |window()
+${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
     |mean('«field»')
         .as('mean')
-${alert('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '.crit(lambda: "mean" «sign» crit)')}`,
-  rate: `${BEGIN}// Critical when it rises in a minute by more than
+${buildAlertNode('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '.crit(lambda: "mean" «sign» crit)')}`,
+  rate: `${DBRP_STATEMENT}// Critical when it rises in a minute by more than
 var crit = 1000.0
 
-${FROM}    |derivative('«field»')
+${FROM_NODE}    |derivative('«field»')
         .unit(1m)
         .nonNegative()
         .as('rate')
-${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute', '.crit(lambda: "rate" > crit)')}`,
-  silent: `${BEGIN}// Critical when no data arrived for
+${buildAlertNode('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute', '.crit(lambda: "rate" > crit)')}`,
+  silent: `${DBRP_STATEMENT}// Critical when no data arrived for
 var silent = 5m
 
-${FROM}    |deadman(0.0, silent«known»)
+${FROM_NODE}    |deadman(0.0, silent«known»)
         .id('{{ .TaskName }}:«id»')
-        .message('${STATE}«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
+        .message('${STATE_PREFIX}«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
         .stateChangesOnly()
         .«to»('«topic»')
 `,
-  share: `${BEGIN}// Critical when the share is above (percent)
+  share: `${DBRP_STATEMENT}// Critical when the share is above (percent)
 var crit = 5.0
 
 // Counted over
 var span = 5m
 
-var data = ${FROM}    |window()
+var data = ${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
@@ -97,27 +97,27 @@ part
         .as('part', 'all')
     |eval(lambda: if(float("all.value") > 0.0, 100.0 * float("part.value") / float("all.value"), 0.0))
         .as('share')
-${alert('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»', '.crit(lambda: "share" > crit)')}`,
-  change: `${BEGIN}// Warning after a change for
+${buildAlertNode('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»', '.crit(lambda: "share" > crit)')}`,
+  change: `${DBRP_STATEMENT}// Warning after a change for
 var span = 10m
 
-${FROM}    |window()
+${FROM_NODE}    |window()
         .period(span)
         .every(1m)
         .align()
     |spread('«field»')
         .as('change')
-${alert(
+${buildAlertNode(
   '«field» {{ if eq .Level "OK" }}is steady again{{ else }}changed by {{ index .Fields "change" }}{{ end }}',
   '.warn(lambda: "change" > 0)'
 )}`,
-  week_ago: `${BEGIN}// Critical when it is below this share of last week (percent)
+  week_ago: `${DBRP_STATEMENT}// Critical when it is below this share of last week (percent)
 var crit = 50.0
 
 // Means of
 var span = 10m
 
-var now = ${FROM}    |window()
+var now = ${FROM_NODE}    |window()
         .period(span)
         .every(span)
         .align()
@@ -133,14 +133,14 @@ now
     |where(lambda: "before.value" > 0.0)
     |eval(lambda: 100.0 * "now.value" / "before.value")
         .as('share')
-${alert('«field» is {{ index .Fields "share" | printf "%.0f" }} % of a week ago', '.crit(lambda: "share" < crit)')}`,
-  count: `${BEGIN}// Critical when there are more than
+${buildAlertNode('«field» is {{ index .Fields "share" | printf "%.0f" }} % of a week ago', '.crit(lambda: "share" < crit)')}`,
+  count: `${DBRP_STATEMENT}// Critical when there are more than
 var crit = 5
 
 // Within
 var span = 10m
 
-${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
+${FROM_NODE}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .as('counted')
     |barrier()
         .idle(1m)
@@ -150,11 +150,11 @@ ${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
         .align()
     |sum('counted')
         .as('count')
-${alert('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" > crit)')}`,
-  full_soon: `${BEGIN}// Critical when it is full within (hours)
+${buildAlertNode('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" > crit)')}`,
+  full_soon: `${DBRP_STATEMENT}// Critical when it is full within (hours)
 var crit = 4.0
 
-var used = ${FROM}    |window()
+var used = ${FROM_NODE}    |window()
         .period(10m)
         .every(10m)
         .align()
@@ -169,7 +169,7 @@ used
         .as('now', 'before')
     |eval(lambda: if("now.used" > "before.used", (100.0 - "now.used") / ("now.used" - "before.used"), 1000.0))
         .as('hours')
-${alert(
+${buildAlertNode(
   '{{ if eq .Level "OK" }}does not fill up any more{{ else }}full in {{ index .Fields "hours" | printf "%.1f" }} hours{{ end }}',
   '.crit(lambda: "hours" < crit)'
 )}`
@@ -182,7 +182,9 @@ export const LEGACY_FORMS: RuleForm[] = FORMS.flatMap((form) => {
   const script = TEMPLATES[form.id]
   if (!script) return []
   const fields = [...form.fields.filter(({ name }) => name !== 'runbook'), messageField]
-  const withoutState = script.replace(STATE, '').replace(VALUE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE)
+  const withoutState = script
+    .replace(STATE_PREFIX, '')
+    .replace(VALUE_MESSAGE, form.id === 'for_a_time' ? '«field» is {{ .Level }}' : VALUE_MESSAGE)
   return [
     { ...form, fields, script },
     { ...form, fields, script: withoutState }

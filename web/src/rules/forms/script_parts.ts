@@ -1,27 +1,29 @@
 /* The parts that the script templates of the forms share. In a template, «name» stands for the form's entry of that name, or for a text
  * that generateScript() derives from the entries. Like the recipes in the manual, the scripts use the server's default message. */
 
-export const FROM = `stream
+export const FROM_NODE = `stream
     |from()
         .measurement('«measurement»')«where»
         .groupBy(«tags»)
 `
-export const BEGIN = `dbrp "«db»"."«rp»"
+export const DBRP_STATEMENT = `dbrp "«db»"."«rp»"
 
 `
-export const NOTIFY = `        .id('{{ .TaskName }}:«id»')
+export const NOTIFY_PROPERTIES = `        .id('{{ .TaskName }}:«id»')
         .stateChangesOnly()
         .«to»('«topic»')
 `
 
-/* The operators for a rule that alerts above or below its limit: for a bad value, for a good one, and towards the good side. */
+/* The operators for a rule that alerts above or below its limit. `sign` tests for a value that alerts, and `goodSign` for a healthy one.
+ * `inwards` applies the recovery margin, by moving the limit towards the healthy values. */
 export const SIDES = {
   above: { sign: '>', goodSign: '<=', inwards: '-' },
   below: { sign: '<', goodSign: '>=', inwards: '+' }
 }
+/* These placeholders are for forms in which the user chooses the side. generateScript() fills them in from SIDES. */
 export const CHOSEN_SIDE = { sign: '«sign»', goodSign: '«goodSign»', inwards: '«inwards»' }
 
-export const recoveryVars = (marginPercent: number): string => `// Recovers when it is within the limit by (percent)
+export const buildRecoveryVars = (marginPercent: number): string => `// Recovers when it is within the limit by (percent)
 var margin = ${marginPercent}.0
 
 // Or after it is within the limit for
@@ -40,7 +42,7 @@ interface LimitOptions {
 /* Returns the nodes that compare a field with its limits. A value near a limit must not flap, so a level ends only when the value is
  * better by a margin. The margin is relative, so that it follows the limit. Some values can never reach it, such as an availability
  * with a limit of 99 %, so a level also ends after a calm time. */
-export function alertOnLimit({ field, side, levels = ['crit'], condition, hasMargin = true }: LimitOptions): string {
+export function buildLimitAlertNodes({ field, side, levels = ['crit'], condition, hasMargin = true }: LimitOptions): string {
   const timers = levels.map(
     (level) => `    |stateDuration(lambda: "${field}" ${side.goodSign} ${level})
         .as('${level}_calm')
@@ -54,5 +56,5 @@ export function alertOnLimit({ field, side, levels = ['crit'], condition, hasMar
         .${level}Reset(lambda: ${hasMargin ? `${isWellWithin} OR ${isCalm}` : isCalm})
 `
   })
-  return `${timers.join('')}    |alert()\n${conditions.join('')}${NOTIFY}`
+  return `${timers.join('')}    |alert()\n${conditions.join('')}${NOTIFY_PROPERTIES}`
 }

@@ -50,8 +50,8 @@ export function parseVar(type: Var['type'], text: string): unknown {
 /* Overrides the values of the script with the vars that the task sets. */
 export const applyVars = (values: RuleValue[], vars: Vars): RuleValue[] =>
   values.map((value) => {
-    const given = vars[value.name ?? '']
-    return isSet(given) ? { ...value, text: formatVar(given) } : value
+    const taskVar = vars[value.name ?? '']
+    return isSet(taskVar) ? { ...value, text: formatVar(taskVar) } : value
   })
 
 /* Turns "80.0" into "80" for display. */
@@ -78,8 +78,8 @@ export function normalizeValue(type: RuleValue['type'], inputText: string): stri
 function chooseStepSize(value: number): number {
   const wanted = (Math.abs(value) / 40) * 1.0001
   if (!wanted) return 1
-  const tens = 10 ** Math.floor(Math.log10(wanted))
-  return wanted >= 5 * tens ? 5 * tens : wanted >= 2 * tens ? 2 * tens : tens
+  const powerOfTen = 10 ** Math.floor(Math.log10(wanted))
+  return wanted >= 5 * powerOfTen ? 5 * powerOfTen : wanted >= 2 * powerOfTen ? 2 * powerOfTen : powerOfTen
 }
 
 const ROUND_DURATIONS = [1, 2, 5, 10, 15, 20, 30, 45] // These apply to seconds and minutes.
@@ -111,11 +111,11 @@ export function stepValue(value: RuleValue, steps: number, from = value.text): s
 
 /* Returns the values that a backtest tries: the current one, and several steps around the saved one. */
 export function listAlternatives(value: RuleValue, saved: string): string[] {
-  const low = -4
-  const found = new Set([value.text, saved])
-  for (let steps = low; steps <= 5; steps++) found.add(stepValue({ ...value, text: saved }, steps, saved))
+  const firstStep = -4
+  const alternatives = new Set([value.text, saved])
+  for (let steps = firstStep; steps <= 5; steps++) alternatives.add(stepValue({ ...value, text: saved }, steps, saved))
   const size = (text: string): number => (value.type === 'duration' ? parseTickDuration(text) : Number(text))
-  const positive = [...found].filter((t) => size(t) > 0 || size(saved) <= 0)
+  const positive = [...alternatives].filter((t) => size(t) > 0 || size(saved) <= 0)
   return positive.sort((a, b) => size(a) - size(b))
 }
 
@@ -124,6 +124,7 @@ export function parseTickDuration(text: string): number {
   return Number(digits) * (UNITS.find(([u]) => u === (unit === 'µ' ? 'u' : unit))?.[1] ?? 0)
 }
 
+/* Converts a line and a column, which both count from 1, to an index into the script. */
 export function getOffset(script: string, line: number, column: number): number {
   let offset = 0
   for (let i = 1; i < line; i++) offset = script.indexOf('\n', offset) + 1
@@ -137,24 +138,24 @@ export function setRuleValue(
   values: RuleValue[],
   target: RuleValue,
   text: string,
-  isFromTemplate = false
+  { isFromTemplate = false } = {}
 ): { rule: Rule; values: RuleValue[] } {
-  const given = (target.name && rule.vars[target.name]) || (isFromTemplate ? { type: target.type } : undefined)
-  if (target.name && given) {
+  const taskVar = (target.name && rule.vars[target.name]) || (isFromTemplate ? { type: target.type } : undefined)
+  if (target.name && taskVar) {
     const parsed = target.type === 'duration' ? text : Number(text)
-    return { rule: { ...rule, vars: { ...rule.vars, [target.name]: { ...given, value: parsed } } }, values }
+    return { rule: { ...rule, vars: { ...rule.vars, [target.name]: { ...taskVar, value: parsed } } }, values }
   }
   const offset = getOffset(rule.script, target.line, target.column)
   const script = rule.script.slice(0, offset) + text + rule.script.slice(offset + target.length)
-  const moved = text.length - target.length
-  const after = values.map((other) =>
+  const columnShift = text.length - target.length
+  const updatedValues = values.map((other) =>
     getValueKey(other) === getValueKey(target)
       ? { ...other, text, length: text.length }
       : other.line === target.line && other.column > target.column
-        ? { ...other, column: other.column + moved }
+        ? { ...other, column: other.column + columnShift }
         : other
   )
-  return { rule: { ...rule, script }, values: after }
+  return { rule: { ...rule, script }, values: updatedValues }
 }
 
 /* Finds the value that a comparison uses as its limit. If the line has several values, the one with the same number is chosen. */

@@ -25,15 +25,15 @@ interface ValuePositions {
   script: string // The positions refer to this text.
 }
 
-/* Returns the values with their positions in the script. They come from the server's check, or from `setKnown` after a field has changed
+/* Returns the values with their positions in the script. They come from the server's check, or from `setEditedPositions` after a field has changed
  * one. While the script has an error, the previous ones are returned, and `isCurrent` is false. */
 function useValuePositions(rule: Rule | undefined, checked: ScriptCheck | undefined) {
-  const [known, setKnown] = useState<ValuePositions>()
+  const [editedPositions, setEditedPositions] = useState<ValuePositions>()
   const found = checked?.values && { values: checked.values, script: checked.script }
-  const current = [found, known].find((k) => k && k.script === rule?.script)
+  const current = [found, editedPositions].find((candidate) => candidate && candidate.script === rule?.script)
   const last = useRef(current)
   if (current) last.current = current
-  return { positions: last.current?.values ?? [], isCurrent: !!current, setKnown }
+  return { positions: last.current?.values ?? [], isCurrent: !!current, setEditedPositions }
 }
 
 /* Returns the values of `rule`, and what the backtest needs to vary the selected one. `base` is the saved version. */
@@ -44,7 +44,7 @@ export function useRuleValues(
   replaceRule: (rule: Rule) => void
 ) {
   const [selectedKey, select] = useState('')
-  const { positions, isCurrent, setKnown } = useValuePositions(rule, checked)
+  const { positions, isCurrent, setEditedPositions } = useValuePositions(rule, checked)
   const saved = applyVars(useScriptCheck(base)?.values ?? [], base?.vars ?? {})
   const initialTexts = useRef<Record<string, string>>({}) // The alternatives of an unsaved value are centred on its first text.
   const isFromTemplate = !!base?.['template-id'] // Only the vars of a template can be changed.
@@ -56,7 +56,7 @@ export function useRuleValues(
   if (selected) initialTexts.current[getValueKey(selected)] ??= selected.text
 
   // Literal limits have no name. They are matched by their order, as long as their number is unchanged.
-  const savedText = (value: RuleValue): string | undefined =>
+  const getSavedText = (value: RuleValue): string | undefined =>
     (value.name
       ? saved.find((other) => other.name === value.name)
       : saved.length === values.length
@@ -65,25 +65,25 @@ export function useRuleValues(
     )?.text
   const onChange = (value: RuleValue, text: string) => {
     if (!rule || !isCurrent || (isFromTemplate && !value.name)) return
-    const next = setRuleValue(rule, positions, value, text, isFromTemplate)
-    setKnown({ values: next.values, script: next.rule.script })
+    const next = setRuleValue(rule, positions, value, text, { isFromTemplate })
+    setEditedPositions({ values: next.values, script: next.rule.script })
     replaceRule(next.rule)
   }
 
   const extracted = rule && selected && extractAsVar(rule, selected)
-  const middle = selected && (savedText(selected) ?? initialTexts.current[getValueKey(selected)] ?? selected.text)
+  const centreText = selected && (getSavedText(selected) ?? initialTexts.current[getValueKey(selected)] ?? selected.text)
   const backtestParameters: Pick<BacktestRequest, 'script' | 'vars' | 'values'> | undefined =
     rule && isCurrent
       ? {
           script: extracted?.script ?? rule.script,
           vars: rule.vars,
-          values: extracted && middle ? `${extracted.name}=${listAlternatives(selected, middle)}` : 'none'
+          values: extracted && centreText ? `${extracted.name}=${listAlternatives(selected, centreText)}` : 'none'
         }
       : undefined
   const variedValue: VariedValue | undefined = extracted && {
     name: extracted.name,
     label: parseValueLabel(selected).label,
-    saved: savedText(selected) ?? '',
+    saved: getSavedText(selected) ?? '',
     onSelect: (text) => onChange(selected, text)
   }
   const limits: LimitControls = {
@@ -100,14 +100,15 @@ export function useRuleValues(
           }
           return { key: `${i}`, label: '', level, value: limit.value, ...adjustable }
         })
-        // A timer for the recovery repeats the limit. The last comparison is the one in the alert node, which has the level.
+        // A recovery timer compares with the same limit as the alert node. Keep only the last use of each limit, because the alert node
+        // comes last and its line gives the level.
         .filter((limit, i, all) => !limit.source || all.findLastIndex((other) => other.source === limit.source) === i),
     onChange: (value, text) => {
       select(getValueKey(value))
       onChange(value, text)
     }
   }
-  return { values, isCurrent, isFromTemplate, selected, select, savedText, onChange, backtestParameters, variedValue, limits }
+  return { values, isCurrent, isFromTemplate, selected, select, getSavedText, onChange, backtestParameters, variedValue, limits }
 }
 
 export function ValuesFields({ state, disabled }: { state: ReturnType<typeof useRuleValues>; disabled: boolean }) {
@@ -119,7 +120,7 @@ export function ValuesFields({ state, disabled }: { state: ReturnType<typeof use
         <ValueField
           key={getValueKey(value)}
           value={value}
-          saved={state.savedText(value)}
+          saved={state.getSavedText(value)}
           isSelected={value === state.selected}
           onSelect={() => state.select(getValueKey(value))}
           onChange={(text) => state.onChange(value, text)}

@@ -8,7 +8,7 @@ import { buildPath } from '../../lib/router'
 import { ComboField, toChoices } from '../forms/combo_field'
 import { formatVar, isSet, parseVar, type Rule, type RuleValue, type Var } from './rule_values'
 
-const EXAMPLES: Partial<Record<Var['type'], string>> = {
+const TYPE_DESCRIPTIONS: Partial<Record<Var['type'], string>> = {
   lambda: 'a condition such as "usage_idle" < 10',
   list: 'texts with commas, or *',
   regex: 'a regular expression',
@@ -28,8 +28,8 @@ export function VarFields({
   values: RuleValue[]
   replaceRule: (rule: Rule) => void
 }) {
-  const declared = useResponse<Schemas['Template']>(template && `${buildPath('templates', template)}?script-format=raw`).value?.vars
-  const vars = Object.entries((template ? declared : rule.vars) ?? {}).filter(([name]) => !values.some((value) => value.name === name))
+  const templateVars = useResponse<Schemas['Template']>(template && `${buildPath('templates', template)}?script-format=raw`).value?.vars
+  const vars = Object.entries((template ? templateVars : rule.vars) ?? {}).filter(([name]) => !values.some((value) => value.name === name))
   const missing = vars.filter(([name, variable]) => !isSet(variable) && !isSet(rule.vars[name])).map(([name]) => name)
   const setVar = (name: string, variable: Var, text: string) => {
     const { [name]: _, ...others } = rule.vars
@@ -54,11 +54,11 @@ export function VarFields({
                 ? { choices: toChoices(['true', 'false']) }
                 : {
                     validate: (text: string) =>
-                      text && parseVar(variable.type, text) === undefined ? `This must be ${EXAMPLES[variable.type]}.` : undefined
+                      text && parseVar(variable.type, text) === undefined ? `This must be ${TYPE_DESCRIPTIONS[variable.type]}.` : undefined
                   })}
               onChange={(text) => setVar(name, variable, text)}
             />
-            <span class="muted">{variable.description || EXAMPLES[variable.type]}</span>
+            <span class="muted">{variable.description || TYPE_DESCRIPTIONS[variable.type]}</span>
           </div>
         ))}
       </div>

@@ -13,6 +13,7 @@ const ruleToLines = ({ script, vars }: Rule): string[] => [
 
 export const isSameRule = (a: Rule, b: Rule): boolean => a.script === b.script && JSON.stringify(a.vars) === JSON.stringify(b.vars)
 
+/* In a hunk of node-diff3, `buffer1` and `buffer2` are the [start, length] of the changed lines in the old and the new text. */
 export const countChangedLines = (a: Rule, b: Rule): number =>
   diffIndices(ruleToLines(a), ruleToLines(b)).reduce((sum, hunk) => sum + Math.max(hunk.buffer1[1], hunk.buffer2[1]), 0)
 
@@ -27,14 +28,14 @@ const CONTEXT_LINES = 2
 /* Returns the changed lines with their context. A number stands for that many unchanged lines that are left out. */
 function buildDiff(before: string[], after: string[]): (DiffLine | number)[] {
   const diff: (DiffLine | number)[] = []
-  const addUnchanged = (from: number, to: number, first: boolean, last: boolean) => {
-    const head = first ? 0 : CONTEXT_LINES
-    const tail = last ? 0 : CONTEXT_LINES
-    const hidden = to - from - head - tail
+  const addUnchanged = (from: number, to: number, { isAtStart, isAtEnd }: { isAtStart: boolean; isAtEnd: boolean }) => {
+    const head = isAtStart ? 0 : CONTEXT_LINES
+    const tail = isAtEnd ? 0 : CONTEXT_LINES
+    const hiddenCount = to - from - head - tail
     for (let i = from; i < to; i++) {
-      if (hidden > 1 && i === from + head) {
-        diff.push(hidden)
-        i += hidden
+      if (hiddenCount > 1 && i === from + head) {
+        diff.push(hiddenCount)
+        i += hiddenCount
         if (i >= to) break
       }
       diff.push({ sign: '', lineNumber: i + 1, text: after[i] as string })
@@ -42,12 +43,12 @@ function buildDiff(before: string[], after: string[]): (DiffLine | number)[] {
   }
   let position = 0
   for (const { buffer1, buffer2 } of diffIndices(before, after)) {
-    addUnchanged(position, buffer2[0], !position, false)
+    addUnchanged(position, buffer2[0], { isAtStart: !position, isAtEnd: false })
     for (let i = 0; i < buffer1[1]; i++) diff.push({ sign: '−', lineNumber: buffer1[0] + i + 1, text: before[buffer1[0] + i] as string })
     for (let i = 0; i < buffer2[1]; i++) diff.push({ sign: '+', lineNumber: buffer2[0] + i + 1, text: after[buffer2[0] + i] as string })
     position = buffer2[0] + buffer2[1]
   }
-  addUnchanged(position, after.length, !position, true)
+  addUnchanged(position, after.length, { isAtStart: !position, isAtEnd: true })
   return diff
 }
 

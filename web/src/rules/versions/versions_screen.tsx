@@ -35,15 +35,15 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
     range
   )
   const restore = async () => {
-    const offset = await askForAuthor()
-    if (!offset) return
+    const author = await askForAuthor()
+    if (!author) return
     const restoreVersion = (version: number, reason: string, expectedVersion: number) =>
       request('PATCH', buildPath('tasks', id), {
         'restore-version': version,
         'if-version': expectedVersion,
         note: reason,
         reload: true,
-        ...offset
+        ...author
       })
     await restoreVersion(target.version, note, latest.version)
     showMessage(`${id} is as it was in version ${target.version}.`, () => restoreVersion(latest.version, 'undone', latest.version + 1))
@@ -96,13 +96,13 @@ export function VersionsScreen({ id }: { id: string }) {
   const selected = useResponse<Version>(selectedNumber ? `${versionsPath}/${selectedNumber}` : '')
   useTitle(`Versions of ${id}`)
   const selectedIndex = versions.findIndex((version) => version.version === selectedNumber)
-  const select = (offset: number) => {
+  const moveSelection = (offset: number) => {
     const next = versions[Math.min(Math.max(selectedIndex + offset, 0), versions.length - 1)]
-    if (next) navigate(withQuery({ version: `${next.version}` }), true)
+    if (next) navigate(withQuery({ version: `${next.version}` }), { replace: true })
     focusSelectedRow()
   }
-  const down = () => select(1)
-  const up = () => select(-1)
+  const down = () => moveSelection(1)
+  const up = () => moveSelection(-1)
   useShortcuts({ j: down, ArrowDown: down, k: up, ArrowUp: up, Escape: () => navigate(buildPath('tasks', id)) })
   return (
     <main class="task rules">
