@@ -196,7 +196,7 @@ TEST(a_joining_member_may_have_delivered_to_many_handlers)
     for (size_t i = 0; i < MANY_HANDLERS; i++)
         handlers[i] = name_handler(d, i);
     struct pending_event *e = pending_new(d, NULL, &sample, &(struct event_report){ 0 }, 0, handlers, MANY_HANDLERS);
-    lead_mark_delivered(d, e, handlers, 1);
+    lead_drop_deliveries(d, e, handlers, 1);
     assert_int_equal(e->nremaining, 1);
     assert_int_equal(e->deliveries[0].state, DELIVERY_WAITING);
     kap_replog_free(d);
