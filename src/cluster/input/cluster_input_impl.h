@@ -67,8 +67,8 @@ struct kap_cluster_input {
     _Atomic kap_position first_position;
     /* Position at which this member last got in sync. */
     _Atomic kap_position merged_position;
-    /* The responses to the tasks' requests for all points from this position on were loaded from the input log. It is 0
-     * if none were. */
+    /* The input log stores the responses to requests that tasks make, as with httpPost, so that a restart does not
+     * repeat them. Those loaded at the start are complete from this position on. It is 0 if none were loaded. */
     _Atomic kap_position responses_from;
     /* Statistics:
      * - `sent`: writes that were proposed.
@@ -104,7 +104,8 @@ struct kap_cluster_input {
     /* The replicated log's count of views when `view` was last updated. */
     uint64_t views;
     struct kap_random random;
-    /* The proposed writes that have a trailer. */
+    /* The writes with points that were proposed, and that the replicated log has not returned yet. Each ends in a
+     * trailer with the data by which copies of its points are recognized (trailers.c). */
     TAILQ_HEAD(cluster_input_writes, cluster_input_write) proposed;
     /* The input log has recorded the position from which it has all responses to the tasks' requests. */
     bool has_all_responses;
@@ -158,7 +159,8 @@ struct kap_cluster_input {
     size_t nview;
     /* Maps a database name to its struct kap_database_settings, unless it has the defaults. */
     struct kap_map *databases;
-    /* Counts the equal points that this member has received. */
+    /* Counts how often this member has received the same point. A point that is sent twice to one member counts twice,
+     * while one that is sent once to each member counts once (arrivals.h). */
     struct kap_arrivals arrivals;
 };
 

@@ -70,8 +70,8 @@ void lead_accept_for(struct kap_replog *replog, struct source *s, struct kap_rep
  * number of the offer. Both are 0 for other events. */
 void lead_accept(struct kap_replog *replog, struct source *s, struct kap_replog_event *ev,
                  const struct event_report *report, uint64_t from, uint64_t serial);
-/* Returns the key of an event: a hash of its source, data time, level and `nth`, which distinguishes events that are
- * equal in the other three. */
+/* Returns the key of an event: a hash of its source (its alert node, series and event ID), data time, level and
+ * `ev->nth`, which distinguishes events that are equal in the other three. */
 struct kap_replog_key event_key(const struct kap_replog_event *ev);
 /* Takes over all pending events and proposals when this member begins to lead. */
 void lead_begin(struct kap_replog *replog);
@@ -81,8 +81,8 @@ void lead_pause(struct kap_replog *replog);
 /* Schedules the deliveries again that lead_pause() has withdrawn. */
 void lead_resume(struct kap_replog *replog);
 /* Is called when the leader's view has changed and is cut off (view_is_cut_off()), so that the missing members may be
- * delivering too. Withdraws and reschedules the deliveries that were not sent yet, and marks the others as sent before
- * this view. */
+ * delivering too. Withdraws and reschedules the deliveries that were not sent yet. Those still in progress get
+ * `was_sent_before_view`, so that a later merge does not count them as made by this side during the partition. */
 void lead_split(struct kap_replog *replog);
 /* Stops all deliveries of this member when it gives up the lead or its view. An attempt that has been sent already may
  * still succeed, and its result is then reported to the next leader. */
@@ -112,7 +112,8 @@ bool lead_deliver(struct kap_replog *replog, struct pending_delivery *delivery);
 bool lead_withdraw(struct kap_replog *replog, struct pending_delivery *delivery);
 /* Takes a delegated delivery back from the follower, and schedules it again. */
 void lead_take_back(struct kap_replog *replog, struct pending_delivery *delivery);
-/* Delivers the latest event of an alert once more, so that it is the last one to arrive. */
+/* Delivers the latest event of an alert once more after both sides of a partition have delivered events of it, as a
+ * handler may have received an older event last. */
 void lead_repeat(struct kap_replog *replog, struct alert_queue *aq);
 /* On the leader: logs the event `given` as a repetition, and schedules its deliveries to the `n` handlers, for
  * kap_replog_notify(). Takes ownership of the decoded event. */

@@ -19,7 +19,8 @@ enum { BEACON_SERIES_MAX = 12 };
 struct health_report {
     /* The member reports its health, which Kapacitor 0.4.0 does not. */
     bool is_known;
-    /* The faults that it has, and those that it may have as a leader. Both are bits of enum kap_impairment. */
+    /* Bits of enum kap_impairment. `impairments` are its present faults. `risks` adds those that could appear if it
+     * led: the faults for which it has recently handed over, and slowness if it is already a little late. */
     unsigned impairments, risks;
 };
 
@@ -29,7 +30,7 @@ struct health {
     unsigned driver_impairments;
     /* The share of the recent time in which ticks were overdue, from 0 to 1. */
     double late_share;
-    /* The latest tick before which that share was low. */
+    /* When this member was last prompt at the start of a tick, which means that `late_share` was below PROMPT_SHARE. */
     int64_t prompt_at;
     /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
     bool has_regular_ticks, is_slow;
@@ -49,8 +50,9 @@ struct beacon {
     /* Number of members that respond in its view, or 0 if no other member should stand back for that view. */
     uint64_t size;
     bool stands_back;
-    /* With `stands_back`, hashes of series that the member has refused. Otherwise hashes of series that other members
-     * have refused, and that it receives. */
+    /* Hashes of series. A member that stands back refuses writes, and lists some of their series here to ask whether
+     * the majority gets them. A member of the majority confirms those that it receives by listing them too. If a series
+     * stays unconfirmed, the first member resumes its work. */
     uint32_t series[BEACON_SERIES_MAX];
     size_t nseries;
 };

@@ -100,7 +100,8 @@ struct contact {
 
 /* What congestion.c knows about the link to a peer. */
 struct peer_congestion {
-    /* Rises while data are late on the link, and falls more slowly while they are not. */
+    /* For how long data have been late, which means that they have waited for the link for over LATE_NS (congestion.c).
+     * It slowly falls again while no data are late. */
     int64_t late_ns;
     /* When the first message of the peer arrived since the data became late, or 0. */
     int64_t responds_since;
@@ -150,8 +151,9 @@ void congestion_tick(struct kap_replog *replog);
 void congestion_note_acknowledgement(struct kap_replog *replog, struct peer *p);
 /* Returns whether the peer stays so far behind that this member goes on without it. */
 bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer *p);
-/* Returns whether our data for the peer or its leader are stuck, or congest the link. Our headers report that to the
- * peer. */
+/* Returns whether our link to the peer is congested, or is stuck because a packet has been unacknowledged for over
+ * KAP_TAKEOVER_NS. The link to a follower of another view is idle and so untested, and our link to its leader is
+ * therefore checked too. Our headers report the result to the peer. */
 bool congestion_is_found_here(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether we or the peer find the link stuck or congested. Neither member then tries to join the other. */
 bool congestion_blocks_link(const struct kap_replog *replog, const struct peer *p);

@@ -12,9 +12,10 @@
 
 #include "protocol/replicated_log/internal/messages.h"
 
-/* A threshold for comparing views: a partition is long after this many seconds, and a difference in the number of
- * seconds with points (`data_seconds`) counts from this size. Two sides that both get data differ by less after a
- * failover. */
+/* Has two uses in deciding which view wins a partition:
+ * - A partition is long (`is_long` in struct weight) once it has lasted this many seconds.
+ * - Each view counts the seconds in which it got points (`data_seconds` in input.h). A lead of at least this many
+ *   suggests that it got more data. A failover alone can cause a smaller lead. */
 enum { SIGNIFICANT_SECONDS = 10 };
 
 /* The role of a member in its view. */

@@ -104,7 +104,8 @@ function FilterFields({
   )
 }
 
-/* Renders a checkbox for each tag that is offered or chosen. */
+/* Renders a checkbox for each tag that is offered or chosen. The field named `tags` has the tags to group by, and `routingTags` has
+ * further tags to keep for routing and silences. */
 function TagCheckboxes({
   field,
   offered,
@@ -201,7 +202,9 @@ export function RuleFormFields({ form, entries, onChange }: Props) {
       inDatabase.find((candidate) => candidate.name === next.measurement) ?? (field.kind === 'database' ? inDatabase[0] : undefined)
     if (field.kind === 'database' || field.kind === 'measurement')
       return onChange(nextMeasurement ? fitToMeasurement(form, next, nextMeasurement) : next)
+    // The entry `is` holds the value that the chosen tag must have. Preselect the first value without a validation error.
     if (field.kind === 'tag') next.is = listTagValues(measurement, text).find((v) => !validateName(v)) ?? next.is ?? ''
+    // The forms in legacy_forms.ts print the field's value in their message, rounded if it is a float.
     onChange(withLegacyRounding(next, measurement))
   }
   const renderField = (field: FormField) => {
