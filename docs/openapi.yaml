@@ -1826,7 +1826,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {$ref: '#/components/schemas/AlertCommand'}
+            schema: {$ref: '#/components/schemas/EndCommand'}
       responses:
         '200':
           description: The leader has executed the request.
@@ -4982,7 +4982,20 @@ components:
         state: {type: string, description: 'With incident or fold: the states that the row shows.'}
         level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
-        no-data: {type: boolean, description: 'Only for ending, instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
+        by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    EndCommand:
+      type: object
+      properties:
+        alerts:
+          type: array
+          items: {$ref: '#/components/schemas/AlertName'}
+        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
+        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
+        state: {type: string, description: 'With incident or fold: the states that the row shows.'}
+        level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
+        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        no-data: {type: boolean, description: 'Instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     Escalations:
       type: array
