@@ -27,7 +27,7 @@ EDITION_0_6 = {'edition': '0.6', 'task.follow-hosts': True, 'task.end-vanished-a
 PACKAGED = EDITION_0_6 | {'influxdb.name': 'localhost', 'influxdb.default': True}
 # A URL answers 503 and times out in turn. That is one event with the edition, and four without it.
 RULE = '''dbrp "d"."r"\nstream|from()|alert().id('a').message('m').crit(lambda: "code" >= 500).stateChangesOnly().topic('ops')\n'''
-POINTS = ''.join(f'http {"timeout=true" if i % 2 else "code=503i"} {i + 1}000000000\n' for i in range(4))
+POINTS = ''.join(f'http {"timeout=true" if i % 2 else "code=503i"} {1798000000 + i}000000000\n' for i in range(4))
 
 
 def flatten_config(text):
