@@ -169,8 +169,9 @@ class Alerts(WithServer):
         self.run_client('incident', 'ack', '-by', 'ann', incident)
         wait_for('all are acknowledged', lambda: len(self.list_alerts('acknowledged')) == 3)
         self.assertNotIn(' of 3', self.run_client('alert', 'report'))
-        self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Late', 'host': 'db1'}}])
-        wait_for('an alert that joins is covered', lambda: len(self.list_alerts('acknowledged')) == 4)
+        self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'host': 'db1', 'device': 'b'}} for name in ('Late', 'Swap')])
+        wait_for('an alert of the same rule is covered', lambda: len(self.list_alerts('acknowledged')) == 4)
+        self.assertEqual(['Late' in name for name in self.list_alerts('unacknowledged') if name.startswith('alertmanager/')], [True])
         self.run_client('alert', 'unack', incident)
         wait_for('none is acknowledged', lambda: not self.list_alerts('acknowledged'))
 

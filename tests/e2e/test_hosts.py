@@ -16,6 +16,7 @@ from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one
 from influxdb import SharedServers  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+PLAIN = pathlib.Path(sys.argv[1:3][-1]).resolve()  # libfaketime does not work with sanitizers.
 FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
 CONFIG = '[alert]\n  single-messages = 0\n[task]\n  follow-hosts = true\n'
 DISK = """dbrp "machine"."autogen"
@@ -41,8 +42,8 @@ def make_volume_story(start):
 
 
 class Site(unittest.TestCase):
-    def begin(self, size, config=''):
-        cluster = Cluster(BUILD, ('serverA', 'serverB', 'serverC')[:size], CONFIG + config)
+    def begin(self, size, config='', build=BUILD):
+        cluster = Cluster(build, ('serverA', 'serverB', 'serverC')[:size], CONFIG + config)
         self.addCleanup(cluster.__exit__, None, None, None)
         cluster.start()
         if size > 1:
@@ -164,7 +165,7 @@ class Batches(SharedServers, Site):
 class Button(Site):
     @unittest.skipUnless(FAKETIME, 'needs the package faketime')
     def test_the_console_shows_and_ends_the_alerts_without_data(self):
-        self.begin(1, '  end-vanished-alerts = false\n')
+        self.begin(1, '  end-vanished-alerts = false\n', PLAIN)
         clock = self.member.folder / 'clock'
         clock.write_text('+0')
         self.member.stop()
