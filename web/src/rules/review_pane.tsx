@@ -7,7 +7,7 @@ import { currentUser } from '../api/session'
 import { useAction } from '../api/use_action'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
-import { showMessage } from '../components/toast'
+import { showMessage, toast } from '../components/toast'
 import { type Finding, Warnings } from '../components/validation'
 import { formatAge } from '../lib/format'
 import { buildPath, navigate } from '../lib/router'
@@ -71,6 +71,8 @@ export function ReviewPane({
   const [note, setNote] = useState('')
   const [conflictingVersion, setConflictingVersion] = useState<Version>()
   const [runAction, error] = useAction()
+  // Below a long script, the message of an earlier action would cover the button that saves.
+  useLayoutEffect(() => toast.set(undefined), [])
   const save = async () => {
     const author = !disabled && (await askForAuthor())
     if (!author) return
