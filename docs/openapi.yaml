@@ -2838,8 +2838,7 @@ paths:
       operationId: renewLogin
       tags: [server]
       summary: Make the login of the request's cookie valid for 7 days from now.
-      description: It has no effect on a login that has ended, or that began or was renewed less than a day ago.
-      security: [{}]
+      description: It has no effect on a login that began or was renewed less than a day ago.
       responses:
         '204': {description: A renewed login gets its cookie again.}
         '401': {$ref: '#/components/responses/Unauthorized'}

@@ -47,7 +47,7 @@ SECTIONS = {
     'snmptrap': {'addr': '$CLOSED'},
     'sso': {'enabled': False},
     'telegram': {'chat-id': '1'},
-    'twilio': {'account-sid': 'AC1', 'from': '+12025550100'},
+    'twilio': {'account-sid': 'AC1', 'api-key-sid': 'SK1', 'from': '+12025550100'},
 }
 OPTIONS = {
     'exec': {'prog': '/bin/ls'},

@@ -249,7 +249,7 @@ const struct kap_route kap_routes_session[] = {
     { "POST", "/me/password", change_password, KAP_FOR_ACCOUNTS | KAP_ROUTE_INLINE | KAP_ROUTE_STRICT, 65536, NULL,
       "password current-password" },
     { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL, "name password" },
-    { "POST", "/login/renew", renew_login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_AUDIT, 65536 },
+    { "POST", "/login/renew", renew_login, KAP_FOR_ACCOUNTS | KAP_ROUTE_NO_AUDIT, 65536 },
     { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
     { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },
     { 0 },

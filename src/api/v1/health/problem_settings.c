@@ -68,7 +68,8 @@ static void add_rule_settings(json_t *digests, const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
     add_task_key(digests, "follow-hosts", task->follow_hosts);
-    add_task_key(digests, "end-vanished-alerts", task->follow_hosts && task->end_vanished_alerts);
+    if (task->follow_hosts)
+        add_task_key(digests, "end-vanished-alerts", task->end_vanished_alerts);
     add_task_key(digests, "forget-groups-after", task->forget_groups_after_ns);
     add_task_key(digests, "keep-level-on-error", task->keep_level_on_error);
     add_task_key(digests, "max-point-age", task->max_point_age_ns);
