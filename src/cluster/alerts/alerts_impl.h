@@ -120,8 +120,9 @@ struct kap_alerts {
     /* Deliveries that are yet to be passed to the dispatcher. Each holds a reference to its event. */
     struct kap_dispatch_delivery *deliveries;
     size_t ndeliveries, deliveries_cap;
-    /* For handlers that get all events in order, the places of coming deliveries in that order. They are announced to
-     * the dispatcher before the deliveries. Their strings are in `names`. */
+    /* Advance notices for the dispatcher, each with the topic, handler and sequence number (`order`) of a coming
+     * delivery. They let a handler that gets its events in order wait briefly for an earlier event that is not queued
+     * yet. Their strings are in `names`. */
     struct kap_dispatch_position *announcements;
     size_t nannouncements, announcements_cap;
     struct kap_arena *names;

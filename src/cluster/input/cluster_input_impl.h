@@ -92,7 +92,8 @@ struct kap_cluster_input {
         struct cluster_input_dated_line dated[256];
     } copies;
 
-    /* When the dedup window was stored on disk, and when it may be stored again (dedup_restore.c). */
+    /* A restart rebuilds the dedup window from the input log, which lacks the points of its gaps. So the window is
+     * stored on disk after each gap. These fields determine when that is due (dedup_restore.c). */
     struct {
         /* End of the input log's latest gap when the window was stored. */
         kap_position gap_position;

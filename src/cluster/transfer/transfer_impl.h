@@ -46,9 +46,11 @@ struct kap_transfer {
     struct kap_tasks *tasks;
     /* The waiting tasks. This field and the next two belong to the transfer thread. */
     struct waiting_task *waiting_tasks;
-    /* This server has been without other members at some time since it began to refuse clients. */
+    /* This server has had no other members at some time since it began to refuse clients (`refuses_until_ns`), so its
+     * removal has succeeded. If it has members again, it was added to a cluster, and the refusal ends. */
     bool was_alone;
-    /* Other members continued when the previous process of this member was stopped. */
+    /* Other members were still running when this server last stopped. They have newer states, so a waiting task waits
+     * longer for their responses. */
     bool others_continued;
     /* Is subtracted from the position of our input log if that has a gap, so that a member with a complete one is
      * preferred after a restart. */
@@ -72,7 +74,8 @@ struct kap_transfer {
     bool has_work, is_stopping, is_leaving;
     /* If this member is still in the cluster at this time, its removal has failed, and it accepts tasks again. */
     int64_t leaving_until_ns;
-    /* When the members last changed, or 0 if the checkpoints were sent again since then. */
+    /* When the members last changed, or sending a checkpoint timed out. SETTLED_NS later (transfer.c), this is reset to
+     * 0, and all checkpoints are sent again unless every member runs every task. */
     int64_t members_changed_ns;
     /* Not 0 while clients are refused, as this member is being removed. The refusal ends at this time if the removal
      * has not happened. */

@@ -86,7 +86,8 @@ struct input {
     int64_t expects_until;
     /* When the first points arrived after `isolated_since`, or 0 if none have. They show that our own network works. */
     int64_t first_data_at;
-    /* More members are unreachable than are with this one. */
+    /* The unreachable members outnumber those that respond in our view, including this one. Peers that are known to be
+     * in no view, or that have been unreachable for KAP_CUT_OFF_NS, do not count. */
     bool is_minority;
     /* Until this time the leader appends no writes, so that the followers can send their older ones first. */
     int64_t gathers_until;
@@ -127,8 +128,8 @@ bool input_is_resubmitting(const struct kap_replog *replog);
 void input_note_step(struct kap_replog *replog, enum kap_replog_step step);
 /* Prepares the clock and the wait for older writes when this member begins to lead. */
 void input_begin_leading(struct kap_replog *replog);
-/* On the leader: appends the first input entry for a member that has just joined, and whose own input ends at
- * `position`. */
+/* On the leader: appends an input entry without points when a member has joined. The entry is placed after `position`,
+ * where that member's own input ends, so that positions keep increasing on that member too. */
 void input_admit(struct kap_replog *replog, kap_position position);
 void input_forget(struct peer *p); /* Drops the peer's writes that are not in the log. */
 /* Processes the header of a peer's message. `committed` is the entry up to which that peer considers writes

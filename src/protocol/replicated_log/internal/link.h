@@ -45,7 +45,7 @@ struct link {
     int64_t packet_sent_at;
     /* When a packet was last acknowledged, and when packets were last found to be lost. */
     int64_t acknowledged_at, lost_at;
-    /* The latest tick. It dates the packets that are filled before the next one. */
+    /* When link_tick() last ran. New packets take this time as their `queued_at`. */
     int64_t ticked_at;
     /* A packet from the peer is missing, so the peer has to resend. */
     bool has_gap;
@@ -151,13 +151,14 @@ void congestion_tick(struct kap_replog *replog);
 void congestion_note_acknowledgement(struct kap_replog *replog, struct peer *p);
 /* Returns whether the peer stays so far behind that this member goes on without it. */
 bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer *p);
-/* Returns whether our link to the peer is congested, or is stuck because a packet has been unacknowledged for over
- * KAP_TAKEOVER_NS. The link to a follower of another view is idle and so untested, and our link to its leader is
- * therefore checked too. Our headers report the result to the peer. */
+/* Returns whether our link to the peer is unusable: congested, or stuck because a packet has been unacknowledged for
+ * over KAP_TAKEOVER_NS. If the peer is a follower in another view, our link to it is idle and would show no fault, so
+ * this also returns true if our link to its leader is unusable. Our headers report the result to the peer. */
 bool congestion_is_found_here(const struct kap_replog *replog, const struct peer *p);
 /* Returns whether we or the peer find the link stuck or congested. Neither member then tries to join the other. */
 bool congestion_blocks_link(const struct kap_replog *replog, const struct peer *p);
-/* Returns whether the peer should get the next log entry as a PART_PROBE. */
+/* Returns whether the peer should get the next log entry as a probe (PART_PROBE): a copy that it ignores, and that only
+ * tests whether a congested or stuck link has recovered. */
 bool congestion_wants_probes(const struct kap_replog *replog, const struct peer *p);
 
 /* --- relay.c: forwarding through a third member --- */

@@ -100,8 +100,9 @@ struct weight {
 struct weight_count {
     /* The weight that our headers report. */
     struct weight reported;
-    /* A ring with the points of the latest seconds, which do not count yet, as they may be a backlog that the tasks
-     * have not seen. */
+    /* A ring with the number of points in each of the latest seconds. They are added to `reported` only when they leave
+     * the ring: a member whose network returns gets its clients' backlog just before it meets the other view, and must
+     * not win with points that its tasks lacked during the partition. */
     int64_t recent[4];
     /* Newest second in the ring, by the monotonic clock. */
     int64_t second;
