@@ -392,6 +392,20 @@ class Failures(unittest.TestCase):
             self.assertNotIn('failed', member.log.read_text().replace('failed=0', ''))
         self.assertEqual(duplicates(self.sink.all()), {})
 
+    @soak_only
+    def test_a_member_that_wakes_from_suspensions_does_not_stand_back(self):
+        self.send()
+        self.wait_all()
+        slow = next(m for m in self.cluster.members if m.hostname != self.sink.all()[-1].member)
+        for last_pause in 3.2, 3.6, 4.2, 4.6, 2.8:
+            for pause in 1.3, 2.2, last_pause:
+                slow.kill(signal.SIGSTOP)
+                time.sleep(pause)
+                slow.kill(signal.SIGCONT)
+                time.sleep(0.005)
+            time.sleep(2.5)
+        self.assertNotIn('stands back', slow.log.read_text())
+
     def test_a_member_that_responds_slowly_costs_no_event(self):
         """As on a host that swaps, a follower runs only for moments."""
         self.send()

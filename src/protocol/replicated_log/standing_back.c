@@ -235,7 +235,10 @@ void standing_back_tick(struct kap_replog *replog)
     /* A follower leaves the decision to its leader. If that stands back, the follower takes over and decides too. */
     const bool decides = replog->view.role == ROLE_LEADER || replog->view.role == ROLE_OUTSIDE;
     const bool defers = decides && standing_back_defers_to_majority(replog);
-    if (defers && !s->is_active && !has_own_events(replog))
+    /* After a suspension of this member, its round trips briefly look as long as on a broken link. */
+    if (replog->health.has_paused)
+        s->waits_until = replog->now + KAP_FRESH_NS;
+    if (defers && !s->is_active && replog->now >= s->waits_until && !has_own_events(replog))
         begin_if_separated(replog);
     if (s->is_active && (!defers || replog->view.role != ROLE_OUTSIDE))
         end_standing_back(s);

@@ -69,6 +69,8 @@ struct peer_standing_back {
 
 /* Whether this member leaves the work to a view that it cannot join (standing_back.c). */
 struct standing_back {
+    /* This member has just been suspended, and does not begin to stand back before this time. */
+    int64_t waits_until;
     /* This member stands back. It is then in no view. */
     bool is_active;
     /* Our encoded beacon, which is empty if none is needed, and when it was made. */
