@@ -367,6 +367,198 @@ paths:
         '503': {description: 'The member takes no data, or the leader has not confirmed the alerts within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /v2/alerts:
+    post:
+      operationId: opsgenieCreateAlert
+      tags: [alerts]
+      summary: Create an alert, as in Opsgenie's API.
+      description: 'The key is a token in the header Authorization: GenieKey TOKEN. docs/guides/senders.md has the rules.'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/OpsgenieAlert'}
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '422': {description: 'The body has no message, or the alert is open but reaches no handler.'}
+        '429': {description: '100,000 alerts are open.'}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /v2/alerts/{alias}/{action}:
+    parameters:
+    - {name: alias, in: path, required: true, schema: {type: string}, description: The alert's alias.}
+    - {name: action, in: path, required: true, schema: {type: string}, description: acknowledge or close.}
+    post:
+      operationId: opsgenieChangeAlert
+      tags: [alerts]
+      summary: Acknowledge or close an alert that was created through Opsgenie's API.
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '404': {description: The action is not supported.}
+        '422': {description: 'The body is invalid, or identifierType is tiny.'}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /v2/heartbeats/{heartbeat}/ping:
+    parameters:
+    - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
+    get:
+      operationId: opsgeniePingGet
+      tags: [alerts]
+      summary: Ping a heartbeat, as in Opsgenie's API.
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '404': {description: No heartbeat has this name.}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: opsgeniePingPost
+      tags: [alerts]
+      summary: Ping a heartbeat, as in Opsgenie's API.
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '404': {description: No heartbeat has this name.}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    put:
+      operationId: opsgeniePingPut
+      tags: [alerts]
+      summary: Ping a heartbeat, as in Opsgenie's API.
+      requestBody:
+        description: The body is ignored.
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '404': {description: No heartbeat has this name.}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    patch:
+      operationId: opsgeniePingPatch
+      tags: [alerts]
+      summary: Ping a heartbeat, as in Opsgenie's API.
+      requestBody:
+        description: The body is ignored.
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        '202':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '404': {description: No heartbeat has this name.}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /v2/{path}:
+    parameters:
+    - {name: path, in: path, required: true, schema: {type: string}, description: Any other path of Opsgenie's API.}
+    get:
+      operationId: opsgenieRefuseGet
+      x-refusal: true
+      tags: [alerts]
+      summary: Refuse the other requests of Opsgenie's API.
+      responses:
+        '404':
+          description: The message names the requests that are supported.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: opsgenieRefusePost
+      x-refusal: true
+      tags: [alerts]
+      summary: Refuse the other requests of Opsgenie's API.
+      responses:
+        '404':
+          description: The message names the requests that are supported.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    put:
+      operationId: opsgenieRefusePut
+      x-refusal: true
+      tags: [alerts]
+      summary: Refuse the other requests of Opsgenie's API.
+      requestBody:
+        description: The body is ignored.
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        '404':
+          description: The message names the requests that are supported.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    patch:
+      operationId: opsgenieRefusePatch
+      x-refusal: true
+      tags: [alerts]
+      summary: Refuse the other requests of Opsgenie's API.
+      requestBody:
+        description: The body is ignored.
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        '404':
+          description: The message names the requests that are supported.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    delete:
+      operationId: opsgenieRefuseDelete
+      x-refusal: true
+      tags: [alerts]
+      summary: Refuse the other requests of Opsgenie's API.
+      responses:
+        '404':
+          description: The message names the requests that are supported.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/OpsgenieResponse'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
   /api/v2/alerts/groups:
     get:
       operationId: amGroups
@@ -703,6 +895,7 @@ paths:
                 templates: {type: object}
                 handlers: {type: object, description: By TOPIC/ID. Each has its topic and ID.}
                 inhibitions: {type: object}
+                heartbeats: {type: object}
                 people: {type: object}
                 schedules: {type: object}
                 expressions: {type: object, description: PromQL by the IDs of tasks. Its store checks it; this needs the permission api.}
@@ -1542,17 +1735,7 @@ paths:
                 properties:
                   level: {type: string}
                   reaches-somebody: {type: boolean}
-                  receivers:
-                    type: array
-                    items:
-                      type: object
-                      required: [topic, handler, kind, notified, detail]
-                      properties:
-                        topic: {type: string}
-                        handler: {type: string}
-                        kind: {type: string}
-                        notified: {type: boolean}
-                        detail: {type: string, description: 'Why it is not notified, or the people of its schedule.'}
+                  receivers: {type: array, items: {$ref: '#/components/schemas/RouteReceiver'}}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1580,6 +1763,7 @@ paths:
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
                   level-since: {type: string, format: date-time}
                   no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
+                  expired: {type: boolean, description: The alert has ended only because its sender has stopped repeating it.}
                   held-by: {type: string, description: Its silences and acknowledgements.}
                   end-held-by: {type: string, description: Why a Prometheus rule keeps the alert open without seeing its series.}
                   message: {type: string, description: 'Its message, which says so if the server has ended it or another group has taken it over.'}
@@ -2070,6 +2254,148 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/raise:
+    post:
+      operationId: raiseAlert
+      tags: [alerts]
+      summary: Page a topic or a schedule by hand. `respond_api` is enough.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/RaiseCommand'}
+      responses:
+        '200':
+          description: The alert is open until somebody ends it.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RaisedAlert'}
+        '202':
+          description: The leader has not confirmed the alert within 5 s. The member keeps it in memory until one does.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RaisedAlert'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '429': {description: '100,000 alerts are open.'}
+        '503': {description: 'The member accepts no alerts, or a member is not upgraded yet.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/alerts/end-raised:
+    post:
+      operationId: endRaisedAlerts
+      tags: [alerts]
+      summary: End alerts that were raised by hand or through Opsgenie's API. `respond_api` is enough.
+      description: Other alerts in the request stay open, and are not counted.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/EndRaisedCommand'}
+      responses:
+        '200':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '202':
+          description: The leader has not executed the request within 5 s. The member keeps it in memory until one does.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/alerts/heartbeats:
+    get:
+      operationId: listHeartbeats
+      tags: [alerts]
+      summary: List the heartbeats.
+      responses:
+        '200':
+          description: In the order of their names.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [heartbeats]
+                properties:
+                  heartbeats: {type: array, items: {$ref: '#/components/schemas/Heartbeat'}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/alerts/heartbeats/{heartbeat}:
+    parameters:
+    - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
+    get:
+      operationId: getHeartbeat
+      tags: [alerts]
+      summary: Show a heartbeat.
+      responses:
+        '200':
+          description: The heartbeat with its state.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Heartbeat'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    put:
+      operationId: putHeartbeat
+      tags: [alerts]
+      summary: Declare or change a heartbeat. A change keeps the time of its last ping.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/HeartbeatDefinition'}
+      responses:
+        '200':
+          description: The heartbeat with its state.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Heartbeat'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '503': {description: 'The member accepts no alerts, or a member is not upgraded yet.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    delete:
+      operationId: deleteHeartbeat
+      tags: [alerts]
+      summary: Delete a heartbeat, and end its alert.
+      responses:
+        '204': {description: It does not exist any more.}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/alerts/ping/{heartbeat}:
+    parameters:
+    - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
+    get:
+      operationId: pingHeartbeat
+      tags: [alerts]
+      summary: Ping a heartbeat. `post_alerts` is enough.
+      responses:
+        '204': {description: The leader has recorded the ping.}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: postPing
+      tags: [alerts]
+      summary: Ping a heartbeat. The body is ignored.
+      responses:
+        '204': {description: The leader has recorded the ping.}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
   /kapacitor/v1/alerts/inhibitions:
     get:
       operationId: listInhibitions
@@ -4186,6 +4512,81 @@ components:
       description: 'NAME=VALUE: a field that a line must have; each name once.'
       schema: {type: string}
   schemas:
+    HeartbeatDefinition:
+      type: object
+      required: [interval, topic]
+      properties:
+        id: {type: string}
+        interval: {type: string, description: 'The alert is raised when no ping has come for this long, from 1s to 400d.'}
+        topic: {type: string, description: 'The topic of the alert, or schedule:NAME.'}
+        level: {type: string, description: 'INFO, WARNING or CRITICAL, which is the default.'}
+        message: {type: string}
+        labels: {type: object, additionalProperties: {type: string}}
+        match: {type: array, items: {type: string}, description: 'A posted alert that satisfies these matchers is a ping.'}
+    Heartbeat:
+      type: object
+      required: [id, interval, topic, state]
+      properties:
+        id: {type: string}
+        interval: {type: string, description: 'The alert is raised when no ping has come for this long, from 1s to 400d.'}
+        topic: {type: string, description: 'The topic of the alert, or schedule:NAME.'}
+        level: {type: string, description: 'INFO, WARNING or CRITICAL, which is the default.'}
+        message: {type: string}
+        labels: {type: object, additionalProperties: {type: string}}
+        match: {type: array, items: {type: string}, description: 'A posted alert that satisfies these matchers is a ping.'}
+        state: {type: string, enum: [waiting, ok, overdue], description: A heartbeat is waiting before its first ping.}
+        pinged: {type: string, format: date-time, description: The time of the last ping.}
+        due: {type: string, format: date-time, description: The time from which a ping is overdue.}
+    RaiseCommand:
+      type: object
+      required: [topic, message]
+      properties:
+        topic: {type: string, description: 'A topic with handlers, a schedule, or schedule:NAME.'}
+        message: {type: string, maxLength: 1000}
+        details: {type: string, maxLength: 15000}
+        level: {type: string, description: 'info, warning or critical, which is the default.'}
+        labels: {type: object, additionalProperties: {type: string}}
+        by: {type: string, description: Who raises the alert. It counts only without authentication.}
+    RaisedAlert:
+      type: object
+      required: [topic, id, level, confirmed, receivers, reaches-somebody]
+      properties:
+        topic: {type: string}
+        id: {type: string}
+        level: {type: string}
+        confirmed: {type: boolean}
+        reaches-somebody: {type: boolean}
+        receivers: {type: array, items: {$ref: '#/components/schemas/RouteReceiver'}}
+    RouteReceiver:
+      type: object
+      required: [topic, handler, kind, notified, detail]
+      properties:
+        topic: {type: string}
+        handler: {type: string}
+        kind: {type: string}
+        notified: {type: boolean}
+        detail: {type: string, description: 'Why it is not notified, or the people of its schedule.'}
+    OpsgenieAlert:
+      type: object
+      required: [message]
+      properties:
+        message: {type: string}
+        alias: {type: string}
+        description: {type: string}
+        priority: {type: string}
+        responders: {type: array, items: {type: object}}
+        details: {type: object}
+        tags: {type: array, items: {type: string}}
+        entity: {type: string}
+        source: {type: string}
+    OpsgenieResponse:
+      type: object
+      required: [took, requestId]
+      properties:
+        result: {type: string}
+        message: {type: string, description: The reason of a refusal.}
+        took: {type: number}
+        requestId: {type: string}
     Inhibition:
       type: object
       required: [source, target]
@@ -4996,6 +5397,19 @@ components:
         taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
         no-data: {type: boolean, description: 'Instead of alerts: all alerts without data that match filter, state and level. There may be none.'}
         by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    EndRaisedCommand:
+      type: object
+      properties:
+        alerts:
+          type: array
+          items: {$ref: '#/components/schemas/AlertName'}
+        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
+        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
+        state: {type: string, description: 'With incident or fold: the states that the row shows.'}
+        level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
+        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
     Escalations:
       type: array
       description: One for each schedule that the alert goes to. Several alerts have one for each step that they are at.
@@ -5054,6 +5468,8 @@ components:
         level-since: {type: string, format: date-time}
         no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
         ended: {type: string, format: date-time}
+        expired: {type: boolean, description: The alert has ended only because its sender has stopped repeating it.}
+        origin: {type: string, enum: [page, opsgenie, heartbeat], description: Where an alert that never expires comes from. A page was raised by hand.}
         time: {type: string, format: date-time}
         told:
           type: array
@@ -5429,7 +5845,7 @@ components:
         login: {type: string, enum: ['', password, session, token, proxy]}
         rights:
           type: array
-          items: {type: string, enum: [api, respond_api, read_api, config_api, write_points, exec_api, file_api]}
+          items: {type: string, enum: [api, respond_api, read_api, post_alerts, config_api, write_points, exec_api, file_api]}
         server:
           type: object
           required: [id, name, version]
@@ -5615,7 +6031,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
     UserChange:
       type: object
       properties:
@@ -5627,7 +6043,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
     User:
       type: object
       required: [link, name]
@@ -5641,7 +6057,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, file_api, respond_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, respond_api, read_api, post_alerts, config_api, write_points, all]
     Vars:
       type: object
       required: [cluster_id, server_id, host, product, version, num_tasks, num_enabled_tasks, num_subscriptions, kapacitor,

@@ -1,5 +1,6 @@
 subdir('compat')
 subdir('console')
 subdir('http')
+subdir('opsgenie')
 subdir('validation')
 subdir('v1')

@@ -350,7 +350,7 @@ static enum kap_status open_retirements(struct kap_daemon *d, struct kap_error *
     return kap_stored_retirements_register(&d->retirements, err);
 }
 
-/* Loads the other kinds of definitions: handlers, silences, inhibitions, users and on-call schedules. */
+/* Loads the other kinds of definitions: handlers, silences, inhibitions, heartbeats, users and on-call schedules. */
 static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
 {
     kap_daemon_register_part(d, KAP_PART_HANDLERS);
@@ -360,6 +360,8 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     kap_alerts_set_silence_store(d->alerts, d->silences);
     d->inhibitions = (struct kap_stored_inhibitions){ d->definitions, kap_alerts_topics(d->alerts) };
     KAP_TRY(kap_stored_inhibitions_register(&d->inhibitions, err));
+    d->declared_heartbeats = (struct kap_stored_heartbeats){ d->definitions, kap_alerts_topics(d->alerts) };
+    KAP_TRY(kap_stored_heartbeats_register(&d->declared_heartbeats, err));
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
     kap_daemon_register_part(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
@@ -453,6 +455,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .handlers = d->handlers,
         .silences = d->silences,
         .inhibitions = &d->inhibitions,
+        .heartbeats = &d->declared_heartbeats,
         .retirements = &d->retirements,
         .oncall = d->oncall,
         .changes = d->changes,

@@ -49,6 +49,7 @@
 #include "stream/engine/trimmer.h"
 #include "server/udf.h"
 #include "oncall/oncall.h"
+#include "config/definitions/heartbeats.h"
 #include "config/definitions/inhibitions.h"
 #include "config/definitions/retirements.h"
 #include "config/definitions/handlers.h"
@@ -219,6 +220,8 @@ struct kap_daemon {
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
     struct kap_stored_inhibitions inhibitions;
+    /* The heartbeats that others ping, as opposed to the one that this server sends. */
+    struct kap_stored_heartbeats declared_heartbeats;
     struct kap_stored_retirements retirements;
     struct kap_oncall *oncall;
     struct kap_users *users;

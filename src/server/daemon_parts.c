@@ -80,6 +80,7 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
         kap_alerts_set_silence_store(d->alerts, NULL);
         kap_stored_silences_free(d->silences);
         kap_definitions_unregister(d->definitions, KAP_DEFINITION_INHIBITION);
+        kap_definitions_unregister(d->definitions, KAP_DEFINITION_HEARTBEAT);
         break;
     case KAP_PART_HANDLERS: kap_topic_handlers_free(d->handlers); break;
     case KAP_PART_RETIREMENTS: kap_definitions_unregister(d->definitions, KAP_DEFINITION_RETIREMENT); break;

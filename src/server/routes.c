@@ -13,6 +13,7 @@
 #include "base/memory/mem.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
+#include "api/opsgenie/opsgenie.h"
 #include "api/v1/write.h"
 
 /* Callback of the HTTP server: returns true, and writes a warning to `ret`, if a change may not have its effect. That
@@ -41,6 +42,7 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_alertmanager_silence_edit,
                                             kap_routes_alertmanager_alerts,
                                             kap_routes_alertmanager_status,
+                                            kap_routes_opsgenie,
                                             kap_routes_prometheus,
                                             kap_routes_tasks,
                                             kap_routes_templates,
@@ -51,6 +53,8 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_oncall,
                                             kap_routes_alert_explain,
                                             kap_routes_inhibitions,
+                                            kap_routes_heartbeats,
+                                            kap_routes_alert_raise,
                                             kap_routes_alert_retire,
                                             kap_routes_alert_route,
                                             kap_routes_action_links,

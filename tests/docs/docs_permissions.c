@@ -39,6 +39,8 @@ static const char *users_of(const struct kap_route *r)
         return "any permission, but no token";
     if (r->flags & KAP_FOR_RESPONDERS)
         return "`api`, `respond_api`";
+    if (r->flags & KAP_FOR_SENDERS)
+        return "`api`, `post_alerts`";
     if (r->flags & KAP_FOR_WRITERS)
         return "`write_points`";
     if (r->flags & KAP_FOR_CONFIG)

@@ -37,10 +37,12 @@ unit_tests = {
         'escalation',
         'event',
         'groups',
+        'heartbeats',
         'inhibitions',
         'list',
         'model',
         'packed_row',
+        'posted',
         'topics',
     ],
     'api/console': [
@@ -54,6 +56,9 @@ unit_tests = {
         'jwt',
         'origin',
         'password_checks',
+    ],
+    'api/opsgenie': [
+        'opsgenie_alert',
     ],
     'api/v1': [
         'api',

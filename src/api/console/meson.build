@@ -1,6 +1,7 @@
 sources += files(
     'changes.c',
     'cluster_stats.c',
+    'heartbeats.c',
     'hints.c',
     'history.c',
     'oncall.c',
@@ -14,6 +15,7 @@ sources += files(
     'alerts/alert_incident.c',
     'alerts/alert_json.c',
     'alerts/alert_list.c',
+    'alerts/alert_raise.c',
     'alerts/alert_retire.c',
     'alerts/alert_route.c',
     'alerts/alert_select.c',

@@ -113,6 +113,8 @@ enum kap_route_flags {
     KAP_FOR_RESPONDERS = 1 << 18,
     /* Users with any permission, but not with a token, which could otherwise renew itself. */
     KAP_FOR_ACCOUNTS = 1 << 19,
+    /* Users who may post alerts and pings. Without KAP_FOR_API, read-only users may not call even a GET route. */
+    KAP_FOR_SENDERS = 1 << 24,
 };
 
 /* Supplies a warning for the response to a request that may change something, which is sent as X-Kapacitor-Warning.

@@ -46,6 +46,7 @@ struct kap_api {
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
     struct kap_stored_inhibitions *inhibitions;
+    struct kap_stored_heartbeats *heartbeats;
     struct kap_stored_retirements *retirements;
     /* Streams changes to the web console (GET /changes). May be NULL. */
     struct kap_changes *changes;

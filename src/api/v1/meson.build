@@ -8,6 +8,7 @@ sources += files(
     'path_segments.c',
     'resource.c',
     'scripts.c',
+    'senders.c',
     'service_tests.c',
     'storage.c',
     'subscriptions.c',

@@ -203,8 +203,8 @@ static json_t *validate_with_store(const struct kap_api *api, const struct kap_r
 
 static void check_definitions(void *ctx, struct kap_request *rq)
 {
-    static const char *const kinds[] = { "templates", "tasks",       "handlers",    "people",
-                                         "schedules", "inhibitions", "expressions", "stores" };
+    static const char *const kinds[] = { "templates",   "tasks",      "handlers",    "people", "schedules",
+                                         "inhibitions", "heartbeats", "expressions", "stores" };
     json_t *proposal = kap_body_object(rq);
     if (!proposal)
         return;
@@ -230,6 +230,6 @@ static void check_definitions(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_validation[] = {
     { "POST", "/definitions/check", check_definitions,
       KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL,
-      "templates tasks handlers people schedules inhibitions expressions stores complete configures force" },
+      "templates tasks handlers people schedules inhibitions heartbeats expressions stores complete configures force" },
     { 0 },
 };

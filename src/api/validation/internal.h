@@ -98,6 +98,7 @@ void validation_check_task(struct validation *v, const json_t *body);
 void validation_check_template(struct validation *v, const json_t *body);
 void validation_check_handler(struct validation *v, const json_t *body);
 void validation_check_inhibition(struct validation *v, const json_t *body);
+void validation_check_heartbeat(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
 /* Adds hints if the server is a cell, and the current task does not suit one (cells.c). */

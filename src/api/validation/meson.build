@@ -3,6 +3,7 @@ sources += files(
     'destinations.c',
     'fields.c',
     'handlers.c',
+    'heartbeats.c',
     'hints/alerts.c',
     'hints/expressions.c',
     'hints/flow.c',

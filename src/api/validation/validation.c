@@ -82,6 +82,7 @@ json_t *kap_validate_proposal(const struct kap_validation_site *site, const json
         { "people", "person", validation_check_person },
         { "schedules", "schedule", validation_check_schedule },
         { "inhibitions", "inhibition", validation_check_inhibition },
+        { "heartbeats", "heartbeat", validation_check_heartbeat },
     };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct validation v = { site,

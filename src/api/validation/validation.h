@@ -4,7 +4,8 @@
  * The input is a *proposal*: definitions by kind and ID, each in the format that the API takes. A task or a person
  * that is null stands for the stored one.
  *     {"templates": {ID: ..}, "tasks": {ID: ..}, "handlers": {"TOPIC/ID": ..}, "people": {ID: ..},
- *      "schedules": {ID: ..}, "inhibitions": {ID: ..}, "complete": ["tasks"], "configures": ["slack"]}
+ *      "schedules": {ID: ..}, "inhibitions": {ID: ..}, "heartbeats": {ID: ..},
+ *      "complete": ["tasks"], "configures": ["slack"]}
  * For the kinds in "complete", the proposal replaces all stored definitions. The configuration sections in "configures"
  * are about to be changed, so nothing is checked against them.
  *

@@ -10,6 +10,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/memory/mem.h"
 
@@ -134,7 +135,8 @@ static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_o
  * The winner has the runs of tasks that began before the partition, and gets the resubmitted points. Its `stats` nodes,
  * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. Posted alerts come from
  * other programs or from the server itself instead of a task. A member posts those about its own problems again while
- * they last. Other posted alerts, and OK events that the table has made, would be lost. */
+ * they last, and the winner checks heartbeats against the pings of both sides. Other posted alerts, and OK events that
+ * the table has made, would be lost. */
 static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
                                 const struct kap_replog_partition_start *partition_start)
 {
@@ -142,7 +144,8 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
     int64_t run_ns;
     bool is_raised = ev && !ev->is_replayed;
     if (is_raised && kap_event_is_posted(ev))
-        is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC);
+        is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC) ||
+                    (kap_str_is(ev->run, KAP_ORIGIN_HEARTBEAT) && ev->level != KAP_LEVEL_OK);
     else if (is_raised && ev->task.n)
         is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < partition_start->wall_ns &&
                     ((int64_t)ev->sequence > partition_start->resubmitted_after || kap_str_is(ev->name, "stats"));

@@ -33,6 +33,7 @@ static const enum kap_catalog_kind catalog_kinds[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_ON_CALL] = KAP_CATALOG_ON_CALL,
     [KAP_DEFINITION_INHIBITION] = KAP_CATALOG_INHIBITION,
     [KAP_DEFINITION_RETIREMENT] = KAP_CATALOG_RETIREMENT,
+    [KAP_DEFINITION_HEARTBEAT] = KAP_CATALOG_HEARTBEAT,
 };
 
 /* Converts a kind of the catalog to that of the registry. Returns false for members and gossip keys, which are not

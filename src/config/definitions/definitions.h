@@ -33,6 +33,7 @@ enum kap_definition_kind {
     KAP_DEFINITION_INHIBITION,
     /* The retirement of a host. The ID has its tags, such as "host=web7". */
     KAP_DEFINITION_RETIREMENT,
+    KAP_DEFINITION_HEARTBEAT,
     KAP_DEFINITION_KINDS,
 };
 

@@ -3,6 +3,7 @@ sources += files(
     'definitions.c',
     'files.c',
     'handlers.c',
+    'heartbeats.c',
     'inhibitions.c',
     'memory.c',
     'overrides.c',

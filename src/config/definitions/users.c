@@ -25,6 +25,7 @@ static const struct {
     { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API },        { "config_api", KAP_PERMIT_CONFIG },
     { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL },        { "read_api", KAP_PERMIT_READ },
     { "exec_api", KAP_PERMIT_EXEC },      { "file_api", KAP_PERMIT_FILES }, { "respond_api", KAP_PERMIT_RESPOND },
+    { "post_alerts", KAP_PERMIT_POST },
 };
 
 bool kap_permission_parse(struct kap_str name, unsigned *ret)
@@ -51,7 +52,7 @@ unsigned kap_user_expand_permissions(const struct kap_user *user)
 {
     unsigned bits = user->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC : user->permissions;
     if (bits & KAP_PERMIT_API)
-        bits |= KAP_PERMIT_RESPOND;
+        bits |= KAP_PERMIT_RESPOND | KAP_PERMIT_POST;
     if (bits & KAP_PERMIT_RESPOND)
         bits |= KAP_PERMIT_READ;
     return bits & KAP_PERMIT_EXEC ? bits | KAP_PERMIT_FILES : bits;
@@ -61,7 +62,7 @@ unsigned kap_permissions_reduce(unsigned bits)
 {
     if (bits & (KAP_PERMIT_API | KAP_PERMIT_RESPOND))
         bits &= ~(unsigned)KAP_PERMIT_READ;
-    return bits & KAP_PERMIT_API ? bits & ~(unsigned)KAP_PERMIT_RESPOND : bits;
+    return bits & KAP_PERMIT_API ? bits & ~(unsigned)(KAP_PERMIT_RESPOND | KAP_PERMIT_POST) : bits;
 }
 
 bool kap_user_name_valid(struct kap_str name)
@@ -141,7 +142,7 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->until_s = json_integer_value(json_object_get(json, "until"));
     e->admin = json_is_true(json_object_get(json, "admin"));
     e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
-                                            (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND));
+                                            (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND | KAP_PERMIT_POST));
     /* Entries of earlier releases lack "exec". In those releases, `api` included this permission. */
     const json_t *exec = json_object_get(json, "exec");
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)

@@ -40,8 +40,10 @@ enum kap_permissions {
     /* `respond_api`: acknowledging and silencing alerts, and taking an on-call shift. Includes KAP_PERMIT_READ, and is
      * part of KAP_PERMIT_API. */
     KAP_PERMIT_RESPOND = 64,
+    /* `post_alerts`: posting alerts and pinging heartbeats. It is part of KAP_PERMIT_API. */
+    KAP_PERMIT_POST = 128,
 };
-enum { KAP_PERMISSIONS = 7 }; /* Number of distinct permissions, without "none" and "all". */
+enum { KAP_PERMISSIONS = 8 }; /* Number of distinct permissions, without "none" and "all". */
 
 struct kap_user {
     struct kap_str name;
@@ -75,7 +77,7 @@ bool kap_permission_parse(struct kap_str name, unsigned *ret);
 size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS]);
 /* Returns all permissions that the user effectively has, with those that others include. An admin has every one. */
 unsigned kap_user_expand_permissions(const struct kap_user *user);
-/* Returns `bits` without `read_api` and `respond_api` where another of the permissions includes them. */
+/* Returns `bits` without `read_api`, `respond_api` and `post_alerts` where another of the permissions includes them. */
 unsigned kap_permissions_reduce(unsigned bits);
 
 /* Hashes the password and stores a new user. Returns KAP_EEXIST if the name is in use. */

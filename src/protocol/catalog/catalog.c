@@ -32,6 +32,7 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind)
         [KAP_CATALOG_ON_CALL] = "on-call definition",
         [KAP_CATALOG_INHIBITION] = "inhibition",
         [KAP_CATALOG_RETIREMENT] = "retirement",
+        [KAP_CATALOG_HEARTBEAT] = "heartbeat",
     };
     return kind < KAP_CATALOG_KINDS ? names[kind] : "unknown";
 }

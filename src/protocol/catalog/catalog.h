@@ -55,6 +55,7 @@ enum kap_catalog_kind {
     KAP_CATALOG_ON_CALL,
     KAP_CATALOG_INHIBITION,
     KAP_CATALOG_RETIREMENT,
+    KAP_CATALOG_HEARTBEAT,
     KAP_CATALOG_KINDS,
 };
 const char *kap_catalog_kind_name(enum kap_catalog_kind kind); /* Returns a name for messages, such as "task". */

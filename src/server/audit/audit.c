@@ -55,6 +55,7 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_ON_CALL] = "on-call",
     [KAP_DEFINITION_INHIBITION] = "inhibition",
     [KAP_DEFINITION_RETIREMENT] = "retirement",
+    [KAP_DEFINITION_HEARTBEAT] = "heartbeat",
 };
 
 /* --- records --- */

@@ -16,6 +16,7 @@
 #include "alerts/notify/content/report.h"
 #include "alerts/state/escalation/pages.h"
 #include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
 #include "base/encoding/percent.h"
 #include "base/logging/log.h"
 #include "base/text/text.h"
@@ -180,7 +181,7 @@ static void add_headline(struct kap_buf *out, const struct kap_handler_env *env,
     const struct kap_report report = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
     const struct kap_str line = report.replaces ? report.short_title : kap_or(kap_str_trim(ev->message), ev->id);
     const struct kap_str reason = kap_page_get_reason(env->topics, ev, env->links.handler, arena);
-    const char *state = ev->level == KAP_LEVEL_OK ? "Resolved" : kap_level_name(ev->level);
+    const char *state = kap_event_describe_state(ev);
     const size_t n = kap_prefix_length(line, HEADLINE_CHARS);
     kap_text_add_valid(out, reason);
     kap_buf_adds(out, reason.n ? ". " : "");

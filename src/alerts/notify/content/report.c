@@ -8,6 +8,8 @@
 #include "alerts/notify/content/problem_report.h"
 #include "alerts/state/escalation/announcement_event.h"
 #include "alerts/state/escalation/pages.h"
+#include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/notified_alerts.h"
 #include "base/encoding/percent.h"
 #include "base/memory/mem.h"
@@ -44,15 +46,6 @@ static bool has_default_message(const struct kap_event *ev)
             skip_prefix(&rest, KAP_STR("alive: ")));
 }
 
-/* Returns whether the event is a recovery that the server has made without data, for example because the task was
- * deleted. It has the message "ID: REASON", and still the fields of the open alert. */
-static bool is_closed(const struct kap_event *ev)
-{
-    struct kap_str rest = ev->message;
-    return ev->level == KAP_LEVEL_OK && ev->sequence == 0 && skip_prefix(&rest, ev->id) &&
-           skip_prefix(&rest, KAP_STR(": "));
-}
-
 /* Returns the kap_report_part bits of the texts that look like defaults. A script with details('') asks for nothing but
  * its message, so none is replaced. */
 static unsigned find_default_parts(const struct kap_handler_env *env, const struct kap_event *ev)
@@ -63,7 +56,7 @@ static unsigned find_default_parts(const struct kap_handler_env *env, const stru
         return KAP_REPORT_MESSAGE | KAP_REPORT_DETAILS;
     if (!env->find_rule_facts || ev->task.n == 0 || (!ev->has_default_details && ev->details.n == 0))
         return 0;
-    return (has_default_message(ev) || is_closed(ev) ? KAP_REPORT_MESSAGE : 0) |
+    return (has_default_message(ev) || kap_event_is_closed(ev) ? KAP_REPORT_MESSAGE : 0) |
            (ev->has_default_details ? KAP_REPORT_DETAILS : 0);
 }
 
@@ -209,6 +202,11 @@ static void describe_labelled(struct builder *m, const struct kap_rule_facts *ru
     const struct kap_event *ev = m->ev;
     struct kap_report *r = &m->report;
     r->headline = make_labelled_headline(ev, m->arena);
+    /* The message of a closed alert has only its ID and the reason, and an open-ended alert's ID says little. */
+    if (kap_event_get_origin(ev) && kap_event_is_closed(ev))
+        r->headline = kap_str(kap_arena_printf(m->arena, "%.*s (%.*s)",
+                                               KAP_STR_ARG(kap_labels_find_annotation(ev, "summary")),
+                                               (int)(ev->message.n - ev->id.n - 2), ev->message.p + ev->id.n + 2));
     r->tags_name = "Labels";
     if (!kap_str_eq(ev->details, ev->message))
         r->description = kap_str_trim(ev->details);
@@ -242,7 +240,7 @@ static void describe_scripted(struct builder *m, const struct kap_rule_facts *ru
         r->headline = rule->headline.n ? rule->headline : ev->id;
         if (rule->value.n)
             r->value = make_line(rule->value, m->arena);
-    } else if (!is_closed(ev)) {
+    } else if (!kap_event_is_closed(ev)) {
         add_row(m, &r->facts, KAP_STR("Value"), rule->value);
     }
     add_row(m, &r->facts, KAP_STR("Rule"),
@@ -272,6 +270,11 @@ static struct kap_rule_facts find_facts(const struct kap_handler_env *env, const
     return rule;
 }
 
+static const char *name_state(const struct kap_event *ev)
+{
+    return kap_event_is_closed(ev) ? "Closed" : kap_event_describe_state(ev);
+}
+
 static struct kap_report describe_alert(const struct kap_event *ev, const struct kap_rule_facts *rule,
                                         struct kap_arena *arena)
 {
@@ -283,7 +286,7 @@ static struct kap_report describe_alert(const struct kap_event *ev, const struct
         describe_scripted(&m, rule);
     for (uint32_t i = 0; i < ev->tags->n; i++)
         add_row_or_link(&m, &r->tags, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
-    r->state = ev->level != KAP_LEVEL_OK ? kap_level_name(ev->level) : is_closed(ev) ? "Closed" : "Resolved";
+    r->state = name_state(ev);
     r->short_title = make_object_title(ev, r->state, arena);
     return m.report;
 }
@@ -379,7 +382,7 @@ static void add_alert(struct builder *m, const struct kap_handler_env *env, cons
         .level = alert.level,
         .state = alert.state,
         .headline = alert.headline,
-        .value = make_value_line(m, &alert, is_closed(ev) ? KAP_STR("") : rule.value),
+        .value = make_value_line(m, &alert, kap_event_is_closed(ev) ? KAP_STR("") : rule.value),
         .description = ev->level == KAP_LEVEL_OK
                            ? KAP_STR("")
                            : kap_arena_str(m->arena, kap_utf8_cut(alert.description, DESCRIPTION_BYTES)),
@@ -403,13 +406,14 @@ static void share_description(struct kap_report *r)
 static void add_counts(struct builder *m, const struct kap_notified_alerts *all)
 {
     struct kap_report *r = &m->report;
-    size_t counts[KAP_LEVEL_CRITICAL + 1] = { 0 }, nclosed = 0;
+    size_t counts[KAP_LEVEL_CRITICAL + 1] = { 0 };
+    const char *end = name_state(all->v[0]); /* The way in which all alerts have ended, or "Resolved" if they differ. */
     for (size_t i = 0; i < all->n; i++) {
         counts[all->v[i]->level]++;
-        nclosed += is_closed(all->v[i]);
+        end = strcmp(end, name_state(all->v[i])) == 0 ? end : "Resolved";
     }
     const size_t nended = r->level == KAP_LEVEL_OK ? 0 : counts[KAP_LEVEL_OK], n = all->n + all->nomitted - nended;
-    r->state = r->level != KAP_LEVEL_OK ? kap_level_name(r->level) : nclosed == all->n ? "Closed" : "Resolved";
+    r->state = r->level != KAP_LEVEL_OK ? kap_level_name(r->level) : end;
     r->headline = kap_str(kap_arena_printf(m->arena, "%zu alert%s%s", n, n == 1 ? "" : "s",
                                            nended ? kap_arena_printf(m->arena, ", %zu resolved", nended) : ""));
     KAP_AUTO_BUF struct kap_buf levels = { 0 };

@@ -2,10 +2,11 @@
  * the functions. */
 #include "alerts/state/events/labels.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "base/daemon/cell_identity.h"
 #include "base/memory/mem.h"
 
-enum kap_level kap_labels_get_level(const struct kap_tags *tags)
+enum kap_level kap_severity_get_level(struct kap_str severity)
 {
     static const struct {
         const char *name;
@@ -14,11 +15,16 @@ enum kap_level kap_labels_get_level(const struct kap_tags *tags)
         { "warning", KAP_LEVEL_WARNING },    { "warn", KAP_LEVEL_WARNING }, { "info", KAP_LEVEL_INFO },
         { "informational", KAP_LEVEL_INFO }, { "notice", KAP_LEVEL_INFO },  { "none", KAP_LEVEL_INFO },
     };
-    const struct kap_str *severity = kap_tags_get(tags, kap_sym_c("severity"));
-    for (size_t i = 0; severity && i < KAP_COUNT(known); i++)
-        if (kap_str_is_nocase(*severity, known[i].name))
+    for (size_t i = 0; i < KAP_COUNT(known); i++)
+        if (kap_str_is_nocase(severity, known[i].name))
             return known[i].level;
-    return KAP_LEVEL_CRITICAL; /* The severity is missing or unknown. */
+    return KAP_LEVEL_CRITICAL;
+}
+
+enum kap_level kap_labels_get_level(const struct kap_tags *tags)
+{
+    const struct kap_str *severity = kap_tags_get(tags, kap_sym_c("severity"));
+    return kap_severity_get_level(severity ? *severity : KAP_STR(""));
 }
 
 /* The hash is FNV-1a over the names and values, each followed by the byte 255. */
@@ -49,8 +55,7 @@ void kap_labels_write_id(struct kap_str name, const struct kap_tags *tags, struc
         kap_buf_addc(out, '}');
 }
 
-/* Returns the event's string field with this name, or an empty string. */
-static struct kap_str find_annotation(const struct kap_event *ev, const char *name)
+struct kap_str kap_labels_find_annotation(const struct kap_event *ev, const char *name)
 {
     for (size_t i = 0; i < ev->nfields; i++)
         if (ev->fields[i].v.type == KAP_STRING && kap_str_is(kap_sym_str(ev->fields[i].key), name))
@@ -63,13 +68,16 @@ void kap_labels_set_texts(struct kap_event *ev)
     static const char *const titles[] = { "summary", "message", "title", "description" };
     struct kap_str title = KAP_STR("");
     for (size_t i = 0; i < KAP_COUNT(titles) && title.n == 0; i++)
-        title = find_annotation(ev, titles[i]);
+        title = kap_labels_find_annotation(ev, titles[i]);
     ev->message = title.n ? title : ev->id;
-    ev->details = find_annotation(ev, "description");
+    ev->details = kap_labels_find_annotation(ev, "description");
 }
 
 bool kap_events_have_same_rule(const struct kap_event *a, const struct kap_event *b)
 {
+    /* Open-ended alerts have no rule, and may be about anything although they share a name. */
+    if (kap_event_get_origin(a) || kap_event_get_origin(b))
+        return kap_str_eq(a->id, b->id);
     return kap_str_eq(a->task, b->task) && kap_str_eq(a->node, b->node) &&
            kap_str_eq(*kap_event_get_alertname(a), *kap_event_get_alertname(b));
 }

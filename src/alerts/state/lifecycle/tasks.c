@@ -249,6 +249,27 @@ static bool has_successor_task(const struct kap_topics *ts, const struct kap_act
            get_run_start(&is) > get_run_start(&was);
 }
 
+/* Returns whether the alert of a published row is still open in a topic to which it was posted. */
+static bool is_open_where_posted(const struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    const struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));)
+        if (!other->is_published && other->level != KAP_LEVEL_OK)
+            return true;
+    return false;
+}
+
+/* Returns when a source expires, or INT64_MAX if it is not an open firing. Repeated posts are not published, so a
+ * published firing lasts as long as the alert from which it was made. */
+static int64_t get_expiry(const struct kap_reconcile *v, const struct kap_alert_source *s)
+{
+    if (!s->expires_ns || s->level == KAP_LEVEL_OK)
+        return INT64_MAX;
+    if (v->alert->is_published && s->expires_ns <= v->now_ns && is_open_where_posted(v->ts, v->alert))
+        return v->now_ns + KAP_POSTED_LIFETIME_NS;
+    return s->expires_ns;
+}
+
 /* The context of reason_to_end(), with the buffer for its result. */
 struct orphans {
     struct kap_reconcile *v;
@@ -263,7 +284,7 @@ static const char *reason_to_end(void *ctx, const struct kap_alert_source *s)
     struct kap_reconcile *v = all->v;
     const struct kap_alert_rule rule = kap_rule_read(s->rule);
     const struct kap_task_rules *t = s->expires_ns ? NULL : kap_task_rules_find(v->ts, rule.task);
-    int64_t at_ns = s->expires_ns && s->level != KAP_LEVEL_OK ? s->expires_ns : INT64_MAX;
+    int64_t at_ns = get_expiry(v, s);
     *all->reason = '\0';
     if (t && t->facts.status == KAP_TASK_IS_DELETED) {
         at_ns = has_successor_task(v->ts, v->alert, s)

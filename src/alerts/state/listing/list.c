@@ -3,6 +3,7 @@
  * lock. The latest copy of the whole list is cached, and shared between readers. */
 #include "alerts/state/listing/list.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -201,6 +202,8 @@ void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_even
     a->tags = ev->tags;
     a->name = ev->name;
     a->message = kap_utf8_cut(ev->message, KAP_LISTED_MESSAGE);
+    a->has_expired = kap_event_has_expired(ev);
+    a->origin = kap_event_get_origin(ev);
     a->fields = ev->fields;
     a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
 }

@@ -76,6 +76,10 @@ struct kap_listed_alert {
     struct kap_listed_escalation *escalations;
     size_t nescalations;
     bool is_inhibited;
+    /* The alert has ended only because its sender has stopped repeating it. */
+    bool has_expired;
+    /* Where an open-ended alert comes from (alerts/state/events/posted_event.h), or NULL for any other alert. */
+    const char *origin;
     /* Author and comment of the acknowledgement that the alert had when it ended. They are empty if it had none. */
     struct kap_str by, note;
     /* Wall-clock time of that acknowledgement. */

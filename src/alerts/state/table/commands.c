@@ -11,15 +11,12 @@
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/evaluations.h"
-#include "alerts/state/lifecycle/evaluators.h"
+#include "alerts/state/lifecycle/heartbeats.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/lifecycle/succession.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/threads.h"
 #include "base/memory/mem.h"
-#include "base/time/duration.h"
-
-/* How much later than the first sender a second one may notice that a posted alert has ended. */
-#define SENDER_LAG_NS (15 * KAP_S)
 
 /* The kind of a command. The numbers are sent between members. */
 enum command {
@@ -36,7 +33,9 @@ enum command {
     UNANSWERED,
     SET_THREAD,
     UNEVALUATED,
-    NO_DATA = 20
+    NO_DATA = 20,
+    CLOSE = 30,
+    PING,
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -593,10 +592,6 @@ static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, st
 
 /* --- Posted alerts --- */
 
-/* Programs such as Prometheus post their alerts repeatedly. Several of them may post the same alert, each with its own
- * start time. Each start is a *firing*, which is one source of the row, and the row is open while any firing is. A
- * resolved firing stays as a source with the level OK, because earlier posts of it may still be waiting at another
- * member. */
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out)
 {
     kap_add_u64(out, POST);
@@ -605,179 +600,45 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
     kap_event_encode(ev, out);
 }
 
-/* A decoded POST command, with the alert's `startsAt` and `endsAt`. `starts_ns` is 0 if the sender gave no start. */
-struct post {
-    struct kap_event *ev;
-    int64_t starts_ns, ends_ns;
-};
-
-/* Returns the row's firing with this start time, or NULL. */
-static struct kap_alert_source *find_firing(const struct kap_active_alert *o, int64_t starts_ns)
-{
-    for (size_t i = 0; i < o->nsources; i++)
-        if (o->sources[i].expires_ns && o->sources[i].time_ns == starts_ns)
-            return &o->sources[i];
-    return NULL;
-}
-
-/* Key of a firing whose post has no `generatorURL`. */
-enum { UNKNOWN_SENDER = 1 };
-
-/* Identifies the sender of a post by its `generatorURL`. The hash is never 0 or UNKNOWN_SENDER. */
-static uint64_t hash_sender(const struct kap_event *ev)
-{
-    for (size_t i = 0; i < ev->nfields; i++)
-        if (kap_str_is(kap_sym_str(ev->fields[i].key), "generatorURL") && ev->fields[i].v.type == KAP_STRING)
-            return kap_str_hash(ev->fields[i].v.s) | 2;
-    return UNKNOWN_SENDER;
-}
-
-/* Drops the sender's open firings that began before `starts_ns`. A sender that has restarted gives its alerts new start
- * times, and never resolves the former ones. */
-static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert *o, uint64_t sender, int64_t starts_ns)
-{
-    for (size_t i = o->nsources; i-- > 0 && sender != UNKNOWN_SENDER;) {
-        struct kap_alert_source *s = &o->sources[i];
-        if (s->key == sender && s->level != KAP_LEVEL_OK && s->time_ns < starts_ns)
-            kap_alert_source_drop(ts, o, s);
-    }
-}
-
-/* Adds the post's firing to an open row or extends its expiry, without raising an event. `first` is the firing that
- * this post's own event has just created, or NULL if the row was open before. */
-static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
-                          struct kap_alert_source *first, struct kap_effects *effects)
-{
-    struct kap_alert_source *s = first ? first : find_firing(o, p->starts_ns);
-    const uint64_t sender = hash_sender(p->ev);
-    if (!s)
-        drop_replaced_firings(ts, o, sender, p->starts_ns);
-    if (!s && o->nsources == KAP_SOURCES_MAX)
-        kap_alert_source_drop(ts, o, o->sources);
-    *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
-        .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
-    };
-    /* Stores the newer event, so that lists show the newest annotations. */
-    if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) {
-        p->ev->previous = o->level;
-        if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
-            p->ev->duration_ns = 0;
-        (void)kap_state_set(ts, o->topic, p->ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
-    }
-    kap_effects_add_change(ts, effects, o);
-    kap_row_set_timer(ts, o, p->ends_ns);
-}
-
-/* Ends the firing with the post's start time. If there is none, the sender does not keep start times, so all firings
- * end that began before the post's end. Returns true, and changes nothing, if that would end all open sources: the
- * caller then raises the row's recovery. The first pass counts the sources, and the second changes them. */
-static bool end_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
-                       struct kap_effects *effects)
-{
-    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
-    size_t ending = 0, open = 0;
-    for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < o->nsources; i++) {
-            struct kap_alert_source *s = &o->sources[i];
-            const bool ends = s->level != KAP_LEVEL_OK && !kap_alert_source_is_of_task(s) &&
-                              (own ? s == own : s->time_ns <= p->ends_ns);
-            ending += ends && pass == 0;
-            open += s->level != KAP_LEVEL_OK && pass == 0;
-            if (ends && pass == 1) {
-                s->level = KAP_LEVEL_OK;
-                /* The firing counts as expired and may open again, unless mark_resolved() follows. */
-                s->expires_ns = 1;
-            }
-        }
-        if (ending == 0 || ending == open)
-            return ending > 0;
-    }
-    kap_effects_add_change(ts, effects, o);
-    return false;
-}
-
-/* Raises the post's event at once, for which it releases the lock. Pointers to rows are invalid afterwards. */
-static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_level previous,
-                         struct kap_effects *effects)
-{
-    struct kap_event *ev = kap_event_derive(p->ev, p->ev->topic);
-    ev->previous = previous;
-    ev->reports_all_changes = true;
-    kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
-    kap_unlock(&ts->lock);
-    kap_effects_run(ts, effects);
-    kap_lock(&ts->lock);
-}
-
-/* Returns whether the post comes from a second sender that lags by some seconds, and still reports the episode that has
- * just ended. Such a post is ignored. If the sender keeps reporting it, a later post opens the alert. */
-static bool is_from_lagging_sender(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
-{
-    return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - SENDER_LAG_NS &&
-           kap_clock_wall(ts->opts.clock) - o->timestamps.reached_ns[KAP_LEVEL_OK] < SENDER_LAG_NS;
-}
-
-/* Returns whether the post's firing was resolved recently, so that the post must not open it again. */
-static bool is_resolved(struct kap_topics *ts, const struct kap_active_alert *o, const struct post *p)
-{
-    const struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
-    return s && kap_alert_source_is_resolved(s, kap_clock_wall(ts->opts.clock));
-}
-
-/* Remembers that the post's firing is resolved. This expires, because a post that arrives after its `endsAt` looks like
- * a resolution, although its sender may continue to fire. */
-static void mark_resolved(struct kap_topics *ts, const struct post *p, int64_t expires_ns, struct kap_effects *effects)
-{
-    struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
-    struct kap_alert_source *s = o ? find_firing(o, p->starts_ns) : NULL;
-    if (!o || (s ? s->level != KAP_LEVEL_OK : o->nsources == KAP_SOURCES_MAX))
-        return;
-    *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
-        .rule = o->rule,
-        .key = UNKNOWN_SENDER,
-        .time_ns = p->starts_ns,
-        .expires_ns = KAP_MAX(expires_ns, kap_clock_wall(ts->opts.clock) + KAP_POSTED_LIFETIME_NS)
-    };
-    kap_effects_add_change(ts, effects, o);
-}
-
-/* Handles a post that resolves a firing, and raises the recovery if it was the row's last open source. */
-static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, const struct post *p,
-                           struct kap_effects *effects)
-{
-    const struct kap_alert_source *own = find_firing(o, p->starts_ns);
-    const bool is_newly_resolved = p->starts_ns && (own ? own->level != KAP_LEVEL_OK : p->starts_ns == o->open_ns);
-    const int64_t expires_ns = own ? own->expires_ns : 0;
-    if (o->level != KAP_LEVEL_OK && end_firing(ts, o, p, effects)) {
-        if (__builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns) || p->ev->duration_ns < 0)
-            p->ev->duration_ns = 0;
-        raise_posted(ts, p, o->level, effects);
-    }
-    if (is_newly_resolved)
-        mark_resolved(ts, p, expires_ns, effects);
-}
-
-/* Opens, extends or resolves the firing of a posted alert. */
 static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
+    struct kap_post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
     p.ends_ns = (int64_t)kap_get_le64(r, "number");
     if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
         return;
-    struct kap_active_alert *o = kap_row_find(ts, p.ev->topic, p.ev->id);
-    const bool is_open = o && o->level != KAP_LEVEL_OK, ends = p.ev->level == KAP_LEVEL_OK;
-    const bool fires = !ends && !is_resolved(ts, o, &p);
-    if (fires && is_open) {
-        repeat_firing(ts, o, &p, NULL, effects);
-    } else if (fires && !is_from_lagging_sender(ts, o, &p)) {
-        raise_posted(ts, &p, KAP_LEVEL_OK, effects);
-        o = kap_row_find(ts, p.ev->topic, p.ev->id);
-        if (o && o->nsources && o->sources[0].expires_ns && o->level != KAP_LEVEL_OK)
-            repeat_firing(ts, o, &p, &o->sources[0], effects);
-    } else if (ends && o) {
-        resolve_posted(ts, o, &p, effects);
-    }
+    kap_heartbeats_note_post(ts, p.ev, effects);
+    kap_posted_apply(ts, &p, effects);
     kap_event_unref(p.ev);
+}
+
+void kap_command_close(struct kap_str id, struct kap_buf *out)
+{
+    kap_add_u64(out, CLOSE);
+    kap_add_str(out, id);
+}
+
+static void execute_close(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str id = kap_get_bytes(r, "event");
+    if (!r->bad)
+        kap_posted_close(ts, id, effects);
+}
+
+/* --- Heartbeats --- */
+
+void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out)
+{
+    kap_add_u64(out, PING);
+    kap_add_str(out, name);
+    add_time(out, time_ns);
+}
+
+static void execute_ping(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str name = kap_get_bytes(r, "heartbeat");
+    const int64_t time_ns = get_wall_time(r);
+    if (!r->bad)
+        kap_heartbeats_note_ping(ts, name, time_ns, effects);
 }
 
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
@@ -790,6 +651,8 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [ESCALATE] = execute_escalate,
         [UNANSWERED] = execute_unanswered,
         [POST] = execute_post,
+        [CLOSE] = execute_close,
+        [PING] = execute_ping,
         [REPLAYED] = execute_replayed,
         [SET_THREAD] = execute_set_thread,
         [ARRIVED_LATE] = execute_arrived_late,

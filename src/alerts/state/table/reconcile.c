@@ -8,6 +8,7 @@
 
 #include "alerts/state/escalation/announcements.h"
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -408,6 +409,7 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     int64_t next_ns = kap_tasks_poll(ts, wall_ns);
     decides = decides && ts->opts.driver.notify;
+    const int64_t heartbeats_ns = decides ? kap_heartbeats_check(ts, wall_ns) : INT64_MAX;
     kap_lock(&ts->lock);
     kap_rows_expire(ts, wall_ns);
     struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
@@ -427,7 +429,7 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     first = decides ? kap_heap_peek(&table->timers) : NULL;
     next_ns = KAP_MIN(KAP_MIN(next_ns, kap_rows_get_next_expiry(ts)), first ? first->wake_ns : INT64_MAX);
     if (decides)
-        next_ns = KAP_MIN(next_ns, kap_groups_get_deadline(ts));
+        next_ns = KAP_MIN(KAP_MIN(next_ns, heartbeats_ns), kap_groups_get_deadline(ts));
     if (table->listed)
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
     if (table->is_leader && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))

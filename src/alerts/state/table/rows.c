@@ -5,6 +5,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -17,6 +18,7 @@ void kap_alert_table_init(struct kap_topics *ts)
     for (size_t i = 0; i < KAP_COUNT(maps); i++)
         *maps[i] = kap_map_new();
     table->inhibitions = kap_map_new();
+    table->heartbeats = kap_map_new();
     kap_alert_table_timers_init(ts);
     kap_groups_init(ts);
 }
@@ -27,6 +29,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     void *v;
     kap_tasks_forget_all(ts);
     kap_inhibitions_free_all(ts);
+    kap_heartbeats_free_all(ts);
     kap_escalation_forget_steps(ts);
     for (size_t i = 0; kap_map_next(table->former_destinations, &i, NULL, &v);) {
         kap_handler_unref(((struct kap_former_destination *)v)->handler);

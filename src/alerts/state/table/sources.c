@@ -6,6 +6,7 @@
  * table_internal.h describes the functions, which run with the lock of the topics held. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/lifecycle/retirements.h"
 #include "alerts/state/table/encoding.h"
@@ -131,13 +132,14 @@ static int64_t get_alert_start(const struct kap_event *ev)
                                                                             : ev->time_ns;
 }
 
-/* Applies a posted event to the sources. Such events only open and close the row, and commands.c changes the firings in
- * between. All former firings are dropped, except some recently resolved ones. The firing that opens the row becomes
- * its first source. */
+/* Applies a posted event to the sources. Such events open and close the row, or raise the level of an open-ended alert.
+ * posted.c changes the firings in between. All former firings are dropped, except some recently resolved ones. The
+ * firing that opens the row becomes its first source. */
 static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns)
 {
-    if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources)
+    const bool is_open_ended = kap_event_get_origin(ev) != NULL;
+    if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources && !is_open_ended)
         return;
     for (size_t i = o->nsources, kept = 0; i-- > 0;)
         if (!kap_alert_source_is_of_task(&o->sources[i]) &&
@@ -148,8 +150,10 @@ static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o
     (void)kap_alert_source_add(o);
     memmove(o->sources + 1, o->sources, (o->nsources - 1) * sizeof *o->sources);
     o->sources[0] = (struct kap_alert_source){ .rule = ev->rule,
-                                               .time_ns = get_alert_start(ev),
-                                               .expires_ns = wall_ns + KAP_POSTED_LIFETIME_NS,
+                                               .time_ns = is_open_ended ? 0 : get_alert_start(ev),
+                                               .expires_ns = is_open_ended && !ev->publish_count
+                                                                 ? KAP_NO_EXPIRY_NS
+                                                                 : wall_ns + KAP_POSTED_LIFETIME_NS,
                                                .level = ev->level,
                                                .key = 1 };
 }

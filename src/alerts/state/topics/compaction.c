@@ -8,6 +8,7 @@
  *
  * The work is done in *rounds* through all states, and each round in small batches, so that events are not delayed. */
 #include "base/data/binary.h"
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/topics/topics_internal.h"
 
 #include "base/memory/mem.h"
@@ -204,11 +205,12 @@ static struct kap_state *compress_state(struct kap_topics *ts, struct kap_topic 
 /* Returns whether the state has been OK for longer than `[alert] forget-after`. Each member deletes such states by its
  * own clock, without an entry in the replicated log. That is harmless: the state is OK and no notification is due, so
  * the next event of its ID is sent in the same way with or without it. */
-static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_state *st)
+static bool should_be_forgotten(const struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st)
 {
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK &&
            (!st->active_alert || st->active_alert->is_ended) &&
-           ts->compaction.now_ns / KAP_S - st->updated_s > ts->opts.forget_after_ns / KAP_S;
+           ts->compaction.now_ns / KAP_S - st->updated_s > ts->opts.forget_after_ns / KAP_S &&
+           !kap_heartbeats_need_row(ts, kap_sym_str(t->name), kap_state_id(st));
 }
 
 /* Deletes or compresses the topic's next states, and counts down the batch's two budgets. Returns true if a budget ran
@@ -224,7 +226,7 @@ static bool compact_topic(struct kap_topics *ts, struct kap_topic *t, struct kap
             return false;
         }
         --*checks_left;
-        if (should_be_forgotten(ts, st)) {
+        if (should_be_forgotten(ts, t, st)) {
             KAP_GROW(gone->v, gone->cap, gone->n + 1);
             gone->v[gone->n].topic = kap_strdup(t->name->s);
             gone->v[gone->n++].id = kap_strndup(kap_state_id(st).p, st->id_n);

@@ -10,6 +10,12 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
+struct kap_str kap_topic_get_schedule(struct kap_str topic)
+{
+    const struct kap_str prefix = KAP_STR(KAP_SCHEDULE_TOPIC_PREFIX);
+    return kap_str_has_prefix(topic, prefix) ? kap_strn(topic.p + prefix.n, topic.n - prefix.n) : KAP_STR("");
+}
+
 /* Returns whether the handler's `match` accepts the event. It is false while the handler is in quarantine. */
 static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
 {
@@ -280,6 +286,9 @@ void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, s
     struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
     kap_json_member_array(j, "receivers");
     kap_lock(&ts->lock);
+    const struct kap_str schedule = kap_topic_get_schedule(ev->topic);
+    if (schedule.n && kap_escalation_get_steps(ts, schedule, r.wall_ns))
+        (void)kap_topics_find_or_add(ts, ev->topic);
     add_topic(&r, ev->topic);
     for (size_t i = 0; i < r.ntopics; i++) {
         const struct kap_topic *t = r.topics[i];
@@ -306,7 +315,7 @@ struct kap_listed_handler *kap_topics_list_handlers(struct kap_topics *ts, size_
         KAP_GROW(all, cap, n + t->ndefined + t->ninlines);
         for (size_t k = 0; k < t->ndefined; k++)
             all[n++] = (struct kap_listed_handler){ t->name, kap_handler_ref(t->defined[k].handler) };
-        for (size_t k = 0; k < t->ninlines && !t->is_closed; k++)
+        for (size_t k = 0; k < t->ninlines && !t->is_closed && kap_topic_is_anonymous(kap_sym_str(t->name)); k++)
             all[n++] = (struct kap_listed_handler){ t->name, kap_handler_ref(t->inlines[k]) };
     }
     kap_unlock(&ts->lock);

@@ -6,6 +6,12 @@
 
 #include "alerts/state/topics/topics.h"
 
+/* Each on-call schedule has a topic of its own, such as "schedule:db", which sends all its alerts to that schedule. So
+ * people and heartbeats can page a schedule that no user's handler names. */
+#define KAP_SCHEDULE_TOPIC_PREFIX "schedule:"
+/* Returns the name of the topic's schedule, which points into `topic`, or an empty string for any other topic. */
+struct kap_str kap_topic_get_schedule(struct kap_str topic);
+
 /* Writes the members "receivers" and "reaches-somebody" into the open JSON object, for a new alert with this event. It
  * includes the topics that `publish` handlers would pass the event to. */
 void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j);

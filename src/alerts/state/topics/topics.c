@@ -4,6 +4,7 @@
  * collected in lists. */
 #include "alerts/state/topics/topics.h"
 
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/topics/topics_internal.h"
 #include "alerts/state/topics/topics_runs.h"
 #include "base/daemon/quarantine.h"
@@ -89,6 +90,7 @@ struct kap_topic *kap_topics_find_or_add(struct kap_topics *ts, struct kap_str n
     t = KAP_NEW(struct kap_topic);
     t->name = kap_sym(name);
     kap_map_put(ts->topics, name, t);
+    kap_topic_add_schedule_handler(ts, t);
     return t;
 }
 
@@ -97,7 +99,8 @@ struct kap_topic *kap_topics_get_for_event(struct kap_topics *ts, struct kap_str
     struct kap_topic *t = kap_topics_find_or_add(ts, name);
     /* A running task's anonymous topic is listed again, as a user may have deleted it meanwhile. */
     const bool task_runs_here = t->ninlines > 0 && !t->is_closed;
-    t->is_listed = t->is_listed || task_runs_here || !kap_topic_is_anonymous(name);
+    t->is_listed = t->is_listed || task_runs_here ||
+                   !(kap_topic_is_anonymous(name) || kap_str_is(name, KAP_PINGS_TOPIC));
     return t;
 }
 

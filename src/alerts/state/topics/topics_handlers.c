@@ -6,9 +6,12 @@
 #include "alerts/notify/content/event_template.h"
 #include "alerts/notify/content/group_texts.h"
 #include "alerts/notify/destination.h"
+#include "alerts/state/topics/routing.h"
 #include "base/daemon/quarantine.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
+
+#include <assert.h>
 
 bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, const struct kap_event *ev)
 {
@@ -68,6 +71,30 @@ static enum kap_status create_handler(struct kap_topics *ts, const struct kap_ha
     struct kap_handler_env env;
     kap_topics_get_env(ts, type, &env);
     return kap_handler_new(type, spec, &env, ret, err);
+}
+
+/* The handler has no definition, so it is kept like one in a script. */
+void kap_topic_add_schedule_handler(struct kap_topics *ts, struct kap_topic *t)
+{
+    const struct kap_str schedule = kap_topic_get_schedule(kap_sym_str(t->name));
+    if (schedule.n == 0)
+        return;
+    struct kap_handler_spec spec = { .topic = kap_strdup(t->name->s),
+                                     .id = kap_strdup("oncall"),
+                                     .kind = kap_strdup("oncall"),
+                                     .match = kap_strdup(""),
+                                     .options = json_pack("{s:o}", "schedule", kap_json_tree_str(schedule)) };
+    struct kap_handler *h;
+    struct kap_error err;
+    assert(t->ninlines == 0);
+    if (create_handler(ts, &spec, &h, &err) == KAP_OK) {
+        t->inlines = KAP_ARRAY(struct kap_handler *, 1);
+        t->inlines[t->ninlines++] = h;
+    } else {
+        kap_log(KAP_LOG_ERROR, "alert", "cannot send the alerts of a topic to its schedule",
+                kap_kv_s("topic", t->name->s), kap_kv_s("err", err.msg));
+    }
+    kap_handler_spec_done(&spec);
 }
 
 /* Returns the index of the defined handler with this ID, or the index at which to insert it. `*found` tells which. */

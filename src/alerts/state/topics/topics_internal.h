@@ -138,6 +138,9 @@ struct kap_alert_table {
     size_t ninhibits, inhibits_cap;
     /* The index of each inhibition by labels (inhibitions.c), by the inhibition's ID. */
     struct kap_map *inhibitions;
+    /* The declared heartbeats (struct kap_heartbeat_rule) by name, and when the leader checks them next. */
+    struct kap_map *heartbeats;
+    int64_t heartbeats_check_ns;
     /* Former destinations (struct kap_former_destination) by "HANDLER@ADDRESS". */
     struct kap_map *former_destinations;
     /* Cache of the steps (struct kap_steps) of on-call schedules, by their names. */
@@ -248,6 +251,8 @@ void kap_compaction_done(struct kap_compaction *q);
 /* --- topics_handlers.c: defined handlers, and finding handlers --- */
 /* Returns the type of the handlers of this kind, such as "slack", or NULL. */
 const struct kap_handler_type *kap_topics_find_type(const struct kap_topics *ts, const char *kind);
+/* Gives a new topic its `oncall` handler if it is the topic of a schedule (routing.h). */
+void kap_topic_add_schedule_handler(struct kap_topics *ts, struct kap_topic *t);
 /* Returns the topic's handler at this index, or NULL past the end. The inline handlers come before the defined ones. */
 static inline struct kap_handler *kap_topic_handler_at(const struct kap_topic *t, size_t i)
 {

@@ -7,11 +7,11 @@
 #include "api/compat/alertmanager/alertmanager.h"
 
 #include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/topics/topics.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "base/data/point.h"
 #include "api/compat/routes.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/input/writes.h"
@@ -46,78 +46,6 @@ static enum kap_status check_limits(const json_t *alert, struct kap_error *err)
     return bytes <= MAX_URL_BYTES
                ? KAP_OK
                : kap_fail(err, KAP_ELIMIT, "its generatorURL has %zu bytes: at most %d", bytes, MAX_URL_BYTES);
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-/* Sets `*ret` to the sorted member names of a JSON object, and returns their number. Members with an empty value are
- * left out unless `with_empty` is set. */
-static size_t get_sorted_names(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
-{
-    const char *name;
-    json_t *v;
-    size_t n = 0;
-    *ret = KAP_ARENA_ARRAY(arena, const char *, json_object_size(object) + 1);
-    json_object_foreach(object, name, v)
-    {
-        if (kap_json_text(v).n || with_empty)
-            (*ret)[n++] = name;
-    }
-    qsort(*ret, n, sizeof **ret, compare_names);
-    return n;
-}
-
-/* Sets the tags, the ID and the group of an event from the labels. The event's topic must be set already. The label
- * "topic" becomes a tag only if the event is in the default topic. */
-static void set_labels(struct kap_event *ev, json_t *labels)
-{
-    KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
-    const char **names;
-    const size_t n = get_sorted_names(labels, false, ev->arena, &names);
-    struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
-    size_t ntags = 0;
-    for (size_t i = 0; i < n; i++) {
-        const struct kap_str name = kap_str(names[i]), value = kap_json_get_str(labels, names[i]);
-        if (kap_str_is(name, "alertname") || (kap_str_is(name, "topic") && !kap_str_is(ev->topic, KAP_POSTED_TOPIC)))
-            continue;
-        tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
-        if (kap_str_is(name, "topic") && kap_str_eq(value, ev->topic))
-            continue;
-        kap_buf_addf(&group, "%s%s=%.*s", group.n ? "," : "", names[i], KAP_STR_ARG(value));
-    }
-    kap_tags_unref(ev->tags);
-    ev->tags = kap_tags_new(tags, ntags);
-    kap_labels_write_id(ev->task, ev->tags, ev->topic, &id);
-    ev->id = kap_arena_str(ev->arena, kap_buf_str(&id));
-    ev->group = kap_arena_str(ev->arena, group.n ? kap_buf_str(&group) : KAP_STR("nil"));
-}
-
-/* Sets the fields of an event, which templates see as .Fields: the annotations, and generatorURL and endsAt unless an
- * annotation has that name. Also adds the event's data row. */
-static void set_fields(struct kap_event *ev, json_t *alert)
-{
-    static const char *const extra_members[] = { "generatorURL", "endsAt" };
-    json_t *annotations = json_object_get(alert, "annotations");
-    const char **names;
-    const size_t n = get_sorted_names(annotations, true, ev->arena, &names);
-    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(extra_members));
-    for (size_t i = 0; i < n + KAP_COUNT(extra_members); i++) {
-        const char *name = i < n ? names[i] : extra_members[i - n];
-        const struct kap_str value = kap_json_get_str(i < n ? annotations : alert, name);
-        if (i < n || (value.n && !json_object_get(annotations, name)))
-            ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
-                                                            kap_value_s(kap_arena_str(ev->arena, value)) };
-    }
-    const struct kap_point p = { .time_ns = ev->time_ns,
-                                 .name = kap_sym(ev->name),
-                                 .tags = ev->tags,
-                                 .nfields = (uint32_t)ev->nfields,
-                                 .fields = ev->fields };
-    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
-    ev->rows[ev->nrows++] = kap_row_from_point(&p);
 }
 
 /* --- One alert --- */
@@ -177,7 +105,7 @@ static bool set_topic_and_check_open(const struct kap_api *api, struct kap_str t
 {
     struct kap_event_state state;
     ev->topic = kap_arena_str(ev->arena, topic);
-    set_labels(ev, labels);
+    kap_posted_event_set_labels(ev, labels);
     return kap_topics_get_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
 }
 
@@ -230,7 +158,7 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     ev->recoverable = ev->reports_all_changes = true;
     assign_topic(api, ev, labels);
     ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : kap_labels_get_level(ev->tags);
-    set_fields(ev, alert);
+    kap_posted_event_set_fields(ev, alert);
     kap_labels_set_texts(ev);
     return KAP_OK;
 }
@@ -331,6 +259,6 @@ static void post_alerts(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alertmanager_alerts[] = {
-    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
+    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_FOR_SENDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

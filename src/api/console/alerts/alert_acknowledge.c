@@ -5,11 +5,14 @@
  * - POST /alerts/release removes alerts from their acknowledgements.
  * - POST /alerts/end and /alerts/escalate send commands to the leader, which ends the alerts or moves them to the next
  *   step of their on-call schedule.
+ * - POST /alerts/end-raised ends only alerts that a person or a client of Opsgenie's API has raised. No rule will ever
+ *   end those, so responders may.
  *
- * All four name their *targets* in the same way: as a list of topics and event IDs, as an incident, or by the key of a
- * folded row (alert_fold.h). */
+ * All of them name their *targets* in the same way: as a list of topics and event IDs, as an incident, or by the key of
+ * a folded row (alert_fold.h). */
 #include "api/console/alerts/alert_acknowledge.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "api/console/alerts/alert_incident.h"
 #include "api/console/alerts/alert_retire.h"
 #include "api/v1/resource.h"
@@ -151,6 +154,12 @@ static bool send_end_command(const struct targets *t, const struct kap_listed_al
     return true;
 }
 
+/* Sends the command that ends the alert, unless a rule, a heartbeat or a Prometheus is responsible for it. */
+static bool send_end_command_if_raised(const struct targets *t, const struct kap_listed_alert *a)
+{
+    return a->origin && strcmp(a->origin, KAP_ORIGIN_HEARTBEAT) != 0 && send_end_command(t, a);
+}
+
 /* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
 static bool send_escalate_command(const struct targets *t, const struct kap_listed_alert *a)
 {
@@ -204,7 +213,9 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     if (good && t->nalerts == 0 && must_be_open && !wants_no_data) {
         kap_reply_error(t->rq, 404,
                         t->send_command == send_escalate_command ? "none of these alerts has a further step"
-                                                                 : "none of these alerts is open");
+                        : t->send_command == send_end_command_if_raised
+                            ? "none of these alerts was raised by hand or through Opsgenie's API"
+                            : "none of these alerts is open");
         good = false;
     }
     return good;
@@ -569,6 +580,11 @@ static void end_alerts(void *ctx, struct kap_request *rq)
     run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_end_command });
 }
 
+static void end_raised_alerts(void *ctx, struct kap_request *rq)
+{
+    run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_end_command_if_raised });
+}
+
 static void escalate_alerts(void *ctx, struct kap_request *rq)
 {
     run_command((struct targets){ .api = ctx, .rq = rq, .send_command = send_escalate_command });
@@ -619,6 +635,8 @@ const struct kap_route kap_routes_alert_acknowledge[] = {
       "alerts incident fold filter state level taken-by by to for note if-free" },
     { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by no-data", .audit = "by incident fold filter" },
+    { "POST", "/alerts/end-raised", end_raised_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0, NULL,
       "alerts incident fold filter state level taken-by by", .audit = "by incident fold filter" },
     { "POST", "/alerts/release", handle_unacknowledge, KAP_FOR_API | KAP_FOR_RESPONDERS, 0, NULL,

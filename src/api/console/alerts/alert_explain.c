@@ -187,6 +187,8 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     kap_json_member_time(&a.j, "level-since", alert->level_ns);
     if (alert->no_data_ns)
         kap_json_member_time(&a.j, "no-data-since", alert->no_data_ns);
+    if (alert->has_expired)
+        kap_json_member_bool(&a.j, "expired", true);
     kap_json_member_str(&a.j, "message", alert->message);
     if (silences.n)
         kap_json_member_str(&a.j, "held-by", kap_buf_str(&silences));

@@ -326,6 +326,10 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
     write_optional_time(j, "level-since", a->level_ns);
     write_optional_time(j, "no-data-since", a->no_data_ns);
     write_optional_time(j, "ended", a->ended_ns);
+    if (a->has_expired)
+        kap_json_member_bool(j, "expired", true);
+    if (a->origin)
+        kap_json_member_cstr(j, "origin", a->origin);
     write_optional_time(j, "time", a->time_ns);
     write_notifications(s, a, j);
     write_acknowledgement(s, it, j);

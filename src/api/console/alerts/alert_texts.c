@@ -3,6 +3,7 @@
 #include "api/console/alerts/alert_texts.h"
 
 #include "alerts/notify/content/problem_report.h"
+#include "alerts/state/events/labels.h"
 #include "base/encoding/json_member.h"
 #include "tasks/rule_facts.h"
 
@@ -51,6 +52,8 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
         texts.summary = a->level == KAP_LEVEL_OK ? KAP_STR("The problem has ended.")
                                                  : copy_text(s->arena, problem.cause);
         texts.advice = copy_text(s->arena, problem.advice);
+    } else if (a->origin) { /* The ID of an open-ended alert says little, so its own text is the title. */
+        texts.title = copy_text(s->arena, kap_labels_find_annotation(&ev, "summary"));
     } else if (s->api->tasks && !s->holds_incidents_lock && !kap_event_is_posted(&ev) &&
                looks_like_default_message(a)) {
         struct kap_rule_facts rule = { 0 };

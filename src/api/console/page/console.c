@@ -208,6 +208,7 @@ static const struct kap_route routes[] = {
     { "GET", "//alerts/", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//silences", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//silences/new", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//heartbeats", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//timeline", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//tasks", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//tasks/", serve_page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },

@@ -67,8 +67,8 @@ static bool read_basic(struct kap_request *rq, const char *text, struct credenti
     return true;
 }
 
-/* Classifies the token of a "Bearer" or "Token" header. Clients of InfluxDB 2 and 3 can only send a token, so
- * USER:PASSWORD is accepted as one, as by InfluxDB 1.8. */
+/* Classifies the token of a "Bearer" or "Token" header, or of Opsgenie's "GenieKey". Clients of InfluxDB 2 and 3 can
+ * only send a token, so USER:PASSWORD is accepted as one, as by InfluxDB 1.8. */
 static struct credentials read_token(struct kap_str token)
 {
     const char *colon = memchr(token.p, ':', token.n);
@@ -85,7 +85,8 @@ static struct credentials read_credentials(struct kap_request *rq)
 {
     struct credentials c = { 0 };
     const char *header = kap_request_header(rq, "Authorization");
-    if (header && (strncmp(header, "Bearer ", 7) == 0 || strncasecmp(header, "Token ", 6) == 0))
+    if (header && (strncmp(header, "Bearer ", 7) == 0 || strncasecmp(header, "Token ", 6) == 0 ||
+                   strncasecmp(header, "GenieKey ", 9) == 0))
         return read_token(kap_str(strchr(header, ' ') + 1));
     if (header && strncasecmp(header, "Basic ", 6) == 0 && read_basic(rq, header + 6, &c))
         return c;
@@ -272,6 +273,7 @@ static bool may_call(const struct kap_request *rq, const struct caller *c)
         return has != KAP_PERMIT_NONE && c->login.kind != KAP_LOGIN_TOKEN;
     return ((route & (KAP_FOR_ANYBODY | KAP_FOR_USERS)) && has != KAP_PERMIT_NONE) ||
            ((route & KAP_FOR_RESPONDERS) && has & KAP_PERMIT_RESPOND) ||
+           ((route & KAP_FOR_SENDERS) && has & KAP_PERMIT_POST) ||
            ((route & KAP_FOR_WRITERS) && has & KAP_PERMIT_WRITE) ||
            ((route & KAP_FOR_CONFIG) && has & KAP_PERMIT_CONFIG) || ((route & KAP_FOR_API) && has & KAP_PERMIT_API) ||
            ((route & KAP_FOR_API) && has & KAP_PERMIT_READ && only_reads(rq));
@@ -291,6 +293,10 @@ static enum kap_access refuse_route(struct kap_request *rq, const struct caller 
         return refuse(rq, 403, "%s may only read and respond: this needs the permission api", who);
     if (route & KAP_FOR_API && c->user.permissions & KAP_PERMIT_READ)
         return refuse(rq, 403, "%s may read only", who);
+    if (route & KAP_FOR_SENDERS && !(route & KAP_FOR_API))
+        return refuse(rq, 403, "%s needs the permission post_alerts", who);
+    if (c->user.permissions == KAP_PERMIT_POST)
+        return refuse(rq, 403, "%s may only post alerts and pings", who);
     return refuse(rq, 403, "%s does not have \"%s\" privilege for API endpoint \"%.*s\"", who,
                   get_privilege_name(kap_request_method(rq)), KAP_STR_ARG(path));
 }

@@ -216,8 +216,10 @@ static void check_operation(const char *path, const char *method, const json_t *
         good |= *status == '2';
     }
     const json_t *open = json_array_get(json_object_get(op, "security"), 0); /* {}: it needs no credentials */
-    if (!good || (!open && json_object_get(json_object_get(op, "responses"), "401") == NULL))
-        fail_msg("%s %s: must have an answer 2xx and one 401", method, path);
+    /* The only purpose of an operation with this mark is to explain that a request is not supported. */
+    const bool is_refusal = json_is_true(json_object_get(op, "x-refusal"));
+    if (good == is_refusal || (!open && json_object_get(json_object_get(op, "responses"), "401") == NULL))
+        fail_msg("%s %s: must have %s answer 2xx and one 401", method, path, is_refusal ? "no" : "an");
     if ((strcmp(method, "put") == 0 || strcmp(method, "patch") == 0) && json_object_get(op, "requestBody") == NULL)
         fail_msg("%s %s: has no requestBody", method, path);
 }

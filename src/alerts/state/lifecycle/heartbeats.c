@@ -1,0 +1,324 @@
+/* Implements heartbeats.h. The functions decide under the lock, and only add effects, which raise the events later. */
+#include "alerts/state/lifecycle/heartbeats.h"
+
+#include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
+#include "alerts/state/table/table_internal.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+#include "base/time/gotime.h"
+
+/* The label `alertname` of the alerts, and the messages of the two kinds of rows in KAP_PINGS_TOPIC. All are stored. */
+#define ALERT_NAME "HeartbeatOverdue"
+#define PINGED "pinged"
+#define DECLARED "declared"
+/* The longest time between two checks. Rows also change without a ping, for example after a partition. */
+#define CHECK_NS KAP_S
+
+/* The value in the table's map of a heartbeat that was deleted. Each member keeps it until it leads, and
+ * then ends any alert of the heartbeat and deletes its row. A heartbeat that is merely missing in the map may not have
+ * arrived yet. */
+static struct kap_heartbeat_rule deleted_rule;
+
+/* --- Declarations --- */
+
+void kap_heartbeat_rule_free(struct kap_heartbeat_rule *rule)
+{
+    if (!rule || rule == &deleted_rule)
+        return;
+    json_decref(rule->labels);
+    kap_matcher_list_done(&rule->match);
+    kap_arena_free(rule->arena);
+}
+
+/* Returns the declared heartbeat with this name, or NULL. */
+static const struct kap_heartbeat_rule *find_rule(const struct kap_topics *ts, struct kap_str name)
+{
+    const struct kap_heartbeat_rule *rule = kap_map_get(ts->table.heartbeats, name);
+    return rule == &deleted_rule ? NULL : rule;
+}
+
+void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule)
+{
+    kap_lock(&ts->lock);
+    if (rule || find_rule(ts, name))
+        kap_heartbeat_rule_free(kap_map_put(ts->table.heartbeats, name, rule ? rule : &deleted_rule));
+    ts->table.heartbeats_check_ns = 0;
+    kap_unlock(&ts->lock);
+    kap_alert_table_wake_driver(ts);
+}
+
+size_t kap_topics_count_heartbeats(struct kap_topics *ts)
+{
+    size_t count = 0;
+    void *rule;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, NULL, &rule);)
+        count += rule != &deleted_rule;
+    kap_unlock(&ts->lock);
+    return count;
+}
+
+void kap_heartbeats_free_all(struct kap_topics *ts)
+{
+    void *rule;
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, NULL, &rule);)
+        kap_heartbeat_rule_free(rule);
+    kap_map_free(ts->table.heartbeats);
+}
+
+bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id)
+{
+    return kap_str_is(topic, KAP_PINGS_TOPIC) && find_rule(ts, id);
+}
+
+/* --- Reading the rows of a heartbeat --- */
+
+/* What the table has about one declared heartbeat. It is valid while the lock is held. */
+struct heartbeat {
+    struct kap_topics *ts;
+    const struct kap_heartbeat_rule *rule;
+    struct kap_str name, alert_id;
+    /* The time in the heartbeat's row in KAP_PINGS_TOPIC, or 0 if there is no such row. */
+    int64_t last_ns;
+    /* The heartbeat's open alert in its topic, or NULL. */
+    struct kap_active_alert *alert;
+};
+
+static struct kap_state *find_state(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    return t ? kap_state_find(t, id) : NULL;
+}
+
+/* Returns the message of a row's latest event, in the arena. It is empty if there is no such row. */
+static struct kap_str read_message(struct kap_topics *ts, struct kap_str topic, struct kap_str id,
+                                   struct kap_arena *arena)
+{
+    const struct kap_state *st = find_state(ts, topic, id);
+    struct kap_state *whole = st ? kap_state_copy(ts, kap_topics_find(ts, topic), st) : NULL;
+    const struct kap_str message = whole ? kap_state_summarize(whole, arena).message : KAP_STR("");
+    kap_state_free(whole);
+    return message;
+}
+
+static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str name,
+                                       const struct kap_heartbeat_rule *rule, struct kap_arena *arena)
+{
+    const struct kap_state *ping = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
+    struct heartbeat h = { .ts = ts,
+                           .rule = rule,
+                           .name = name,
+                           .alert_id = kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena),
+                           .last_ns = ping ? KAP_MIN(KAP_MAX(ping->time_ns, 1), KAP_NO_EXPIRY_NS) : 0 };
+    struct kap_active_alert *alert = kap_row_find(ts, rule->topic, h.alert_id);
+    h.alert = alert && alert->level != KAP_LEVEL_OK ? alert : NULL;
+    return h;
+}
+
+/* Returns whether the heartbeat has ever been pinged. */
+static bool has_ping(const struct heartbeat *h, struct kap_arena *arena)
+{
+    return kap_str_is(read_message(h->ts, KAP_STR(KAP_PINGS_TOPIC), h->name, arena), PINGED);
+}
+
+/* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. */
+static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
+{
+    const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->rule->topic, h->alert_id);
+    const bool was_ended_by_user =
+        ended && ended->time_ns > h->last_ns + h->rule->interval_ns && ended->time_ns <= wall_ns &&
+        kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->rule->topic, h->alert_id, arena)).n;
+    return (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
+}
+
+bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_status *ret)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    kap_lock(&ts->lock);
+    const struct kap_heartbeat_rule *rule = find_rule(ts, name);
+    if (rule) {
+        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        *ret = (struct kap_heartbeat_status){
+            .pinged_ns = has_ping(&h, arena) ? h.last_ns : 0,
+            .due_ns = h.last_ns ? get_due_time(&h, kap_clock_wall(ts->opts.clock), arena) : 0,
+            .is_overdue = h.alert != NULL,
+        };
+    }
+    kap_unlock(&ts->lock);
+    return rule != NULL;
+}
+
+/* --- Raising events --- */
+
+static void raise_event(const struct kap_open_ended_alert *alert, struct kap_str id, enum kap_level previous,
+                        struct kap_effects *effects)
+{
+    struct kap_event *ev = kap_open_ended_event_new(alert);
+    ev->id = kap_arena_str(ev->arena, id);
+    ev->previous = previous;
+    kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
+}
+
+/* Sets the heartbeat's row in KAP_PINGS_TOPIC. `message` is PINGED or DECLARED. */
+static void set_last_time(struct kap_str name, const char *message, int64_t time_ns, struct kap_effects *effects)
+{
+    const struct kap_open_ended_alert row = { .origin = KAP_ORIGIN_HEARTBEAT,
+                                              .topic = KAP_STR(KAP_PINGS_TOPIC),
+                                              .key = name,
+                                              .name = KAP_STR("HeartbeatPing"),
+                                              .level = KAP_LEVEL_OK,
+                                              .time_ns = time_ns,
+                                              .since_ns = time_ns,
+                                              .summary = kap_str(message) };
+    raise_event(&row, name, KAP_LEVEL_OK, effects);
+}
+
+/* Opens the heartbeat's alert, or raises its level. */
+static void raise_alert(const struct heartbeat *h, int64_t due_ns, int64_t wall_ns, struct kap_arena *arena,
+                        struct kap_effects *effects)
+{
+    KAP_AUTO_BUF struct kap_buf facts = { 0 };
+    json_auto_t *labels = json_copy(h->rule->labels);
+    json_object_set_new(labels, "heartbeat", kap_json_tree_str(h->name));
+    kap_buf_addf(&facts, "The heartbeat %.*s expects a ping within ", KAP_STR_ARG(h->name));
+    kap_duration_format_influx(&facts, h->rule->interval_ns);
+    kap_buf_adds(&facts, has_ping(h, arena) ? ". The last one came on " : ". None has come since it was declared on ");
+    kap_local_format(&facts, h->last_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
+    kap_buf_addc(&facts, '.');
+    const struct kap_open_ended_alert alert = {
+        .origin = KAP_ORIGIN_HEARTBEAT,
+        .topic = h->rule->topic,
+        .key = h->name,
+        .name = KAP_STR(ALERT_NAME),
+        .level = h->rule->level,
+        .time_ns = wall_ns,
+        .since_ns = h->alert ? h->alert->open_ns : due_ns,
+        .summary = h->rule->message.n
+                       ? h->rule->message
+                       : kap_str(kap_arena_printf(arena, "The heartbeat %.*s is overdue", KAP_STR_ARG(h->name))),
+        .description = kap_buf_str(&facts),
+        .labels = labels,
+    };
+    raise_event(&alert, h->alert_id, h->alert ? h->alert->level : KAP_LEVEL_OK, effects);
+}
+
+/* Callback for kap_sources_end() that ends each source with the reason that `ctx` points to. */
+static const char *get_reason(void *ctx, const struct kap_alert_source *s)
+{
+    return *(const char **)ctx;
+}
+
+/* Ends the alert. With an empty `reason` it is a recovery, and keeps its message. */
+static void end_alert(struct kap_topics *ts, struct kap_active_alert *alert, const char *reason,
+                      struct kap_effects *effects)
+{
+    kap_sources_end(ts, alert, effects, get_reason, (void *)&reason);
+}
+
+/* Ends the alerts with this ID that were raised in another topic than `topic`. */
+static void end_other_alerts(struct kap_topics *ts, struct kap_str id, struct kap_str topic, const char *reason,
+                             struct kap_effects *effects)
+{
+    struct kap_active_alert *o;
+    for (size_t at = 0; (o = kap_row_next_of_task(ts, KAP_STR(ALERT_NAME), id, &at));)
+        if (o->level != KAP_LEVEL_OK && !o->is_published && !kap_str_eq(kap_sym_str(o->topic->name), topic))
+            end_alert(ts, o, reason, effects);
+}
+
+/* --- Pings --- */
+
+/* The leader may not have the declaration yet, and records the ping all the same. */
+void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_state *last = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
+    const struct kap_heartbeat_rule *rule = find_rule(ts, name);
+    time_ns = KAP_MIN(time_ns, wall_ns);
+    /* A ping that has waited at another member may be older than the recorded one. */
+    if (!last || last->time_ns < time_ns ||
+        kap_str_is(read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), DECLARED))
+        set_last_time(name, PINGED, time_ns, effects);
+    struct kap_active_alert *alert = rule ? read_heartbeat(ts, name, rule, arena).alert : NULL;
+    if (alert && wall_ns < time_ns + rule->interval_ns)
+        end_alert(ts, alert, "", effects);
+}
+
+void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects)
+{
+    struct kap_str name;
+    void *value;
+    for (size_t i = 0; ev->level != KAP_LEVEL_OK && kap_map_next(ts->table.heartbeats, &i, &name, &value);) {
+        const struct kap_heartbeat_rule *rule = value;
+        if (rule->match.n && kap_matcher_list_matches(&rule->match, ev))
+            kap_heartbeats_note_ping(ts, name, kap_clock_wall(ts->opts.clock), effects);
+    }
+}
+
+/* --- The periodic check --- */
+
+/* Ends the alert of a deleted heartbeat, and deletes the row of its last ping. */
+static void remove_rows(struct kap_topics *ts, struct kap_str name, struct kap_arena *arena,
+                        struct kap_effects *effects)
+{
+    struct kap_topic *t = kap_topics_find(ts, KAP_STR(KAP_PINGS_TOPIC));
+    struct kap_state *st = t ? kap_state_find(t, name) : NULL;
+    end_other_alerts(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), KAP_STR(""),
+                     "its heartbeat was deleted", effects);
+    if (!st)
+        return;
+    kap_effects_add(effects, KAP_EFFECT_CHANGED, (struct kap_row_name){ kap_sym_str(t->name), name })->time_ns =
+        st->time_ns;
+    kap_state_drop(ts, t, st);
+}
+
+/* Raises or ends the alert of one heartbeat. Returns when it will be overdue, or INT64_MAX if it is already. */
+static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena,
+                               struct kap_effects *effects)
+{
+    end_other_alerts(h->ts, h->alert_id, h->rule->topic, "its heartbeat has another topic now", effects);
+    /* A time in the future stems from a wrong clock, and would delay the alert. */
+    if (h->last_ns == 0 || h->last_ns > wall_ns + CHECK_NS) {
+        set_last_time(h->name, has_ping(h, arena) && !h->alert ? PINGED : DECLARED, wall_ns, effects);
+        return wall_ns + h->rule->interval_ns;
+    }
+    const int64_t due_ns = get_due_time(h, wall_ns, arena);
+    if (wall_ns >= due_ns) {
+        if (!h->alert || h->alert->level < h->rule->level)
+            raise_alert(h, due_ns, wall_ns, arena, effects);
+        return INT64_MAX;
+    }
+    /* The other side of a partition has received a ping, or the interval was made longer. */
+    if (h->alert && due_ns > h->alert->open_ns && has_ping(h, arena))
+        end_alert(h->ts, h->alert, "", effects);
+    return due_ns;
+}
+
+int64_t kap_heartbeats_check(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    struct kap_effects effects = { 0 };
+    struct kap_str name;
+    void *rule;
+    kap_lock(&ts->lock);
+    const bool has_any = kap_map_len(table->heartbeats) > 0;
+    if (has_any && (wall_ns >= table->heartbeats_check_ns || wall_ns + CHECK_NS < table->heartbeats_check_ns)) {
+        KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+        table->heartbeats_check_ns = wall_ns + CHECK_NS;
+        for (size_t i = 0; kap_map_next(table->heartbeats, &i, &name, &rule);) {
+            if (rule == &deleted_rule) {
+                remove_rows(ts, name, arena, &effects);
+                (void)kap_map_del(table->heartbeats, name);
+                continue;
+            }
+            const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+            const int64_t due_ns = check_heartbeat(&h, wall_ns, arena, &effects);
+            table->heartbeats_check_ns = KAP_MIN(table->heartbeats_check_ns, due_ns);
+        }
+    }
+    const int64_t next_ns = has_any ? table->heartbeats_check_ns : INT64_MAX;
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+    return next_ns;
+}

@@ -1,0 +1,73 @@
+/* Watches the heartbeats that users have declared. A job, or a Prometheus, *pings* its heartbeat regularly. When a ping
+ * is overdue, the leader raises an open-ended alert (alerts/state/events/posted_event.h), and the next ping resolves
+ * it. This is unrelated to the heartbeat that the server itself sends (server/monitor/heartbeat.h).
+ *
+ * The time of the last ping is an ordinary row of the alert table, with the level OK, in the unlisted topic
+ * KAP_PINGS_TOPIC. So it is replicated, stored and merged after a partition like any row. When the leader first sees a
+ * heartbeat, it creates that row with the present time, so that a heartbeat is overdue even if no ping ever comes.
+ *
+ * Threads: as the sections below say. */
+#ifndef KAP_ALERTS_STATE_HEARTBEATS_H
+#define KAP_ALERTS_STATE_HEARTBEATS_H
+
+#include "alerts/silences/matcher_list.h"
+
+struct kap_effects;
+struct kap_topics;
+
+/* No user's topic has this name, because their names have no colon. */
+#define KAP_PINGS_TOPIC "heartbeats:pings"
+enum { KAP_HEARTBEATS_MAX = 1000 };
+
+/* The declaration of a heartbeat. The struct and its strings are in `arena`. */
+struct kap_heartbeat_rule {
+    struct kap_arena *arena;
+    /* The alert is raised when no ping has come for this long. */
+    int64_t interval_ns;
+    /* The topic, level and message of the alert. An empty message selects the default. */
+    struct kap_str topic, message;
+    enum kap_level level;
+    /* Further labels of the alert, as a JSON object of strings. The rule owns the reference. */
+    json_t *labels;
+    /* Each post of a firing alert that satisfies all of these matchers is a ping. If there are none, no post is. */
+    struct kap_matcher_list match;
+};
+
+void kap_heartbeat_rule_free(struct kap_heartbeat_rule *rule); /* Accepts NULL. */
+
+/* --- For any thread, without the lock of the topics --- */
+
+/* Adds or replaces a heartbeat, and takes ownership of `rule`. NULL deletes the heartbeat, which ends its alert. */
+void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule);
+size_t kap_topics_count_heartbeats(struct kap_topics *ts);
+
+struct kap_heartbeat_status {
+    /* The time of the last ping, or 0 if none has come. */
+    int64_t pinged_ns;
+    /* The time from which a ping is overdue, or 0 if the leader has not seen the heartbeat yet. */
+    int64_t due_ns;
+    /* The heartbeat's alert is open. */
+    bool is_overdue;
+};
+
+/* Gets the status of a heartbeat. Returns false if there is no heartbeat with this name. */
+bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_status *ret);
+/* Appends the command that calls kap_heartbeats_note_ping() on the leader. */
+void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out);
+
+/* --- For the thread of the table's driver --- */
+
+/* Raises and ends the alerts of all heartbeats, on the leader. Returns the wall-clock time of the next check, or
+ * INT64_MAX. The caller must not hold the lock. */
+int64_t kap_heartbeats_check(struct kap_topics *ts, int64_t wall_ns);
+/* Records a ping that a member has received at `time_ns`, and resolves the heartbeat's alert. This and the remaining
+ * functions need the lock. */
+void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);
+/* Records a ping for each heartbeat whose `match` accepts the posted event. */
+void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects);
+/* Returns whether the row has the last ping of a declared heartbeat, so that it must be kept however old it is. */
+bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id);
+/* Frees all heartbeats, and the table's map of them. */
+void kap_heartbeats_free_all(struct kap_topics *ts);
+
+#endif

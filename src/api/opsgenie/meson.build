@@ -1,0 +1,4 @@
+sources += files(
+    'opsgenie.c',
+    'opsgenie_alert.c',
+)

@@ -1,0 +1,262 @@
+/* The part of Opsgenie's API that senders use, so that they need only another URL and key. It creates, acknowledges and
+ * closes alerts below /v2/alerts, and pings heartbeats below /v2/heartbeats. Every other request there is refused with
+ * a message that says what is supported.
+ *
+ * An alert's alias becomes the key of an open-ended alert (alerts/state/events/posted_event.h). These routes can change
+ * no other alerts. As in Opsgenie, acknowledging or closing an alert that is not open succeeds and does nothing. */
+#include "api/opsgenie/opsgenie.h"
+
+#include "alerts/state/lifecycle/posted.h"
+#include "api/opsgenie/opsgenie_alert.h"
+#include "api/console/alerts/alert_acknowledge.h"
+#include "api/v1/resource.h"
+#include "api/v1/senders.h"
+#include "base/encoding/json_member.h"
+#include "base/numbers/uuid.h"
+#include "base/time/duration.h"
+#include "cluster/alerts/alerts_api.h"
+
+enum { BODY_BYTES_MAX = 1 << 20, USER_BYTES_MAX = 100, NOTE_BYTES_MAX = 4000 };
+
+/* One request to these routes. */
+struct call {
+    const struct kap_api *api;
+    struct kap_request *rq;
+    /* The ID in the response. It is also the alias of a new alert that has none. */
+    kap_uuid id;
+    struct kap_error err;
+};
+
+static struct call begin_call(void *api, struct kap_request *rq)
+{
+    struct call call = { .api = api, .rq = rq };
+    kap_uuid_new(call.id);
+    return call;
+}
+
+/* Responds in Opsgenie's format. The member `key` is "result" for a success, and "message" for an error. */
+static void reply(const struct call *call, int status, const char *key, const char *text)
+{
+    struct kap_json j;
+    kap_reply_json(call->rq, &j);
+    kap_json_object(&j);
+    kap_json_member_cstr(&j, key, text);
+    kap_json_member_f64(&j, "took", (double)kap_request_age_ns(call->rq) / KAP_S);
+    kap_json_member_cstr(&j, "requestId", call->id);
+    kap_json_object_end(&j);
+    kap_reply_body(call->rq, status, NULL);
+}
+
+/* Responds with 202 and `result`, or with the error of the call if `status` is a failure. */
+static void finish_call(const struct call *call, enum kap_status status, const char *result)
+{
+    if (status == KAP_OK)
+        reply(call, 202, "result", result);
+    else
+        reply(call, status == KAP_EINVAL ? 422 : kap_api_get_sender_status(status), "message", call->err.msg);
+}
+
+static enum kap_status fail_unsupported(struct call *call, const char *advice)
+{
+    return kap_fail(&call->err, KAP_ENOTFOUND,
+                    "of Opsgenie's API, Kapacitor has only the requests that create, acknowledge and close an alert, "
+                    "and ping a heartbeat%s",
+                    advice);
+}
+
+/* Splits the rest of the path, "NAME/ACTION", at its last slash. Returns the action, which may be empty. */
+static struct kap_str split_path(const struct kap_request *rq, struct kap_str *ret_name)
+{
+    const struct kap_str tail = kap_request_tail(rq);
+    const char *slash = tail.n ? memrchr(tail.p, '/', tail.n) : NULL;
+    *ret_name = slash ? kap_strn(tail.p, (size_t)(slash - tail.p)) : tail;
+    return slash ? kap_strn(slash + 1, tail.n - ret_name->n - 1) : KAP_STR("");
+}
+
+/* Parses the request's body, which some Windows programs begin with a byte-order mark. The caller owns the result. */
+static enum kap_status read_body(struct call *call, json_t **ret)
+{
+    const struct kap_str body = kap_request_body(call->rq);
+    const size_t skipped = kap_utf8_bom_length(body);
+    if (kap_json_read(kap_strn(body.p + skipped, body.n - skipped), ret, &call->err) == KAP_OK)
+        return KAP_OK;
+    call->err.status = KAP_EINVAL;
+    return kap_wrap(&call->err, "the body is not valid JSON");
+}
+
+/* --- Creating an alert --- */
+
+/* The distinct topics that get an alert. */
+struct topics {
+    struct kap_str v[KAP_OPSGENIE_RESPONDERS_MAX + 1];
+    size_t n;
+};
+
+static void add_topic(struct topics *all, struct kap_str topic)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (kap_str_eq(all->v[i], topic))
+            return;
+    all->v[all->n++] = topic;
+}
+
+/* Each responder that names a topic or a schedule gets the alert. If there is none, or one is unknown, it also goes to
+ * the topic or schedule that its key is named after, which stands for Opsgenie's integration, or else to the default
+ * topic of posted alerts. */
+static struct topics choose_topics(const struct call *call, const struct kap_opsgenie_alert *request)
+{
+    struct kap_arena *arena = kap_request_arena(call->rq);
+    struct topics all = { .n = 0 };
+    bool needs_default = request->nresponders == 0;
+    for (size_t i = 0; i < request->nresponders; i++) {
+        const struct kap_str topic = kap_api_find_paged_topic(call->api, request->responders[i], arena);
+        needs_default |= topic.n == 0;
+        if (topic.n)
+            add_topic(&all, topic);
+    }
+    const struct kap_str token = kap_request_get_login(call->rq)->token;
+    const struct kap_str own = needs_default && token.n ? kap_api_find_paged_topic(call->api, token, arena)
+                                                        : KAP_STR("");
+    if (needs_default)
+        add_topic(&all, own.n ? own : KAP_STR(KAP_POSTED_TOPIC));
+    return all;
+}
+
+/* Submits the alert to each of its topics. Fails if none of them has a handler, so that the sender learns that nobody
+ * is paged. */
+static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert *request)
+{
+    struct kap_open_ended_alert *alert = &request->alert;
+    const struct topics topics = choose_topics(call, request);
+    const struct kap_str token = kap_request_get_login(call->rq)->token;
+    enum kap_status status = KAP_OK;
+    alert->time_ns = alert->since_ns = kap_clock_wall(call->api->clock);
+    if (alert->key.n == 0)
+        alert->key = kap_str(call->id);
+    if (token.n)
+        json_object_set_new(alert->labels, "integration", kap_json_tree_str(token));
+    for (size_t i = 0; i < topics.n && status == KAP_OK; i++) {
+        alert->topic = topics.v[i];
+        struct kap_event *ev = kap_open_ended_event_new(alert);
+        status = kap_api_submit_open_ended(call->api, ev, &call->err);
+        kap_event_unref(ev);
+    }
+    KAP_TRY(status);
+    KAP_TRY(kap_api_await_submitted(call->api, &call->err));
+    if (topics.n == 1 && kap_str_is(topics.v[0], KAP_POSTED_TOPIC) &&
+        !kap_topics_has_handlers(call->api->topics, topics.v[0]))
+        return kap_fail(&call->err, KAP_EINVAL,
+                        "the alert is open, but nobody is paged: neither a responder nor the token has the name of a "
+                        "topic or a schedule, and the topic " KAP_POSTED_TOPIC " has no handler");
+    return KAP_OK;
+}
+
+static enum kap_status create_alert(struct call *call)
+{
+    json_auto_t *body = NULL;
+    struct kap_opsgenie_alert request;
+    KAP_TRY(read_body(call, &body));
+    KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
+    KAP_TRY(kap_opsgenie_read_alert(body, kap_request_arena(call->rq), &request, &call->err));
+    const enum kap_status status = submit_alert(call, &request);
+    json_decref(request.alert.labels);
+    return status;
+}
+
+/* --- Acknowledging and closing an alert --- */
+
+/* Acknowledges the alert in the name of the user who is logged in, or without authentication in that of the body's
+ * "user". */
+static enum kap_status acknowledge_alert(struct call *call, struct kap_str id)
+{
+    const struct kap_sym *topic = kap_topics_find_open_alert(call->api->topics, id);
+    json_auto_t *body = NULL;
+    if (!topic)
+        return KAP_OK;
+    if (kap_request_body(call->rq).n)
+        KAP_TRY(read_body(call, &body));
+    struct kap_row_name row = { kap_sym_str(topic), id };
+    struct kap_str by = kap_request_user(call->rq);
+    if (by.n == 0)
+        by = kap_utf8_cut(kap_str_trim(kap_str(kap_json_get_cstr(body, "user"))), USER_BYTES_MAX);
+    const enum kap_status status = kap_alert_acknowledge(
+        call->api, (struct kap_alert_choice){ .rows = &row, .n = 1 }, by.n ? by : KAP_STR(KAP_ORIGIN_OPSGENIE),
+        kap_utf8_cut(kap_str(kap_json_get_cstr(body, "note")), NOTE_BYTES_MAX), &call->err);
+    return status == KAP_ENOTFOUND ? KAP_OK : status;
+}
+
+static enum kap_status close_alert(struct call *call, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_close(id, &command);
+    kap_alerts_send_command(call->api->alerts, kap_buf_str(&command));
+    return kap_api_await_submitted(call->api, &call->err);
+}
+
+/* Runs the request /v2/alerts/IDENTIFIER/ACTION. An alert's ID is its alias, so both types of identifier work. */
+static enum kap_status change_alert(struct call *call)
+{
+    struct kap_arena *arena = kap_request_arena(call->rq);
+    struct kap_str alias;
+    const struct kap_str action = split_path(call->rq, &alias);
+    const bool closes = kap_str_is(action, "close");
+    if (kap_str_is(action, "notes"))
+        return fail_unsupported(call, "; to end alerts, give the handler recovery_action = \"close\"");
+    if (!closes && !kap_str_is(action, "acknowledge"))
+        return fail_unsupported(call, "");
+    if (kap_str_is_nocase(kap_request_query(call->rq, "identifierType"), "tiny"))
+        return kap_fail(&call->err, KAP_EINVAL, "alerts have no tiny ID here: use identifierType=alias");
+    KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
+    const struct kap_str id = kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, kap_opsgenie_make_key(alias, arena), arena);
+    return closes ? close_alert(call, id) : acknowledge_alert(call, id);
+}
+
+/* --- Heartbeats --- */
+
+static enum kap_status ping_heartbeat(struct call *call)
+{
+    struct kap_str name;
+    if (!kap_str_is(split_path(call->rq, &name), "ping"))
+        return fail_unsupported(call, "");
+    KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
+    KAP_TRY(kap_api_submit_ping(call->api, name, &call->err));
+    return kap_api_await_submitted(call->api, &call->err);
+}
+
+/* --- The routes --- */
+
+/* Handles POST to /v2/alerts and to the paths below it. */
+static void handle_alerts(void *api, struct kap_request *rq)
+{
+    struct call call = begin_call(api, rq);
+    finish_call(&call, kap_request_tail(rq).n ? change_alert(&call) : create_alert(&call), "Request will be processed");
+}
+
+static void handle_heartbeats(void *api, struct kap_request *rq)
+{
+    struct call call = begin_call(api, rq);
+    finish_call(&call, ping_heartbeat(&call), "PONG - Heartbeat received");
+}
+
+static void refuse_request(void *api, struct kap_request *rq)
+{
+    struct call call = begin_call(api, rq);
+    finish_call(&call, fail_unsupported(&call, ""), NULL);
+}
+
+#define FLAGS (KAP_FOR_SENDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS)
+
+const struct kap_route kap_routes_opsgenie[] = {
+    { "POST", "//v2/alerts", handle_alerts, FLAGS, BODY_BYTES_MAX, "*" },
+    { "POST", "//v2/alerts/", handle_alerts, FLAGS, BODY_BYTES_MAX, "*" },
+    { "GET", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
+    { "POST", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
+    { "PUT", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
+    { "PATCH", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
+    { "GET", "//v2/", refuse_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { "POST", "//v2/", refuse_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { "PUT", "//v2/", refuse_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { "PATCH", "//v2/", refuse_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { "DELETE", "//v2/", refuse_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { 0 },
+};

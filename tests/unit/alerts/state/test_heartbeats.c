@@ -1,0 +1,256 @@
+/* Heartbeats in the alert table, on a simulated clock, and the parser of their declarations. */
+#include "driver.h"
+
+#include "alerts/state/events/posted_event.h"
+#include "base/numbers/random.h"
+#include "config/definitions/heartbeats.h"
+
+#define HOURLY "{interval: 1h, topic: t}"
+#define ALERT row_of("t", "heartbeat:backup")
+
+/* Declares the heartbeat "backup" on both members, or deletes it if `yaml` is NULL. */
+static void declare_heartbeat(struct world *w, const char *yaml)
+{
+    json_auto_t *body = yaml ? tree_of(yaml) : NULL;
+    for (size_t i = 0; i < MEMBERS; i++) {
+        struct kap_heartbeat_rule *rule = NULL;
+        struct kap_error err;
+        if (body)
+            OK(kap_heartbeat_rule_read(KAP_STR("backup"), body, &rule, &err), &err);
+        kap_topics_set_heartbeat(w->members[i], KAP_STR("backup"), rule);
+    }
+    settle(w);
+}
+
+static void ping_at(struct world *w, int64_t time_ns)
+{
+    struct kap_buf command = { 0 };
+    kap_command_ping(KAP_STR("backup"), time_ns, &command);
+    execute(w, &command);
+}
+
+static void post_alert(struct world *w, const char *name, enum kap_level level)
+{
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = event_now(w, "posts", name, level);
+    ev->task = kap_str(name);
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    kap_command_post(ev, 0, w->now_ns + (level == KAP_LEVEL_OK ? 0 : 4 * KAP_MINUTE), &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+/* Checks that nothing is sent until just before `after_ns` has passed, and then `expected`. */
+static void expect_after(struct world *w, int64_t after_ns, const char *expected)
+{
+    advance(w, after_ns - KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, expected);
+}
+
+WORLD_TEST(a_heartbeat_that_is_never_pinged_alerts_once_and_recovers_at_a_ping)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+    STR_EQ(kap_buf_str(&w->message), "The heartbeat backup is overdue");
+    advance(w, 3 * KAP_HOUR);
+    SENT(w, "");
+    ping_at(w, w->now_ns);
+    SENT(w, "log:OK");
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(pings_in_time_send_nothing_and_count_from_the_last_one)
+{
+    struct kap_heartbeat_status status;
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    for (int i = 0; i < 3; i++) {
+        advance(w, 59 * KAP_MINUTE);
+        ping_at(w, w->now_ns);
+    }
+    ping_at(w, w->now_ns - 10 * KAP_MINUTE);
+    assert_true(kap_topics_get_heartbeat(follower(w), KAP_STR("backup"), &status));
+    assert_in_range(w->now_ns - status.pinged_ns, 0, KAP_S);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(a_new_leader_a_restart_and_an_edit_keep_the_time_of_the_last_ping)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    advance(w, 20 * KAP_MINUTE);
+    change_leader(w);
+    advance(w, 20 * KAP_MINUTE);
+    restart(w, 0);
+    restart(w, 1);
+    declare_heartbeat(w, "{interval: 1h, topic: t, message: No backup, labels: {team: db}}");
+    expect_after(w, 20 * KAP_MINUTE, "log:CRITICAL");
+    STR_EQ(kap_buf_str(&w->message), "No backup");
+}
+
+WORLD_TEST(a_leader_that_lacks_the_declaration_leaves_the_alert_open)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+    restart(w, 0);
+    restart(w, 1);
+    advance(w, KAP_HOUR);
+    declare_heartbeat(w, HOURLY);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    assert_int_equal(kap_topics_get_row_level(leader(w), ALERT), KAP_LEVEL_CRITICAL);
+}
+
+WORLD_TEST(a_ping_that_is_overdue_itself_resolves_nothing)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    advance(w, 3 * KAP_HOUR);
+    ping_at(w, w->now_ns - 2 * KAP_HOUR);
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_ping_from_a_wrong_clock_delays_no_alert)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns + 24 * KAP_HOUR);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+    ping_at(w, w->now_ns);
+    SENT(w, "log:OK");
+    jump(w, -KAP_HOUR);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(an_ended_alert_returns_after_another_interval)
+{
+    struct kap_buf command = { 0 };
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+    kap_command_end(ALERT, w->now_ns, KAP_STR("ann"), &command);
+    execute(w, &command);
+    SENT(w, "log:OK");
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(an_open_alert_follows_the_declaration_and_ends_with_it)
+{
+    add_handler(w, "log", "");
+    define(w, "u", "other", "log", "other", "");
+    declare_heartbeat(w, "{interval: 1h, topic: t, level: warning}");
+    expect_after(w, KAP_HOUR, "log:WARNING");
+    declare_heartbeat(w, HOURLY);
+    SENT(w, "log:CRITICAL");
+    declare_heartbeat(w, "{interval: 1h, topic: u}");
+    SENT(w, "log:OK other:CRITICAL");
+    declare_heartbeat(w, NULL);
+    SENT(w, "other:OK");
+    STR_EQ(kap_buf_str(&w->message), "heartbeat:backup: its heartbeat was deleted");
+    change_leader(w);
+    declare_heartbeat(w, HOURLY);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(only_firing_posts_that_match_are_pings_and_they_stay_alerts)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, "{interval: 5m, topic: t, match: alertname=Watchdog}");
+    for (int i = 0; i < 10; i++) {
+        advance(w, KAP_MINUTE);
+        post_alert(w, "Watchdog", KAP_LEVEL_INFO);
+    }
+    assert_int_equal(kap_topics_get_row_level(leader(w), row_of("posts", "Watchdog")), KAP_LEVEL_INFO);
+    advance(w, KAP_MINUTE);
+    post_alert(w, "Watchdog", KAP_LEVEL_OK);
+    post_alert(w, "DiskFull", KAP_LEVEL_CRITICAL);
+    expect_after(w, 4 * KAP_MINUTE, "log:CRITICAL");
+    post_alert(w, "Watchdog", KAP_LEVEL_INFO);
+    SENT(w, "log:OK");
+}
+
+/* --- Declarations --- */
+
+static void check_stored_form(const char *text, const char *expected)
+{
+    json_auto_t *stored = NULL;
+    struct kap_error err;
+    OK(kap_heartbeat_rule_read_file(KAP_STR("backup"), kap_str(text), &stored, &err), &err);
+    KAP_AUTO_FREE char *json = json_dumps(stored, JSON_COMPACT);
+    assert_string_equal(json, expected);
+}
+
+TEST(files_as_people_write_them_give_one_stored_form)
+{
+    const char *expected = "{\"interval\":\"90m\",\"topic\":\"db\",\"level\":\"WARNING\",\"labels\":{\"rack\":\"7\"}}";
+    check_stored_form("{interval: 90m, topic: db, level: warning, labels: {rack: '7'}}", expected);
+    check_stored_form(
+        "\xef\xbb\xbfInterval: 1.5h\r\nTOPIC: ' db '\r\nlevel: Warn\r\nmessage:\r\nlabels:\r\n  rack: 7\r\n", expected);
+}
+
+TEST(mistakes_are_named)
+{
+    static const char *const cases[][2] = {
+        { "{topic: db}", "needs an interval and a topic" },
+        { "{interval: 300, topic: db}", "interval: must be a duration" },
+        { "{interval: 500d, topic: db}", "from 1s to 400d" },
+        { "{interval: 1h, topic: 'main:x:y'}", "topic: must be the name of a topic" },
+        { "{interval: 1h, topic: db, level: ok}", "level: must be info" },
+        { "{interval: 1h, topic: db, grace: 5m}", "unknown key \"grace\"" },
+        { "{interval: 1h, topic: db, labels: {severity: low}}", "the server sets the label severity" },
+        { "{interval: 1h, topic: db, match: {alertname: Watchdog}}", "match: must be a matcher" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        json_t *stored;
+        struct kap_error err;
+        assert_int_equal(kap_heartbeat_rule_read_file(KAP_STR("x"), kap_str(cases[i][0]), &stored, &err), KAP_EINVAL);
+        if (!strstr(err.msg, cases[i][1]))
+            fail_msg("%s: %s", cases[i][0], err.msg);
+    }
+}
+
+static const char *make_text(struct kap_random *r, struct kap_arena *arena)
+{
+    static const char *const pieces[] = { "a", "7", " ", "\"", "\\", ": ", "#", "\n", "{{", "\xc3\xa4", "true" };
+    const char *text = "x";
+    for (size_t n = kap_random_below(r, 6); n; n--)
+        text = kap_arena_printf(arena, "%s%sy", text, pieces[kap_random_below(r, KAP_COUNT(pieces))]);
+    return text;
+}
+
+static void check_round_trip(struct kap_random *r)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const char *message = make_text(r, arena), *label = make_text(r, arena);
+    json_auto_t *body = json_pack("{s:s, s:s, s:s, s:{s:s}}", "interval",
+                                  kap_arena_printf(arena, "%us", 1 + (unsigned)kap_random_below(r, 1000000)), "topic",
+                                  "schedule:db", "message", message, "labels", "team", label);
+    json_auto_t *stored = NULL, *again = NULL;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf yaml = { 0 };
+    KAP_AUTO_FREE char *text = json_dumps(body, 0);
+    OK(kap_heartbeat_rule_read_file(KAP_STR("x"), kap_str(text), &stored, &err), &err);
+    assert_string_equal(json_string_value(json_object_get(stored, "message")), message);
+    assert_true(json_equal(json_object_get(stored, "labels"), json_object_get(body, "labels")));
+    OK(kap_yaml_write(stored, &yaml, &err), &err);
+    OK(kap_heartbeat_rule_read_file(KAP_STR("x"), kap_buf_str(&yaml), &again, &err), &err);
+    assert_true(json_equal(stored, again));
+}
+
+TEST(any_texts_survive_storing_and_exporting)
+{
+    struct kap_random r;
+    kap_random_seed(&r, 1);
+    for (int i = 0; i < 200; i++)
+        check_round_trip(&r);
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
