@@ -15,7 +15,7 @@ extern const struct kap_command kap_define_commands[], kap_task_commands[], kap_
     kap_server_commands[], kap_delivery_commands[], kap_open_alert_commands[], kap_replay_commands[],
     kap_service_commands[], kap_user_commands[], kap_token_commands[], kap_compare_commands[], kap_audit_commands[],
     kap_version_commands[], kap_oncall_commands[], kap_export_commands[], kap_silence_commands[];
-extern const struct kap_command kap_convert_commands[];
+extern const struct kap_command kap_convert_commands[], kap_heartbeat_commands[];
 /* The forms of the command line, with all command tables. */
 extern const struct kap_cli kap_command_line;
 

@@ -24,6 +24,11 @@ static const struct kap_syntax responding[] = {
       "<alerts>", ALERT_NAMES },
     { "alert escalate", "Notify the next people now.", "ALERT...", "disk/db-07", "alerts escalate", "", "<alerts>",
       ALERT_NAMES },
+    { "alert raise", "Page a topic or a schedule by hand.", "TOPIC|SCHEDULE MESSAGE [TAG=VALUE...]",
+      "db 'The shop cannot write orders'", "alerts raise", "by level details json", "<topics> level=",
+      "The alert stays open until somebody runs 'alert end'. If a topic and a schedule have the same name, "
+      "schedule:NAME "
+      "means the schedule. The exit code is 3 if nobody is notified." },
     { "alert end", "End alerts that will not recover by themselves.", "ALERT... | -no-data [FILTER...]", "disk/db-07",
       "alerts end", "by no-data", "<alerts>", ALERT_NAMES },
     { "alert retire", "Remove hosts or devices from all rules, and end their alerts.",
@@ -117,6 +122,11 @@ static const struct kap_syntax notifications[] = {
       "define-topic-handler", .values = "<files>" },
     { "handler delete", "Delete handlers.", "TOPIC ID-OR-PATTERN... | TOPIC/ID", "cpu slack", "delete topic-handlers",
       .values = "<topics> <handlers>" },
+    { "heartbeat", "Watch jobs that have to report in regularly." },
+    { "heartbeat list", "List the heartbeats with their last pings.", "", "", NULL, "json",
+      .details = "To declare one, put a file into the folder heartbeats, and run 'kapacitor apply'." },
+    { "heartbeat ping", "Report that jobs have run.", "NAME...", "backup", NULL, "" },
+    { "heartbeat delete", "Delete heartbeats, and end their alerts.", "NAME...", "backup", NULL, "" },
     { "service", "Test Slack, mail and the other services." },
     { "service list", "List the services that can be tested.", "[PATTERN...]", "", "list service-tests",
       .values = "<services>" },
@@ -191,11 +201,19 @@ static const struct kap_syntax_group groups[] = {
 };
 
 static const struct kap_command *const commands[] = {
-    kap_define_commands,     kap_task_commands,    kap_check_commands,   kap_test_commands,    kap_backtest_commands,
-    kap_apply_commands,      kap_export_commands,  kap_convert_commands, kap_show_commands,    kap_version_commands,
-    kap_top_commands,        kap_explain_commands, kap_server_commands,  kap_silence_commands, kap_delivery_commands,
-    kap_open_alert_commands, kap_replay_commands,  kap_service_commands, kap_user_commands,    kap_token_commands,
-    kap_ctl_commands,        kap_compare_commands, kap_audit_commands,   kap_oncall_commands,  NULL,
+    kap_define_commands,    kap_task_commands,
+    kap_check_commands,     kap_test_commands,
+    kap_backtest_commands,  kap_apply_commands,
+    kap_export_commands,    kap_convert_commands,
+    kap_show_commands,      kap_version_commands,
+    kap_top_commands,       kap_explain_commands,
+    kap_server_commands,    kap_silence_commands,
+    kap_delivery_commands,  kap_open_alert_commands,
+    kap_replay_commands,    kap_service_commands,
+    kap_user_commands,      kap_token_commands,
+    kap_ctl_commands,       kap_compare_commands,
+    kap_audit_commands,     kap_oncall_commands,
+    kap_heartbeat_commands, NULL,
 };
 
 const struct kap_cli kap_command_line = {

@@ -17,7 +17,7 @@ from cluster import ROOT, Cluster, wait_for  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
 USERS = {'none': ['none'], 'reader': ['read_api'], 'responder': ['respond_api'], 'api': ['api'], 'config': ['config_api'], 'writer': ['write_points'],
-         'all': ['all'], 'files': ['all', 'file_api'], 'exec': ['all', 'exec_api'], 'only-exec': ['exec_api']}
+         'all': ['all'], 'files': ['all', 'file_api'], 'exec': ['all', 'exec_api'], 'only-exec': ['exec_api'], 'sender': ['post_alerts']}
 WAYS = ('password', 'token', 'proxy')
 SECRET = 'known to the proxy only'
 SSO = f'[sso]\n  enabled = true\n  secret = "{SECRET}"\n  groups-header = "X-Groups"\n' + '''  admin-groups = ["root"]
@@ -67,6 +67,7 @@ class Permissions(unittest.TestCase):
             token = cls.server.post('/tokens', {'name': name} | limits, headers=cls.login('root'))['token']
             cls.logins |= {(name, 'password'): cls.login(name), (name, 'token'): {'Authorization': f'Bearer {token}'},
                            (name, 'proxy'): {'X-User': 'root', 'X-Groups': f'staff, {name}', 'X-Kapacitor-Proxy-Secret': SECRET}}
+        del cls.logins['sender', 'proxy']  # Senders are programs, so no group of a single sign-on has their permission.
 
     @staticmethod
     def login(user):

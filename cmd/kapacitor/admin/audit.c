@@ -19,7 +19,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "last", &last, "How far back changes are listed. Default: 7d." },
     { KAP_FLAG_STRING, "user", &user, "Only changes by this user." },
     { KAP_FLAG_STRING, "kind", &kind,
-      "Only changes of this kind: task, template, handler, silence, inhibition, retirement, config, user, database, "
+      "Only changes of this kind: task, template, handler, silence, inhibition, heartbeat, retirement, config, user, "
+      "database, "
       "on-call, or "
       "the first part "
       "of a request's path, such as cluster or storage." },

@@ -1,7 +1,7 @@
 /* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
  * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
- * ends them. `retire` is in retire.c. `why` explains who was notified of an alert, and `route` who would
- * be. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
+ * ends them. `retire` is in retire.c, and `raise` and `route` are in routes.c. `why` explains who was notified of an
+ * alert. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
  *
  * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
  * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
@@ -10,15 +10,16 @@
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "client/names.h"
 #include "client/output/table.h"
 #include "alerts/incidents.h"
 #include "alerts/retire.h"
+#include "alerts/routes.h"
 #include "alerts/state/lifecycle/succession.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
+static const char *raised_level, *details;
 static bool no_data, dry_run;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
@@ -33,6 +34,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
       "Also list the incidents that have ended in this time. Default for a report: 12h." },
+    { KAP_FLAG_STRING, "level", &raised_level, "info, warning or critical. Default: critical." },
+    { KAP_FLAG_STRING, "details", &details, "A longer text, which follows the message." },
     { KAP_FLAG_BOOL, "no-data", &no_data, "Selects all alerts whose data have stopped. The arguments are a filter." },
     { KAP_FLAG_BOOL, "dry-run", &dry_run, "Only shows what would be retired." },
     KAP_JSON_FLAG,
@@ -68,6 +71,8 @@ static char *format_message(const json_t *alert)
     const char *condition = kap_json_get_cstr(alert, "condition");
     if (*since)
         kap_buf_addf(&text, "(no data since %s) ", kap_command_shorten_time(since, &time));
+    if (json_is_true(json_object_get(alert, "expired")))
+        kap_buf_adds(&text, "(no longer reported) ");
     kap_buf_adds(&text, kap_json_get_cstr(alert, "message"));
     if (*summary && !json_object_get(alert, "advice"))
         kap_buf_addf(&text, " (%s%s%s)", summary, *condition ? "; " : "", condition);
@@ -115,6 +120,17 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     return kap_command_print(&out);
 }
 
+/* Ends the listed alerts by the route that responders may call, which serves only alerts that were raised by hand or
+ * through Opsgenie's API. Returns whether that has ended all of them. */
+static bool end_as_responder(struct kap_client *c, const json_t *body)
+{
+    const size_t count = json_array_size(json_object_get(body, "alerts"));
+    json_auto_t *response = NULL;
+    struct kap_error ignored;
+    return count && kap_client_call_json(c, "POST", "/alerts/end-raised", body, &response, &ignored) == KAP_OK &&
+           (size_t)kap_json_get_int(response, "alerts") == count;
+}
+
 /* Posts an action to `path`, with the flags. `key` is "alerts" or "incident", and `target` is borrowed. */
 static int post_action(struct kap_client *c, const char *path, const char *key, json_t *target)
 {
@@ -128,7 +144,9 @@ static int post_action(struct kap_client *c, const char *path, const char *key, 
         json_object_set_new(body, "for", json_string(ack_duration));
     if (note)
         json_object_set_new(body, "note", json_string(note));
-    const enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
+    enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
+    if (st != KAP_OK && st != KAP_ENOTFOUND && strcmp(path, "/alerts/end") == 0 && end_as_responder(c, body))
+        st = KAP_OK;
     json_decref(body);
     if (st != KAP_OK && strstr(err.msg, "\"by\" is missing"))
         (void)kap_fail(&err, st, "\"by\" is missing: add -by NAME to say who acknowledges");
@@ -238,6 +256,8 @@ static int explain_notifications(struct kap_client *c, const char *topic, const 
     if (*kap_json_get_cstr(response, "no-data-since"))
         kap_buf_addf(&out, "It has had no data since %s, and stays open until its data return or you end it.\n",
                      kap_command_shorten_time(kap_json_get_cstr(response, "no-data-since"), &when));
+    if (json_is_true(json_object_get(response, "expired")))
+        kap_buf_adds(&out, "It has expired, because its sender no longer reports it. The problem may still exist.\n");
     add_decision(response, &out);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(response, "receivers"), i, receiver)
@@ -266,58 +286,6 @@ static int explain_named_alert(struct kap_client *c, char *name)
     return explain_notifications(c, kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"));
 }
 
-/* Appends a table that says for each handler whether it would be notified. */
-static void format_route(const json_t *response, const char *topic, struct kap_buf *out)
-{
-    static const struct kap_text_column columns[] = { { .title = "Topic" },
-                                                      { .title = "Handler" },
-                                                      { .title = "Kind" },
-                                                      { .title = "Notified" },
-                                                      { .title = "Detail" } };
-    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
-    const json_t *receivers = json_object_get(response, "receivers"), *r;
-    size_t i;
-    json_array_foreach(receivers, i, r)
-    {
-        const char *const cells[] = { kap_json_get_cstr(r, "topic"), kap_json_get_cstr(r, "handler"),
-                                      kap_json_get_cstr(r, "kind"),
-                                      json_is_true(json_object_get(r, "notified")) ? "yes" : "no",
-                                      kap_json_get_cstr(r, "detail") };
-        kap_text_table_add_row(t, cells);
-    }
-    if (json_array_size(receivers))
-        kap_text_table_print(t, out);
-    else
-        kap_buf_addf(out, "The topic %s has no handler.\n", topic);
-    kap_text_table_free(t);
-    if (!json_is_true(json_object_get(response, "reaches-somebody")))
-        kap_buf_addf(out, "Nobody would be notified of this %s alert.\n", kap_json_get_cstr(response, "level"));
-}
-
-/* Shows which handlers would be notified of an alert with these labels in the topic. Fails if nobody would be, so that
- * it can be used in CI. */
-static int show_route(struct kap_client *c, const char *topic, char **labels, size_t n)
-{
-    KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
-    struct kap_error err;
-    json_t *response;
-    kap_buf_adds(&path, "/alerts/route/");
-    kap_client_escape(&path, topic);
-    for (size_t i = 0; i < n; i++) {
-        kap_buf_adds(&path, i ? "&label=" : "?label=");
-        kap_client_escape(&path, labels[i]);
-    }
-    if (kap_client_call_json(c, "GET", path.p, NULL, &response, &err) != KAP_OK)
-        return kap_program_report_error(&err);
-    const bool reaches_somebody = json_is_true(json_object_get(response, "reaches-somebody"));
-    format_route(response, topic, &out);
-    const int code = kap_command_json ? kap_command_print_json(json_incref(response)) : kap_command_print(&out);
-    json_decref(response);
-    if (!reaches_somebody && !kap_command_json)
-        (void)kap_names_suggest(c, KAP_STR("<topics>"), "", topic);
-    return reaches_somebody ? code : KAP_EXIT_FAILED;
-}
-
 /* Invalidates all action links, which are the signed links in notifications that acknowledge or silence an alert
  * without a login. */
 static int revoke_action_links(struct kap_client *c)
@@ -335,6 +303,9 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return kap_command_usage_error(err.msg);
     if (dry_run && (n == 0 || strcmp(args[0], "retire") != 0))
         return kap_command_usage_error("Only 'alert retire' has -dry-run");
+    if ((raised_level || details) && (n == 0 || strcmp(args[0], "raise") != 0))
+        return kap_command_usage_error(
+            "Only 'alert raise' has -level and -details; a filter is written level=critical");
     if (n > 0 && strcmp(args[0], "list") == 0)
         return list_alerts(c, NULL, args + 1, n - 1);
     if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
@@ -352,7 +323,9 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n == 2 && strcmp(args[0], "why") == 0)
         return explain_named_alert(c, args[1]);
     if (n > 1 && strcmp(args[0], "route") == 0)
-        return show_route(c, args[1], args + 2, n - 2);
+        return kap_alerts_show_route(c, args[1], args + 2, n - 2);
+    if (n > 2 && strcmp(args[0], "raise") == 0)
+        return kap_alerts_raise(c, args + 1, n - 1, (struct kap_raise_flags){ by, raised_level, details });
     if (n == 1 && strcmp(args[0], "end-links") == 0)
         return revoke_action_links(c);
     if (n == 1 && strcmp(args[0], "report") == 0)

@@ -67,6 +67,27 @@ static void validate_named_items(struct conversion *cv)
     cv->is_dry_run = false;
 }
 
+/* Returns the first text below the node that names the alert which always fires to show that Prometheus works, or
+ * NULL. */
+static const struct node *find_watchdog(const struct node *n)
+{
+    const struct node *found = strstr(n->text, "Watchdog") || strstr(n->text, "DeadMansSwitch") ? n : NULL;
+    for (const struct node *child = n->first; child && !found; child = child->next)
+        found = find_watchdog(child);
+    return found;
+}
+
+/* Only a user may declare a heartbeat, so the report merely proposes one. */
+static void propose_heartbeat(struct conversion *cv)
+{
+    const struct node *route = node_find(cv->root, "route"), *watchdog = route ? find_watchdog(route) : NULL;
+    if (watchdog)
+        convert_note(cv, watchdog,
+                     "to be paged when Prometheus stops, add heartbeats/prometheus.yaml with "
+                     "{interval: 5m, topic: kapacitor, match: alertname=%s}",
+                     strstr(watchdog->text, "Watchdog") ? "Watchdog" : "DeadMansSwitch");
+}
+
 /* Runs the whole conversion in memory. The output files and the remarks are then in `cv`. */
 static enum kap_status convert_file(struct conversion *cv)
 {
@@ -86,6 +107,7 @@ static enum kap_status convert_file(struct conversion *cv)
     convert_refer_to_secrets(cv);
     convert_inhibitions(cv);
     convert_global(cv);
+    propose_heartbeat(cv);
     for (size_t i = 0; kap_map_next(cv->receivers, &i, &name, &receiver);)
         if (((struct node *)receiver)->is_unreached)
             convert_note(cv, receiver, "no route sends alerts to %.*s, so it is left out", KAP_STR_ARG(name));

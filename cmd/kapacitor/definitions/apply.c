@@ -140,7 +140,7 @@ static enum kap_status put_definition(struct kap_client *c, const struct definit
         json_object_set_new(body, "reload", json_true());
     if (options.note && d->kind <= DEFINITION_TASK && !json_object_get(extra, "note"))
         json_object_set_new(body, "note", json_string(options.note));
-    if (d->kind == DEFINITION_INHIBITION)
+    if (d->kind == DEFINITION_INHIBITION || d->kind == DEFINITION_HEARTBEAT)
         st = kap_client_call_json(c, "PUT", item.p, body, NULL, err);
     else if (!exists || d->kind == DEFINITION_SILENCE)
         st = kap_client_call_json(c, "POST", collection.p, body, NULL, err);
@@ -230,11 +230,12 @@ static bool is_pruning_safe(const struct definitions *wanted)
 }
 
 /* Returns true if the directory counts as having all definitions of this kind, so that pruning removes the others. Even
- * -prune-all needs the folder of people or schedules, because many teams keep those only on the server. */
+ * -prune-all needs the folder of people, schedules or heartbeats, because many teams keep those only on the server. */
 static bool is_kind_complete(const struct definitions *wanted, enum definition_kind kind)
 {
     if (options.prune_all)
-        return wanted->has_folder[kind] || (kind != DEFINITION_PERSON && kind != DEFINITION_SCHEDULE);
+        return wanted->has_folder[kind] ||
+               (kind != DEFINITION_PERSON && kind != DEFINITION_SCHEDULE && kind != DEFINITION_HEARTBEAT);
     return wanted->has_folder[kind] && !wanted->nested_file[kind];
 }
 
@@ -788,6 +789,7 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
         refresh_tasks(c, &current, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_TASK, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
+    (void)apply_kind(c, &wanted, &current, DEFINITION_HEARTBEAT, &r);
     /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
      * counts the errors of the validation. */
     const bool safe = options.prune_all ? !r.has_broken_handler_file : is_pruning_safe(&wanted);
@@ -811,7 +813,8 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
     { KAP_FLAG_BOOL, "prune-all", &options.prune_all,
-      "Like -prune, but also if a folder is missing, except for people and schedules. Also removes people whom a "
+      "Like -prune, but also if a folder is missing, except for people, schedules and heartbeats. Also removes people "
+      "whom a "
       "schedule still names, and resets what a file in config/ or users/ omits. Refuses an empty directory." },
     { KAP_FLAG_BOOL, "secrets", &options.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },

@@ -340,6 +340,9 @@ static enum kap_status add_yaml_file(struct check_run *r, const char *path, stru
         return apply_check_file("config", path, err);
     } else if (json_object_get(first, "windows") || is_in_folder(path, "silences")) {
         definitions_add_file(&r->files, DEFINITION_SILENCE, path);
+    } else if (is_in_folder(path, "heartbeats") ||
+               (json_object_get(first, "interval") && !json_object_get(first, "kind"))) {
+        definitions_add_file(&r->files, DEFINITION_HEARTBEAT, path);
     } else if (json_object_get(first, "topic") || json_object_get(first, "kind")) {
         definitions_add_file(&r->files, DEFINITION_HANDLER, path);
     } else if (json_object_get(first, "target") || is_in_folder(path, "inhibitions")) {

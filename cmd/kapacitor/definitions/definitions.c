@@ -14,6 +14,7 @@
 #include "client/program.h"
 #include "commands.h"
 #include "config/definitions/handlers.h"
+#include "config/definitions/heartbeats.h"
 #include "config/definitions/inhibitions.h"
 #include "config/definitions/silence_files.h"
 #include "oncall/read.h"
@@ -37,6 +38,7 @@ const struct definition_names definition_names[DEFINITION_KINDS] = {
     [DEFINITION_TASK] = { "task", "tasks", "/tasks" },
     [DEFINITION_HANDLER] = { "handler", "handlers", "/alerts/topics" },
     [DEFINITION_INHIBITION] = { "inhibition", "inhibitions", "/alerts/inhibitions" },
+    [DEFINITION_HEARTBEAT] = { "heartbeat", "heartbeats", "/alerts/heartbeats" },
     [DEFINITION_PERSON] = { "person", "people", "/oncall/people" },
     [DEFINITION_SCHEDULE] = { "schedule", "schedules", "/oncall/schedules" },
     [DEFINITION_SILENCE] = { "silence", "silences", "/alerts/silences" },
@@ -174,6 +176,8 @@ static enum kap_status read_definition(struct definition *d, struct kap_error *e
     const struct kap_str s = kap_buf_str(&text);
     if (d->kind == DEFINITION_INHIBITION)
         return kap_inhibition_read_file(kap_str(d->id), s, &d->body, err);
+    if (d->kind == DEFINITION_HEARTBEAT)
+        return kap_heartbeat_rule_read_file(kap_str(d->id), s, &d->body, err);
     if (d->kind == DEFINITION_SILENCE)
         return kap_silence_read_file(s, kap_str(d->id), &d->body, err);
     if (d->kind > DEFINITION_HANDLER)
@@ -308,7 +312,7 @@ enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
     }
     return kap_fail(err, KAP_EINVAL,
                     "it has none of the folders tasks, templates, rules, handlers, inhibitions, people, schedules, "
-                    "silences, users and config");
+                    "silences, heartbeats, users and config");
 }
 
 /* Returns true if the file is not read, but its extension resembles one that is. Backups, such as cpu.tick.bak and
@@ -397,7 +401,7 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
     struct dirent **entries = NULL;
     const int n = scandir(folder, &entries, NULL, alphasort);
-    if (n < 0 && errno != ENOENT && kind <= DEFINITION_INHIBITION)
+    if (n < 0 && errno != ENOENT && kind <= DEFINITION_HEARTBEAT)
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
     all->has_folder[kind] = n >= 0;
     all->nested_file[kind] = find_nested_file(kind, folder, 0);
@@ -534,14 +538,14 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
     return st;
 }
 
-/* Fetches the inhibitions. Kapacitor 1.x and release 0.3.0 lack that API, which is not an error. */
-static enum kap_status fetch_inhibitions(struct kap_client *c, struct definitions *all, struct kap_error *err)
+/* Fetches the inhibitions or the heartbeats, with their members in `keys`. Kapacitor 1.x and earlier releases lack
+ * these routes, which is not an error. */
+static enum kap_status fetch_optional_kind(struct kap_client *c, enum definition_kind kind, const char *const *keys,
+                                           struct definitions *all, struct kap_error *err)
 {
-    static const char *const keys[] = { "source", "target", "equal", NULL };
     json_t *response = NULL;
-    const enum kap_status st = kap_client_call_json(c, "GET", definition_names[DEFINITION_INHIBITION].api_path, NULL,
-                                                    &response, err);
-    add_listed(all, DEFINITION_INHIBITION, json_object_get(response, "inhibitions"), NULL, keys);
+    const enum kap_status st = kap_client_call_json(c, "GET", definition_names[kind].api_path, NULL, &response, err);
+    add_listed(all, kind, json_object_get(response, definition_names[kind].folder), NULL, keys);
     json_decref(response);
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
@@ -573,12 +577,15 @@ static enum kap_status fetch_tasks(struct kap_client *c, json_t **ret, struct ka
     return st;
 }
 
-/* Adds the server's templates and tasks to `all`, and also its handlers and inhibitions if `with_handlers` is set. */
+/* Adds the server's templates and tasks to `all`, and also its handlers, inhibitions and heartbeats if `with_handlers`
+ * is set. */
 static enum kap_status fetch_definitions(struct kap_client *c, struct definitions *all, bool with_handlers,
                                          struct kap_error *err)
 {
     static const char *const template_keys[] = { "type", "script", NULL };
     static const char *const task_keys[] = { "type", "script", "dbrps", "status", "template-id", "vars", NULL };
+    static const char *const inhibition_keys[] = { "source", "target", "equal", NULL };
+    static const char *const heartbeat_keys[] = { "interval", "topic", "level", "message", "labels", "match", NULL };
     json_t *list = NULL;
     KAP_TRY(kap_command_list(c, "/templates", "templates", NULL, 0, "&script-format=raw&fields=type&fields=script",
                              &list, err));
@@ -590,7 +597,8 @@ static enum kap_status fetch_definitions(struct kap_client *c, struct definition
     if (!with_handlers)
         return KAP_OK;
     KAP_TRY(fetch_handlers(c, all, err));
-    return fetch_inhibitions(c, all, err);
+    KAP_TRY(fetch_optional_kind(c, DEFINITION_INHIBITION, inhibition_keys, all, err));
+    return fetch_optional_kind(c, DEFINITION_HEARTBEAT, heartbeat_keys, all, err);
 }
 
 static enum kap_status fetch_sorted(struct kap_client *c, bool with_handlers, struct definitions *ret,

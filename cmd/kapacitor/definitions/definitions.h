@@ -10,6 +10,7 @@
  *      DIR/rules/FILE.yml                       the task FILE.ALERT for each alerting rule of Prometheus
  *      DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
  *      DIR/inhibitions/NAME.json|.yaml|.yml     an inhibition by labels
+ *      DIR/heartbeats/NAME.json|.yaml|.yml      a heartbeat, which alerts when its pings stop
  *      DIR/people/NAME.json|.yaml|.yml          a person who may be on call
  *      DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
  *      DIR/silences/NAME.json|.yaml|.yml        a recurring silence
@@ -27,6 +28,7 @@ enum definition_kind {
     DEFINITION_TASK,
     DEFINITION_HANDLER,
     DEFINITION_INHIBITION,
+    DEFINITION_HEARTBEAT,
     DEFINITION_PERSON,
     DEFINITION_SCHEDULE,
     DEFINITION_SILENCE,
@@ -102,10 +104,10 @@ typedef void misnamed_fn(void *ctx, enum misnamed_kind kind, const char *path, c
  * "tasks". `fn` gets its path and a warning for the user. */
 void definitions_find_misnamed(const char *dir, misnamed_fn *fn, void *ctx);
 /* Reads all definitions of a directory into `*ret`. A broken file, or a second file for the same ID, becomes a
- * definition with an error. Returns KAP_EIO if the directory, or its folder of templates, tasks, rules, handlers or
- * inhibitions, cannot be read. Any other unreadable folder counts as missing. */
+ * definition with an error. Returns KAP_EIO if the directory, or its folder of templates, tasks, rules, handlers,
+ * inhibitions or heartbeats, cannot be read. Any other unreadable folder counts as missing. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
-/* Fetches the server's templates, tasks, handlers and inhibitions into `*ret`. */
+/* Fetches the server's templates, tasks, handlers, inhibitions and heartbeats into `*ret`. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
 /* Fetches only the server's templates and tasks into `*ret`. */
 enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions *ret, struct kap_error *err);
