@@ -29,6 +29,7 @@ function CurrentScreen({ isWide }: { isWide: boolean }) {
   const { ClusterScreen, DeliveriesScreen, NewSilenceScreen, OnCallScreen, SilencesScreen, TaskRoutes, TimelineScreen } = screens
   if (section === 'silences') return subsection === 'new' && mayRespond() ? <NewSilenceScreen /> : <SilencesScreen />
   if (section === 'deliveries') return <DeliveriesScreen />
+  if (section === 'heartbeats') return <screens.HeartbeatsScreen />
   if (section === 'timeline') return <TimelineScreen />
   if (section === 'account') return <screens.AccountScreen />
   if (section === 'cluster') return <ClusterScreen />
@@ -47,7 +48,7 @@ function App() {
   if (!showsLoginPage) hasShownScreen.current = true
   const close = () => overlay.set('')
   const offlineReason = useOfflineReason()
-  const { SearchDialog, ShortcutsDialog } = lazyScreens.use() ?? {}
+  const { RaiseDialog, SearchDialog, ShortcutsDialog } = lazyScreens.use() ?? {}
   return (
     <>
       <NavBar isWide={isWide} />
@@ -70,6 +71,7 @@ function App() {
       {!isWide && <MobileTabs />}
       {openOverlay === 'find' && SearchDialog && <SearchDialog onClose={close} />}
       {openOverlay === 'keys' && ShortcutsDialog && <ShortcutsDialog onClose={close} />}
+      {openOverlay === 'raise' && RaiseDialog && <RaiseDialog onClose={close} />}
       <PromptDialog />
       {needsLogin && !showsLoginPage && <LoginDialog />}
     </>

@@ -30,7 +30,7 @@ export function getAlertName(alert: AlertRow): string {
 }
 
 export const getAlertSummary = (alert: AlertRow): string =>
-  alert.summary ? shortenProblem(alert.summary) : alert.message === alert.id ? '' : alert.message
+  alert.summary ? shortenProblem(alert.summary) : alert.message === alert.id || alert.message === alert.title ? '' : alert.message
 
 /* Returns the ID of the task that raised the alert, or '' if another program, such as Prometheus, has posted the alert. */
 export const getTaskId = (alert: AlertRow): string => (alert.node === 'posted' ? '' : (alert.task ?? ''))

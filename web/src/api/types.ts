@@ -25,6 +25,8 @@ export type IncidentDetails = Responses['showIncident']
 export type IncidentEvent = Item<IncidentDetails['timeline']>
 export type IncidentReport = Responses['reportAlerts']
 
+export type Heartbeat = Schemas['Heartbeat']
+
 export type Silence = Schemas['Silence']
 export type Matcher = Item<Silence['matchers']>
 

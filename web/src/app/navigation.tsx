@@ -13,8 +13,8 @@ import { route } from '../lib/router'
 import { useShortcuts } from '../lib/shortcuts'
 import { createStore } from '../lib/store'
 
-/* The dialog or menu that is open: the search, the list of shortcuts, or the menu "More" on a phone. */
-export const overlay = createStore<'' | 'find' | 'keys' | 'more'>('')
+/* The dialog or menu that is open: the search, the list of shortcuts, the form that pages somebody, or the menu "More" on a phone. */
+export const overlay = createStore<'' | 'find' | 'keys' | 'raise' | 'more'>('')
 
 /* Shows a count beside the link to a screen. Each badge fetches only the response that its screen needs. */
 function NavBadge({ screen }: { screen: string }) {
@@ -54,7 +54,7 @@ const SCREENS: [string, string][] = [
 
 export const isCurrentScreen = (segment: string): boolean => {
   const first = route.value.path[0] ?? ''
-  return first === segment || (first === 'alerts' && !segment) || (first === 'new' && segment === 'tasks')
+  return first === segment || (first === 'alerts' && !segment) || ((first === 'new' || first === 'heartbeats') && segment === 'tasks')
 }
 
 async function signOut(): Promise<void> {

@@ -40,6 +40,7 @@ const SCREENS: SearchResult[] = [
   { url: '/silences', name: 'Silences' },
   { url: '/timeline', name: 'Timeline' },
   { url: '/tasks', name: 'Tasks' },
+  { url: '/heartbeats', name: 'Heartbeats' },
   { url: '/deliveries', name: 'Deliveries' },
   { url: '/oncall', name: 'On call' },
   { url: '/cluster', name: 'Cluster' }

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import { askForAuthor } from '../../account/author'
 import { request } from '../../api/client'
-import { mayChange } from '../../api/session'
+import { mayChange, mayRespond } from '../../api/session'
 import { type AlertRow, isIncidentRow } from '../../api/types'
 import type { useAction } from '../../api/use_action'
 import { Button } from '../../components/button'
@@ -13,20 +13,27 @@ import { getAlertName } from '../alert_names'
 import { buildAlertSelector } from './acknowledge'
 import { RetireDialog } from './retire_dialog'
 
+/* Returns whether a person or a client of Opsgenie's API has raised the alert. No rule will end it, so responders may. */
+const wasRaised = (alert: AlertRow): boolean => !isIncidentRow(alert) && (alert.origin === 'page' || alert.origin === 'opsgenie')
+
+function describeConsequences(alert: AlertRow): string {
+  if (wasRaised(alert)) return 'Handlers receive a recovery.'
+  if (alert.origin === 'heartbeat') return 'Handlers receive a recovery. The heartbeat alerts again after another interval without a ping.'
+  return 'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
+}
+
 async function endAlerts(alert: AlertRow): Promise<void> {
   const author = await askForAuthor()
-  const consequences =
-    'Handlers receive a recovery. If the problem lasts, its next point opens the alert again. A host that sends no data is retired.'
-  if (!author || !(await confirmAction(`End ${getAlertName(alert)}`, consequences))) return
-  await request('POST', '/alerts/end', { ...buildAlertSelector(alert), ...author })
+  if (!author || !(await confirmAction(`End ${getAlertName(alert)}`, describeConsequences(alert)))) return
+  await request('POST', wasRaised(alert) ? '/alerts/end-raised' : '/alerts/end', { ...buildAlertSelector(alert), ...author })
   showMessage(`You ended ${getAlertName(alert)}.`)
 }
 
 export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
   // The retire dialog is open while this state is set. It holds the author under whom the retirement is recorded.
   const [retiringAuthor, setRetiringAuthor] = useState<{ by?: string }>()
-  const canRetire = !isIncidentRow(alert) && Object.values(alert.tags ?? {}).some(Boolean)
-  if (!mayChange()) return null
+  const canRetire = !isIncidentRow(alert) && !alert.origin && Object.values(alert.tags ?? {}).some(Boolean)
+  if (!(wasRaised(alert) ? mayRespond() : mayChange())) return null
   return (
     <>
       <Button label="End…" onClick={() => runAction(() => endAlerts(alert))} />

@@ -64,6 +64,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
       <p class="details">
         {linkify(text)} {isOpen && !alert.fold && <CurrentValue alert={alert} />}
       </p>
+      {alert.expired && <p class="muted">Its sender no longer reports it, so it has expired. The problem may still exist.</p>}
       {alert.condition && <p class="muted">The rule {alert.condition}.</p>}
       <ResponderNotes alert={alert} />
       {isOpen && mayRespond() && (

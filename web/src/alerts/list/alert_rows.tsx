@@ -102,6 +102,11 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
                 <span class="badge">no data since {formatTime(alert['no-data-since'])}</span>{' '}
               </>
             )}
+            {alert.expired && (
+              <>
+                <span class="badge">no longer reported</span>{' '}
+              </>
+            )}
             {getAlertSummary(alert)}
           </>
         )}

@@ -3,9 +3,10 @@
 import { useRef, useState } from 'preact/hooks'
 import { useOfflineReason } from '../../api/client'
 import { mayChange, mayRespond } from '../../api/session'
-import { type AlertList, type AlertState, isIncidentRow } from '../../api/types'
+import { type AlertList, type AlertState, isIncidentRow, type Responses } from '../../api/types'
 import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
+import { overlay } from '../../app/navigation'
 import { OnboardingStep } from '../../app/onboarding'
 import { DisagreementBanner } from '../../cluster/disagreement_banner'
 import { useDisagreement } from '../../cluster/use_disagreement'
@@ -47,9 +48,11 @@ function useMonitoringOutage(hasOpenAlerts: boolean): string {
     'stream-tasks': streamTaskCount = tasks,
     'last-point': lastPointTime = ''
   } = members?.find(isServingMember)?.figures ?? {}
+  const hasNoTask = !!members && !members.some((member) => member.figures?.['tasks-executing'])
+  const heartbeats = useResponse<Responses['listHeartbeats']>(hasNoTask ? '/alerts/heartbeats' : '', 'alerts').value?.heartbeats
   if (!members) return ''
-  // A server without tasks may still have the alerts that Prometheus posts.
-  if (!members.some((member) => member.figures?.['tasks-executing'])) return hasOpenAlerts ? '' : 'No task is running, so nothing can alert'
+  // A server without tasks may still have heartbeats, and the alerts that other programs post.
+  if (hasNoTask) return hasOpenAlerts || heartbeats?.length ? '' : 'No task is running, so nothing can alert'
   if (!lastPointTime || !streamTaskCount || now() - Date.parse(lastPointTime) < NO_DATA_MS) return ''
   return `No data for ${formatAge(lastPointTime)}: ${streamTaskCount === tasks ? 'nothing can alert' : `${pluralize(streamTaskCount, 'task')} cannot alert`}`
 }
@@ -156,6 +159,7 @@ export function AlertsScreen({ isWide }: { isWide: boolean }) {
             <h1 class={outage && 'error-text'}>{isWide ? headline : headline.replace(/critical alerts?/, 'critical')}</h1>
           )}
           {newRowCount > 0 && <Button label={`${newRowCount} new`} onClick={showLatest} />}
+          {mayRespond() && <Button label="Page…" onClick={() => overlay.set('raise')} />}
         </div>
         <div class={filter || levelFilter ? 'filters' : 'filters unfiltered'}>
           {LEVELS.map((level) => (

@@ -1,0 +1,107 @@
+/* The dialog that declares, changes or deletes a heartbeat, and shows the command that pings it. */
+
+import { useState } from 'preact/hooks'
+import { LEVEL_CHOICES, parseLabels, usePagedTopics } from '../alerts/actions/alert_fields'
+import { API_URL, deleteResource, request } from '../api/client'
+import { currentUser } from '../api/session'
+import type { Heartbeat } from '../api/types'
+import { useAction } from '../api/use_action'
+import { Button } from '../components/button'
+import { FieldError } from '../components/field_errors'
+import { FormDialog, SelectField, TextField, useFetchOnce } from '../components/form'
+import { confirmAction } from '../components/prompt'
+import { showMessage } from '../components/toast'
+import { buildPath } from '../lib/router'
+
+/* The texts in the form's fields. */
+type Draft = Record<'id' | 'interval' | 'topic' | 'level' | 'message' | 'labels' | 'match', string>
+
+const getHeartbeatPath = (name: string): string => buildPath('alerts', 'heartbeats', name)
+
+const toDraft = (heartbeat: Heartbeat | undefined, defaultTopic: string): Draft => ({
+  id: heartbeat?.id ?? '',
+  interval: heartbeat?.interval ?? '',
+  topic: heartbeat?.topic ?? defaultTopic,
+  level: heartbeat?.level ?? 'CRITICAL',
+  message: heartbeat?.message ?? '',
+  labels: Object.entries(heartbeat?.labels ?? {})
+    .map(([name, value]) => `${name}=${/^[^\s"]+$/.test(value) ? value : JSON.stringify(value)}`)
+    .join(' '),
+  match: heartbeat?.match?.join(', ') ?? ''
+})
+
+function formatPingCommand(name: string): string {
+  const login = currentUser.value?.authentication ? '-H "Authorization: Bearer $TOKEN" ' : ''
+  return `curl -fsS --retry 5 ${login}${location.origin}${API_URL}${buildPath('alerts', 'ping', name || 'NAME')}`
+}
+
+export function HeartbeatDialog(props: { editedName: string | undefined; usedNames: string[]; onClose: () => void }) {
+  const { editedName, usedNames, onClose } = props
+  const stored = useFetchOnce<Heartbeat>(editedName ? getHeartbeatPath(editedName) : '')
+  const topics = usePagedTopics()
+  const [edits, setEdits] = useState<Partial<Draft>>({})
+  const [runAction, error] = useAction()
+  const draft = { ...toDraft(stored.value, topics?.[0]?.[0] ?? ''), ...edits }
+  const isReady = !!topics && (!editedName || !!stored.value)
+  const getFieldProps = (name: keyof Draft) => ({
+    name,
+    value: draft[name],
+    onChange: (value: string) => setEdits({ ...edits, [name]: value })
+  })
+  const save = async () => {
+    const id = draft.id.trim()
+    if (!editedName && usedNames.includes(id)) throw new FieldError('id', 'A heartbeat with this name exists already.')
+    const match = draft.match.trim() ? [draft.match] : []
+    await request('PUT', getHeartbeatPath(id), { ...draft, id, labels: parseLabels(draft.labels), match })
+    showMessage(`The heartbeat ${id} was saved.`)
+    onClose()
+  }
+  const remove = async (name: string) => {
+    if (!(await confirmAction(`Delete ${name}`, 'Nobody is alerted any more when its pings stop.'))) return
+    await deleteResource(getHeartbeatPath(name))
+    onClose()
+  }
+  const hasUnlistedTopic = !topics?.some(([topic]) => topic === draft.topic)
+  return (
+    <FormDialog
+      title={editedName ? `Heartbeat ${editedName}` : 'New heartbeat'}
+      isReady={isReady}
+      error={error ?? stored.error}
+      onSubmit={() => runAction(save)}
+      onClose={onClose}
+      footer={
+        <div class="actions">
+          <button class="button primary" type="submit" disabled={!isReady || !draft.topic}>
+            Save
+          </button>
+          {editedName && <Button label="Delete…" disabled={!isReady} onClick={() => runAction(() => remove(editedName))} />}
+          <Button label="Cancel" onClick={onClose} />
+        </div>
+      }
+    >
+      <div class="field-row">
+        {!editedName && <TextField {...getFieldProps('id')} label="Name" placeholder="backup" required />}
+        <TextField {...getFieldProps('interval')} label="Alert after" help="The time without a ping: 25h for a nightly job." required />
+      </div>
+      <div class="field-row">
+        <SelectField
+          {...getFieldProps('topic')}
+          label="Who is alerted"
+          help={hasUnlistedTopic ? 'Nobody would be notified. Add a handler or a schedule.' : ''}
+          choices={hasUnlistedTopic ? [[draft.topic, draft.topic], ...(topics ?? [])] : (topics ?? [])}
+        />
+        <SelectField {...getFieldProps('level')} label="Level" choices={LEVEL_CHOICES} />
+      </div>
+      <TextField {...getFieldProps('message')} label="Message (optional)" placeholder="The backup has not run" />
+      <TextField {...getFieldProps('labels')} label="Labels (optional)" placeholder="team=db" />
+      <TextField
+        {...getFieldProps('match')}
+        label="Posted alerts that count as pings (optional)"
+        help="To watch Prometheus, write alertname=Watchdog."
+      />
+      <p>
+        A job pings it with <code style={{ overflowWrap: 'anywhere' }}>{formatPingCommand(draft.id.trim())}</code>
+      </p>
+    </FormDialog>
+  )
+}
