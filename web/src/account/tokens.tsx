@@ -18,11 +18,7 @@ type Token = Schemas['Token']
 const getTokenPath = (token: Token): string => `${buildPath('tokens', token.name)}?user=${encodeURIComponent(token.user)}`
 
 function listPermissions(user: CurrentUser): string[] {
-  const impliedPermissions = [
-    ...(user['may-change'] ? ['post_alerts'] : []),
-    ...(user['may-respond'] ? ['respond_api'] : []),
-    'read_api'
-  ]
+  const impliedPermissions = [...(user['may-change'] ? ['post_alerts'] : []), ...(user['may-respond'] ? ['respond_api'] : []), 'read_api']
   // The permissions exec_api and file_api allow nothing by themselves.
   return [...new Set([...(user.rights ?? []), ...impliedPermissions])].filter((name) => name !== 'exec_api' && name !== 'file_api')
 }

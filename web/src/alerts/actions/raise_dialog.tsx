@@ -74,7 +74,11 @@ export function RaiseDialog({ onClose }: { onClose: () => void }) {
         <SelectField name="level" label="Level" value={level} choices={LEVEL_CHOICES} onChange={setLevel} />
       </div>
       <TextField name="labels" label="Labels (optional)" placeholder="team=db" value={labels} onChange={setLabels} />
-      {topic ? <RoutePreview topic={topic} level={level} labels={labels} /> : <Warning>There is no schedule and no handler to page.</Warning>}
+      {topic ? (
+        <RoutePreview topic={topic} level={level} labels={labels} />
+      ) : (
+        <Warning>There is no schedule and no handler to page.</Warning>
+      )}
     </FormDialog>
   )
 }
