@@ -204,6 +204,7 @@ class Kinds(unittest.TestCase):
     EXAMPLES = {'templates': ('limits.tick', TEMPLATE), 'tasks': ('cpu.tick', CPU), 'handlers': ('log.yaml', FILES['handlers/log.yaml']),
                 'people': ('ann.yaml', 'contacts: [{kind: log, options: {path: /dev/null}}]\n'),
                 'inhibitions': ('down.yaml', 'source: [alertname=Down]\ntarget: [severity=warning]\n'),
+                'heartbeats': ('job.yaml', 'interval: 1h\ntopic: cpu\n'),
                 'rules': ('up.yml', 'groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]\n'),
                 'silences': ('backup.yaml', 'topic: cpu\nwindows: sun 02:00-04:00\n'),
                 'schedules': ('db.yaml', 'rotations: [{people: ann}]\n')}
