@@ -226,10 +226,10 @@ static void *event_form(void *ctx, const struct kap_replog_event *ev)
     return ctx; /* any pointer will do */
 }
 
-static void *event_latest(void *ctx, struct kap_str topic, struct kap_str id)
+static struct kap_replog_event event_latest(void *ctx, struct kap_str topic, struct kap_str id)
 {
     (void)topic, (void)id;
-    return ctx;
+    return (struct kap_replog_event){ .decoded = ctx };
 }
 
 static void event_release(void *ctx, void *form)

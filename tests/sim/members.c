@@ -267,6 +267,9 @@ static int index_of(const struct kap_replog_event *ev)
 static void deliver(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
 {
     struct node *n = ctx;
+    /* The alert table records the result of a delivery under this level, also for a repetition. */
+    if (ev->level != n->m->events[index_of(ev)].level)
+        abort();
     const struct delivery *same = *find_delivery(n, ev->key, handler.p[1] - '0');
     if (same)
         return; /* its attempt is still in progress */
@@ -351,11 +354,13 @@ static void *decode(void *ctx, const struct kap_replog_event *ev)
     return form_of(n->m, index_of(ev));
 }
 
-static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
+static struct kap_replog_event latest(void *ctx, struct kap_str topic, struct kap_str id)
 {
     const struct node *n = ctx;
     const int event = n->states[id_number(id)] & ~UNSENT;
-    return event ? form_of(n->m, event - 1) : NULL;
+    if (!event)
+        return (struct kap_replog_event){ 0 };
+    return (struct kap_replog_event){ .decoded = form_of(n->m, event - 1), .level = n->m->events[event - 1].level };
 }
 
 static void release(void *ctx, void *form)
@@ -732,9 +737,9 @@ static void look_at_silences(struct node *n)
         for (int h = 0; h < MEMBERS_HANDLERS; h++)
             handlers[h] = kap_str(handler_names[h]);
         n->states[id] &= ~UNSENT;
-        const struct kap_replog_event ev = { .topic = KAP_STR("t"),
-                                             .id = kap_str(name),
-                                             .decoded = latest(n, KAP_STR("t"), kap_str(name)) };
+        struct kap_replog_event ev = latest(n, KAP_STR("t"), kap_str(name));
+        ev.topic = KAP_STR("t");
+        ev.id = kap_str(name);
         kap_replog_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
         node_settle(n);
     }

@@ -93,17 +93,23 @@ static void *decode_to_deliver(void *ctx, const struct kap_replog_event *e)
 }
 
 /* Returns a new reference to the latest event of an event ID, or NULL if there is none. */
-static void *get_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
+static struct kap_event *load_latest_event(const struct kap_alerts *a, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_event *ev = NULL;
     struct kap_error err;
-    if (!kap_topics_get_encoded_event(((struct kap_alerts *)ctx)->topics, topic, id, &state) ||
+    if (!kap_topics_get_encoded_event(a->topics, topic, id, &state) ||
         kap_event_decode(kap_buf_str(&state), &ev, &err) != KAP_OK)
         return NULL;
     ev->topic = kap_arena_str(ev->arena, topic); /* The row may have been copied from another topic. */
     ev->id = kap_arena_str(ev->arena, id);
     return ev;
+}
+
+static struct kap_replog_event get_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    struct kap_event *ev = load_latest_event(ctx, topic, id);
+    return (struct kap_replog_event){ .decoded = ev, .level = ev ? (int32_t)ev->level : 0 };
 }
 
 /* Compares two runs of a task, which are start times as decimal text. */
@@ -118,7 +124,7 @@ static bool is_earlier_run(struct kap_str run, struct kap_str other)
  * later data time counts. */
 static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_of_other_log)
 {
-    struct kap_event *last = get_latest_event(ctx, e->topic, e->id);
+    struct kap_event *last = load_latest_event(ctx, e->topic, e->id);
     struct kap_event *ev = last && last->time_ns >= e->time_ns ? decode_event(ctx, e) : NULL;
     const bool is_past = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
                          (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)

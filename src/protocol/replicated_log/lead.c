@@ -629,8 +629,7 @@ static void accept_repetition(struct kap_replog *replog, struct alert_queue *aq,
 void lead_repeat(struct kap_replog *replog, struct alert_queue *aq)
 {
     KAP_AUTO_BUF struct kap_buf encoded = { 0 };
-    struct kap_replog_event ev = { .decoded = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
-                                                                      alert_queue_id(aq)) };
+    struct kap_replog_event ev = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq));
     if (!ev.decoded)
         return;
     prepare_repetition(replog, aq, &ev, &encoded);

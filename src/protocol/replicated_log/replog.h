@@ -219,8 +219,9 @@ struct kap_replog_io {
     void (*set_previous)(void *ctx, const struct kap_replog_event *ev, char *blob);
     /* Decodes `ev->encoded`. Returns NULL if it cannot be read. */
     void *(*decode)(void *ctx, const struct kap_replog_event *ev);
-    /* Returns the latest event of an alert as a decoded event, or NULL if there is none. */
-    void *(*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
+    /* Returns the latest event of an alert, of which only `decoded` and `level` are set. `decoded` is NULL if the alert
+     * has no event. */
+    struct kap_replog_event (*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether the alert's level is other than OK. May be NULL. */
     bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether another run of the same task and group has raised the alert's latest event, and is past `ev`.

@@ -60,8 +60,8 @@ static bool is_recomputed(const struct kap_replog *replog, const struct kap_repl
 /* Returns whether the winner will raise the event that has set the current state of this alert. */
 static bool is_latest_recomputed(const struct kap_replog *replog, const struct alert_queue *aq)
 {
-    const struct kap_replog_event ev = { .decoded = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
-                                                                            alert_queue_id(aq)) };
+    const struct kap_replog_event ev = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
+                                                               alert_queue_id(aq));
     if (!ev.decoded)
         return false;
     const bool result = is_recomputed(replog, &ev);

@@ -491,6 +491,10 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
     if (r && is_muted) {
         r->is_uncertain = true;
+    } else if (r && sends && !kap_nflog_is_pending(r)) {
+        /* The former result may be that of a lower level from the other side of a partition. Until the repetition
+         * arrives, the alert would seem to have reached nobody. */
+        record_sent(r, h, e->alert, e->ev, e->wall_ns);
     } else if (r) {
         r->is_open |= sends && e->ev->level != KAP_LEVEL_OK;
         mark_up_to_date(r, e->ev->level, e->alert);

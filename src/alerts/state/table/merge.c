@@ -4,6 +4,7 @@
 #include "alerts/state/table/active_alert.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/topics/topics_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -12,6 +13,22 @@
 static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
 {
     return kap_nflog_get_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
+}
+
+/* Returns whether the destination ends up with their notification, if both sides have queued different ones. */
+static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_nflog_entry *theirs)
+{
+    /* Both sides have queued the same level independently, for example when a silence ended, and our notification has
+     * arrived. */
+    if (ours->level == theirs->level && ours->confirmed_level == ours->level && !kap_nflog_is_pending(ours) &&
+        kap_nflog_is_pending(theirs))
+        return false;
+    /* Their side has queued an outdated level. The merge drops it if it is unsent, and our pending one follows it. A
+     * pinned destination becomes uncertain instead, and is sent the present level. */
+    if (ours->level != theirs->level && !ours->destination.options && !ours->is_out_of_date &&
+        (theirs->result != KAP_RESULT_SENT || kap_nflog_is_pending(ours)))
+        return false;
+    return theirs->queued_ns > ours->queued_ns;
 }
 
 /* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
@@ -26,17 +43,16 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
         entry = kap_nflog_add(alert, theirs->handler, theirs->destination);
     const struct kap_nflog_entry ours = *entry;
     const bool is_same = !is_new && ours.tag == theirs->tag && ours.level == theirs->level;
-    /* Both sides have queued the same level independently, for example when a silence ended, and our notification has
-     * arrived. */
-    const bool is_ours_delivered = both_changed && !is_new && ours.level == theirs->level &&
-                                   ours.confirmed_level == ours.level && !kap_nflog_is_pending(&ours) &&
-                                   kap_nflog_is_pending(theirs);
     /* If both entries describe the same notification, the one that has its result is kept. */
     if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
-                : is_new || prefer_theirs || (both_changed && !is_ours_delivered && theirs->queued_ns > ours.queued_ns))
+                : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
         *entry = *theirs;
-    /* The destination is not pinned. The replicated log sends it the newest event again if that is needed. */
+    /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
+     * Otherwise reconciling does, if the other side has left it with another level than that of an open alert. */
     if (!entry->destination.options) {
+        const enum kap_level level = alert->state->level;
+        entry->is_out_of_date |= both_changed && level != KAP_LEVEL_OK && entry->level != level &&
+                                 entry->result == KAP_RESULT_SENT;
         entry->is_out_of_date |= entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date);
         return;
     }

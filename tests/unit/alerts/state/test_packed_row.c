@@ -235,6 +235,98 @@ WORLD_TEST(what_both_sides_have_sent_is_not_sent_again)
     world_free(other);
 }
 
+/* The other side of a partition lacks data. It takes the alert for over after this side has found it critical, but its
+ * event has the earlier time. */
+static struct world *split_with_false_recovery(struct world *w, const char *kind, bool is_recovery_sent)
+{
+    add_handler(w, kind, "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    struct world *other = split(w);
+    struct kap_event *recovery = event_now(other, "t", "x", KAP_LEVEL_OK);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    jump(other, 2 * KAP_S);
+    other->is_stalled = !is_recovery_sent;
+    submit(other, recovery);
+    return other;
+}
+
+/* Does what the replicated log does at a join in which both sides have delivered events: it merges the rows, and
+ * repeats the latest event before the table runs. */
+static void merge_and_repeat(struct world *w, const struct world *other)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_decision d = { 0 };
+    struct kap_event *ev;
+    kap_buf_reset(&w->sent);
+    w->now_ns = other->now_ns;
+    assert_true(kap_topics_pack_row(leader(other), X, &packed));
+    assert_true(kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), (struct kap_row_merge){ false, true, true }));
+    kap_buf_reset(&packed);
+    assert_true(kap_topics_get_encoded_event(leader(w), X.topic, X.id, &packed));
+    assert_int_equal(kap_event_decode(kap_buf_str(&packed), &ev, NULL), KAP_OK);
+    kap_topics_repeat(leader(w), ev, &d);
+    for (size_t i = 0; i < d.n; i++)
+        enqueue(w, ev, d.ids[i], true);
+    log_row(w, X, 0);
+    kap_event_unref(ev);
+    kap_decision_done(&d);
+}
+
+WORLD_TEST(an_alert_that_a_merge_repeats_does_not_count_as_unreached)
+{
+    struct world *other = split_with_false_recovery(w, "log", true);
+    merge_and_repeat(w, other);
+    UNREACHED(w, "");
+    settle(w);
+    SENT(w, "log:CRITICAL");
+    UNREACHED(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(an_alert_whose_repetition_is_refused_counts_as_unreached)
+{
+    struct world *other = split_with_false_recovery(w, "log", true);
+    w->refusing = "log";
+    merge_and_repeat(w, other);
+    settle(w);
+    UNREACHED(w, "handler log has refused the open alert x in topic t");
+    world_free(other);
+}
+
+WORLD_TEST(a_recovery_that_the_other_side_could_not_send_leaves_the_alert_reached)
+{
+    struct world *other = split_with_false_recovery(w, "chat", false);
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    SENT(w, "");
+    UNREACHED(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(a_handler_that_the_other_side_has_left_with_a_recovery_gets_the_open_alert)
+{
+    struct world *other = split_with_false_recovery(w, "log", true);
+    assert_true(merge(w, other, false, true));
+    SENT(w, "log:CRITICAL");
+    UNREACHED(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(an_alert_that_neither_side_has_sent_counts_as_unreached_after_a_merge)
+{
+    add_handler(w, "log", ", match: '\"team\" == 1'");
+    struct world *other = world_new(NULL);
+    add_handler(other, "log", ", match: '\"team\" == 1'");
+    raise_level(other, KAP_LEVEL_WARNING);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    merge_and_repeat(w, other);
+    settle(w);
+    SENT(w, "");
+    UNREACHED(w, "no handler has matched the latest event of the open alert x in topic t");
+    world_free(other);
+}
+
 /* Both sides hold a problem back. The silence ends here, and the pager gets the problem. */
 static struct world *split_in_a_silence(struct world *w)
 {
