@@ -9,6 +9,7 @@
 #include "base/numbers/random.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/definitions/overrides.h"
+#include "config/editions.h"
 #include "config/service_settings.h"
 #include "lang/pipeline/handler.h"
 #include "stream/nodes/sideload/sideload_reload.h"
@@ -57,23 +58,24 @@ static void add_store_setting(void *digests, const struct kap_service_setting *s
             add_key(digests, s->service, keys[i], s->value);
 }
 
-static void add_task_key(json_t *digests, const char *key, int64_t value)
+static void add_number(json_t *digests, const char *service, const char *key, int64_t value)
 {
     KAP_AUTO_FREE char *text = kap_asprintf("%" PRId64, value);
-    add_key(digests, "[task]", key, kap_str(text));
+    add_key(digests, service, key, kap_str(text));
 }
 
 /* Adds the settings in which the replicas of a task must agree to raise the same events. They are read at the start. */
 static void add_rule_settings(json_t *digests, const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
-    add_task_key(digests, "follow-hosts", task->follow_hosts);
+    add_number(digests, "[task]", "follow-hosts", task->follow_hosts);
     if (task->follow_hosts)
-        add_task_key(digests, "end-vanished-alerts", task->end_vanished_alerts);
-    add_task_key(digests, "forget-groups-after", task->forget_groups_after_ns);
-    add_task_key(digests, "keep-level-on-error", task->keep_level_on_error);
-    add_task_key(digests, "max-point-age", task->max_point_age_ns);
-    add_task_key(digests, "fill-absent-counts", task->fill_absent_counts);
+        add_number(digests, "[task]", "end-vanished-alerts", task->end_vanished_alerts);
+    add_number(digests, "[task]", "forget-groups-after", task->forget_groups_after_ns);
+    add_number(digests, "[task]", "keep-level-on-error", task->keep_level_on_error);
+    add_number(digests, "[task]", "max-point-age", task->max_point_age_ns);
+    add_number(digests, "[task]", "fill", task->fill);
+    add_number(digests, "[task]", "fill-absent-counts", task->fill_absent_counts);
     kap_config_each_service_setting(config, "prometheus", add_store_setting, digests);
 }
 
@@ -93,6 +95,8 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
         kap_config_each_service_setting(config, (*type)->section, add_setting, digests);
     add_key(digests, "[alert]", "default-texts", kap_overrides_get_default_texts(api->overrides));
     add_key(digests, "[alert]", "mentions-in-data", kap_overrides_get_mentions_in_data(api->overrides));
+    const struct kap_config_alert *alert = kap_config_section(api->config, "alert");
+    add_number(digests, "[alert]", "single-messages", alert->single_messages);
     add_rule_settings(digests, api->config);
     kap_sideload_each_folder(add_folder, digests);
     return digests;
@@ -164,6 +168,17 @@ static bool collect_different_keys(const struct compared_member *m, const char *
     return has_any;
 }
 
+/* Returns whether an edition sets the default of one of the keys, so that the files may not show the difference. */
+static bool depends_on_edition(const char *service, const json_t *keys)
+{
+    for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++) {
+        KAP_AUTO_FREE char *section = kap_asprintf("[%s]", row->section);
+        if (strcmp(section, service) == 0 && json_object_get(keys, row->key))
+            return true;
+    }
+    return false;
+}
+
 /* The problem names the members on both sides, which shows the one that was forgotten. */
 static void compare_service(const struct comparison *c, const char *service)
 {
@@ -177,7 +192,7 @@ static void compare_service(const struct comparison *c, const char *service)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
                           "the settings on %s differ from those on %s in %s %s: give all members the same settings%s",
                           different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p,
-                          strcmp(service, "[task]") == 0 ? " and the same edition" : "");
+                          depends_on_edition(service, keys) ? " and the same edition" : "");
 }
 
 static void compare_services(const struct comparison *c)
