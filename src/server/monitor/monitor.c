@@ -191,7 +191,7 @@ static void update_kind(struct kap_monitor *m, enum kap_problem_kind kind, struc
         struct alert *a = find_or_create_alert(m, p);
         if (a)
             refresh_alert(m, kind, a, p->text.p);
-        else if (p->has_alert && more++ < NAMED_MAX)
+        else if (p->has_alert && kap_map_len(m->alerts[kind]) >= ALERTS_MAX && more++ < NAMED_MAX)
             kap_buf_addf(&names, "%s %s", names.n ? "," : "", p->subject.p);
     }
     if (more == 0)
