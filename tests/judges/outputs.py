@@ -23,6 +23,7 @@ class Output(threading.Thread):
         self.buffer: list[tuple[object, bytes]] = []
         self.closed, self.namespace = False, namespace
         self.stalls: list[tuple[float, float]] = []  # when it waited in vain for a member that was not well
+        self.refusals: list[float] = []  # when a member answered 503
         self.now = threading.Event()  # write before the time
         self.start()
 
@@ -52,4 +53,6 @@ class Output(threading.Thread):
         status = member.call('POST', '/write?db=telegraf&rp=autogen', b'\n'.join(line for _, line in batch), timeout=TIMEOUT)[0]
         if status == NO_RESPONSE and not was_well:
             self.stalls.append((began, time.monotonic()))
+        if status == 503:
+            self.refusals.append(time.monotonic())
         return status == 204

@@ -1,6 +1,7 @@
 """The rule for the cluster's list of problems: a run without a fault reports none, and a member or a task that stays impaired for a
 minute is reported by every member that is ready."""
 import json
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -28,6 +29,11 @@ def find_impaired(member: Member) -> set[str]:
 def find_unreported(viewer: Member, subjects: set[str]) -> set[str]:
     problems = fetch_list(viewer, '/cluster/status', 'problem-list')
     return set() if problems is None else {s for s in subjects if not any(s in problem['text'] for problem in problems)}
+
+
+def list_false_problems(member: Member) -> list[str]:
+    """Returns the problems in the member's log that no fault can make true while each topic has a handler for all its alerts."""
+    return re.findall(r'"a problem has begun".* problem=((?:NobodyReached|MoreProblems) .*)', member.log.read_text(errors='replace'))
 
 
 def watch_problems(members: list[Member], has_faults: bool, verdict: Verdict) -> Callable[[], None]:

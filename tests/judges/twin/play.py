@@ -17,7 +17,7 @@ from faults import MERGE, RANKS
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
-from problems import watch_problems
+from problems import list_false_problems, watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
 
@@ -65,6 +65,7 @@ class Both(ImpairingStage):
         self.unfed_since: dict[str, float] = {}
         self.unfed_times: list[tuple[str, float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
+        self.refusals: list[float] = []     # when the only member that the hosts know refused their points
         self.extras = set(case.extras.split(',')) - {''}
         self.tasks = workload.TASKS | {task: text for extra in sorted(self.extras) for task, text in extras.TASKS[extra].items()}
         if case.feed == 'none':
@@ -172,6 +173,8 @@ class Both(ImpairingStage):
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
         if self.is_balanced:
             self.stalls = outputs[1].stalls
+        if self.sole_receiver:
+            self.refusals = outputs[1].refusals
         host = self.rank[self.case.agent]
         agents = [Output(lambda member=member: member, self.began, every, {}, self.network.namespace(member.name))
                   for member in (self.single, host) if 'agent' in self.extras]
@@ -322,6 +325,9 @@ class Both(ImpairingStage):
         judge(facts, self.verdict)
         for member in self.cluster.everyone:
             member.stop()
+        for member in self.everyone:
+            for problem in list_false_problems(member):
+                self.verdict.find('false problem', f'{member.name}: {problem}')
         for defect in self.cluster.defects():
             self.verdict.find('defect', defect)
 
@@ -345,7 +351,7 @@ class Both(ImpairingStage):
                 'slowdowns': [since(times) for times in self.slowdowns],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'suspensions': [(name, *since([at])) for name, at in self.suspensions],
-                'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
+                'returns': since(self.returns), 'refusals': since(self.refusals), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
 

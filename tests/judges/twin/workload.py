@@ -7,6 +7,7 @@ from typing import Iterator
 
 TICKS, STEADY = 84, 66      # data come for so many ticks; from STEADY on no value changes
 CHANGE = 35                 # after this tick the task `redefined` is changed
+DEADMAN = 10                # ticks in an interval of the task `deadman`
 HOSTS = [f'h{n}' for n in range(5)]
 # Slow series: (measurement, host): the ticks between which it is 1. They change far from what people do, see ACTIONS.
 EPISODES = {('down', 'h0'): (6, 58), ('disk', 'h0'): (22, 42),      # inhibited from beginning to end
@@ -65,7 +66,7 @@ TASKS = {
     'inhibited': source('disk') + alert('"v" > 0') + CHANGES + ".category('disks')",
     'silenced': source('service') + alert('"v" > 0') + CHANGES + ".topic('services')",
     'taken': source('raid') + alert('"v" > 0') + ".stateChangesOnly(<24>).topic('raid')",
-    'deadman': source('heartbeat') + '|deadman(0.0, <10>)' + alert('"emitted" <= 0', 'emitted')[8:] + CHANGES,
+    'deadman': source('heartbeat') + f'|deadman(0.0, <{DEADMAN}>)' + alert('"emitted" <= 0', 'emitted')[8:] + CHANGES,
     'stats': CPU + "|stats(<4>).align()|difference('emitted').as('v')" + alert('"v" < 0') + CHANGES,
     'batch': QUERY.format('cpu') + '.align()' + alert('"v" > 50'),
     'unaligned': QUERY.format('service') + alert('"v" > 0') + CHANGES,
