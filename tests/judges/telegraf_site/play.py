@@ -33,6 +33,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--members', type=int, default=3)
     parser.add_argument('--kafka', action='store_true', help='the hosts write to Kafka, as in the case of that name')
     parser.add_argument('--spread', type=float, default=0, help='seconds over which the flushes of a round are spread')
+    parser.add_argument('--round-trip', type=float, default=0, help='milliseconds between any two members')
+    parser.add_argument('--mbit', type=float, default=0, help='Mbit/s in each direction between the last member and the others')
     parser.add_argument('--behind', type=int, default=0, help='seconds of points that each host has kept before the start')
     parser.add_argument('--same-order', action='store_true', help='fields always have the same order, unlike those of Telegraf')
     parser.add_argument('--cores', type=float, help='slow the clock as needed, so that each member seems to have so many processors')
@@ -72,6 +74,8 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
         end_watch()
         judge_end(site)
         for member in [] if site.is_reference else site.members:
+            if not has_faults and 'the link to a member is too slow' in member.log.read_text(errors='replace'):
+                verdict.find('parted', f'{member.name} has found a link too slow')
             member.stop()
     finally:
         for defect in dict.fromkeys(site.cluster.defects()):

@@ -11,6 +11,7 @@ from kafka import Producer, Topic
 from members import API, Broken, Cluster, Member, wait_until
 from network import HUB
 from verdict import Verdict
+from wire import Wire
 
 from .data import INTERVAL, Data
 from .hosts import Fleet
@@ -29,6 +30,9 @@ class Site:
         self.is_reference = options.build.is_file()
         self.cluster = Cluster(options.build, folder, 0, options.members + spares)
         self.members = self.cluster.members
+        if options.round_trip or options.mbit:
+            wire = Wire(self.cluster.network, [member.name for member in self.cluster.everyone], options.round_trip / 2000)
+            wire.limit_bandwidth(self.cluster.everyone[-1].address, options.mbit * 1000)
         disk_library = build_library('disk', folder)
         self.topic = self.create_topic() if options.kafka else None
         sections = self.topic.make_config('telegraf') if self.topic else ''

@@ -20,12 +20,12 @@ from outputs import Output
 from problems import list_false_problems, watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
+from wire import Wire
 
 from . import extras, workload
 from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
 from .impairments import ImpairingStage
 from .judge import SINGLE, judge
-from .wire import Wire
 
 ACTIONS = (*KINDS, *TRAITS)
 CONFIG = '''http = {{log-enabled = false}}
