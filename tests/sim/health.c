@@ -281,6 +281,44 @@ TEST(a_follower_behind_a_narrow_link_is_named_and_delays_nothing)
     }
 }
 
+/* Throttles the links of a follower until the members have parted, and repairs them. Returns that follower. */
+static int part_and_repair(struct members *m)
+{
+    const int follower = (members_leader(m) + 1) % m->n;
+    members_run(m, 45 * KAP_S);
+    REQUIRE(m, !members_are_whole(m));
+    members_throttle(m, follower, 0);
+    return follower;
+}
+
+TEST(a_repaired_link_is_used_again_after_ten_prompt_seconds)
+{
+    for (int members = 2; members <= 3; members++) {
+        struct members *m = start_throttled(members, 12000);
+        (void)part_and_repair(m);
+        members_run(m, 12 * KAP_S);
+        REQUIRE(m, members_are_whole(m) && !recover(m).lost);
+        members_free(m);
+    }
+}
+
+/* An overloaded machine acknowledges the probes late, which looks like a link that is still narrow. */
+TEST(a_member_that_keeps_pausing_behind_a_repaired_link_stays_named)
+{
+    for (int members = 2; members <= 3; members++) {
+        struct members *m = start_throttled(members, 12000);
+        const int leader = members_leader(m), follower = part_and_repair(m);
+        for (int pause = 0; pause < 10; pause++) {
+            members_away(m, PAUSE, follower, 2 * KAP_S);
+            members_run(m, 2 * KAP_S);
+            REQUIRE(m, !members_are_whole(m) && kap_member_is_cut_off(members_get_condition(m, leader, follower)));
+        }
+        members_run(m, 12 * KAP_S);
+        REQUIRE(m, members_are_whole(m) && !recover(m).lost);
+        members_free(m);
+    }
+}
+
 TEST(a_link_with_twice_the_needed_bandwidth_changes_nothing)
 {
     struct members *m = start_throttled(2, 80000);

@@ -321,6 +321,7 @@ class Both(ImpairingStage):
         facts = self.facts()
         if not self.has_one_view():
             self.verdict.find('several views')
+        self.verdict.notes += [f'waited {seconds:.1f} s for one view after the repair' for seconds in self.rejoined_after]
         (self.folder / 'facts.json').write_text(json.dumps(facts))
         judge(facts, self.verdict)
         for member in self.cluster.everyone:
