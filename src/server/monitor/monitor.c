@@ -14,6 +14,8 @@
 
 /* Time between rounds. */
 #define ROUND_NS (5 * KAP_S)
+/* Time in which the tasks of a member that has stood back catch up. */
+#define CATCH_UP_NS (30 * KAP_S)
 enum {
     /* An open alert is posted again once in this many rounds. */
     REPEAT_ROUNDS = 3,
@@ -51,6 +53,9 @@ struct kap_monitor {
     uint64_t round;
     /* The wall-clock time of the current round, and the difference between the clocks of the members. */
     int64_t now_ns, clock_spread_ns;
+    /* Whether this member stands back, and the wall-clock time of the latest round in which it did, or 0. */
+    bool stands_back;
+    int64_t stood_back_ns;
     /* A JSON array of the alerts to post at the end of the current round. */
     json_t *posts;
 };
@@ -158,6 +163,16 @@ static void end_alert(const struct kap_monitor *m, struct alert *a)
 
 /* --- a round --- */
 
+/* Returns whether new alerts of this kind have to wait. A member that stands back could deliver them only after its
+ * return, which ends most of its problems. Some end a moment later: its queries have waited for a leader, for example,
+ * which looks like a slow store. If such a problem of the cluster is real, the other members have it too. */
+static bool waits_for_return(const struct kap_monitor *m, enum kap_problem_kind kind)
+{
+    const int64_t since_ns = m->now_ns - m->stood_back_ns;
+    return m->stands_back ||
+           (kap_problem_types[kind].scope == KAP_SCOPE_CLUSTER && since_ns >= 0 && since_ns < CATCH_UP_NS);
+}
+
 /* Returns the alert of a problem, and creates it if it is due. Returns NULL if the problem has not lasted for the delay
  * of its kind, or if there are ALERTS_MAX alerts already. The delay does not apply if the topic already has the alert
  * open, because after a restart the alert would otherwise expire and begin again. */
@@ -166,8 +181,7 @@ static struct alert *find_or_create_alert(const struct kap_monitor *m, const str
     struct alert *a = kap_map_get(m->alerts[p->kind], p->subject);
     if (a || kap_map_len(m->alerts[p->kind]) >= ALERTS_MAX)
         return a;
-    /* A member that stands back could deliver the alert only after its return, which ends most of its problems. */
-    if (kap_cluster_get_condition(m->api->cluster) == KAP_MEMBER_STANDS_BACK)
+    if (waits_for_return(m, p->kind))
         return NULL;
     json_t *labels = make_labels(m, p);
     if (!p->has_alert && !kap_api_is_alert_open(m->api, labels)) {
@@ -215,6 +229,13 @@ static void end_old_alerts(struct kap_monitor *m, enum kap_problem_kind kind)
         end_alert(m, KAP_STEAL(m->overflow[kind]));
 }
 
+void kap_monitor_set_standing_back(struct kap_monitor *m, bool stands_back)
+{
+    m->stands_back = stands_back;
+    if (stands_back)
+        m->stood_back_ns = kap_clock_wall(m->api->clock);
+}
+
 void kap_monitor_update_alerts(struct kap_monitor *m)
 {
     m->clock_spread_ns = kap_problems_run_checks(m->api, true).clock_spread_ns;
@@ -235,7 +256,9 @@ void kap_monitor_update_alerts(struct kap_monitor *m)
 
 static int64_t run_round(void *monitor)
 {
-    kap_monitor_update_alerts(monitor);
+    struct kap_monitor *m = monitor;
+    kap_monitor_set_standing_back(m, kap_cluster_get_condition(m->api->cluster) == KAP_MEMBER_STANDS_BACK);
+    kap_monitor_update_alerts(m);
     return ROUND_NS;
 }
 

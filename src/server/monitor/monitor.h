@@ -17,6 +17,9 @@ struct kap_monitor *kap_monitor_new(const struct kap_api *api);
 /* Starts the timer that runs the monitor's periodic rounds. */
 void kap_monitor_start(struct kap_monitor *m);
 void kap_monitor_free(struct kap_monitor *m); /* Stops the timer, and leaves open alerts to expire. Accepts NULL. */
+/* Sets whether this member stands back (protocol/replicated_log/health.h), which delays new alerts. A monitor that was
+ * started does this itself before each round. */
+void kap_monitor_set_standing_back(struct kap_monitor *m, bool stands_back);
 /* Runs the checks and updates the alerts once, on the calling thread. Only for a monitor that was not started. */
 void kap_monitor_update_alerts(struct kap_monitor *m);
 

@@ -257,6 +257,35 @@ TEST(problems_beyond_twenty_of_a_kind_share_one_alert)
     kap_monitor_free(m);
 }
 
+/* Runs a round of the monitor some seconds later, and returns whether the server has an open alert with this ID. */
+static bool is_own_alert_open_after(struct kap_monitor *m, int64_t seconds, const char *id)
+{
+    struct kap_event_state state;
+    skipped_ns += seconds * KAP_S;
+    kap_monitor_update_alerts(m);
+    assert_true(kap_alerts_await_commands(api.alerts));
+    assert_true(kap_alerts_await_logged(api.alerts));
+    return kap_topics_get_state(api.topics, KAP_STR("kapacitor"), kap_str(id), &state, NULL) && state.level;
+}
+
+TEST(a_member_that_has_stood_back_alerts_only_about_problems_that_outlast_its_return)
+{
+    static const char id[] = "Quarantined{severity=\"critical\",work=\"task/back\"}";
+    struct kap_monitor *m = kap_monitor_new(&api);
+    struct kap_crash_notice *notice = KAP_NEW(struct kap_crash_notice);
+    *notice = (struct kap_crash_notice){ .work = "task/back", .text = "it has crashed" };
+    kap_crash_notices_set(notice, 1);
+    kap_monitor_set_standing_back(m, true);
+    assert_false(is_own_alert_open_after(m, 0, "MoreProblems{problem=\"Quarantined\",severity=\"critical\"}"));
+    assert_false(is_own_alert_open_after(m, 0, id));
+    kap_monitor_set_standing_back(m, false);
+    assert_false(is_own_alert_open_after(m, 5, id));
+    assert_true(is_own_alert_open_after(m, 25, id));
+    kap_crash_notices_set(NULL, 0);
+    assert_false(is_own_alert_open_after(m, 5, id));
+    kap_monitor_free(m);
+}
+
 TEST(the_probes_of_prometheus_are_answered)
 {
     check_json("GET", "/-/healthy", NULL, 200, "status", "\"pass\"");
