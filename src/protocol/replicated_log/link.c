@@ -18,9 +18,8 @@
 #include "protocol/replicated_log/impl.h"
 
 enum {
-    /* The flags of a header. This one means that a packet is missing. The others mirror fields of struct status in
-     * internal/link.h. */
-    HAS_GAP = 1,
+    /* The flags of a header, which mirror fields of struct status in internal/link.h. The lowest bit is reserved, as
+     * Kapacitor 0.5.0 takes it for a request to send packets again. */
     IS_READY_TO_LEAVE = 2,
     IS_INCOMPLETE = 4,
     AWAITS_COMMIT = 8,
@@ -136,7 +135,7 @@ static void put_header(const struct kap_replog *replog, const struct peer *p, ui
     put_number(b, number);
     put_number(b, p->link.in_stream);
     put_number(b, p->link.in_number);
-    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_is_ready_to_leave(replog) ? IS_READY_TO_LEAVE : 0) |
+    put_number(b, (view_is_ready_to_leave(replog) ? IS_READY_TO_LEAVE : 0) |
                       (replog->log.is_incomplete ? IS_INCOMPLETE : 0) | (replog->input.first ? AWAITS_COMMIT : 0) |
                       (replog->input.full_since ? IS_FULL : 0) | (input_is_resubmitting(replog) ? IS_RESUBMITTING : 0) |
                       (congestion_is_found_here(replog, p) ? FINDS_LINK_UNUSABLE : 0) |
@@ -372,12 +371,8 @@ static void apply_acknowledgement(struct kap_replog *replog, struct peer *p, con
     if (l->first && acknowledged + 1 < l->first->number && (int64_t)h->echo > l->acknowledged_at)
         restart_stream(l);
     /* The peer has received a header that we sent after the oldest packet, so that was lost, as when a connection is
-     * replaced. */
-    const bool has_later_message = (int64_t)h->echo > KAP_MIN(l->packet_sent_at, l->resent_at) + RESEND_NS;
-    const bool has_gap = !has_progress && h->flags & HAS_GAP &&
-                         replog->now - l->resent_at >= KAP_MAX(p->contact.last_rtt_ns, RESEND_NS);
-    /* Only such evidence causes a resend. A timeout would fill a slow link with copies. */
-    if (l->in_flight_bytes && (has_later_message || has_gap))
+     * replaced. Only this evidence causes a resend. A timeout would fill a slow link with copies. */
+    if (l->in_flight_bytes && (int64_t)h->echo > KAP_MIN(l->packet_sent_at, l->resent_at) + RESEND_NS)
         resend_packets(replog, p);
 }
 
@@ -390,7 +385,6 @@ static bool accept_packet(struct link *l, const struct header *h)
         l->in_number = 0;
     }
     l->is_header_due = true;
-    l->has_gap = h->stream == l->in_stream && h->number > l->in_number + 1;
     if (h->stream != l->in_stream || h->number != l->in_number + 1)
         return false;
     l->in_number++;
@@ -424,7 +418,6 @@ static void reset_for_process(struct peer *p, uint64_t process)
     input_forget(p);
     link_reset(&p->link);
     p->link.in_stream = p->link.in_number = 0;
-    p->link.has_gap = false;
     p->link.is_header_due = true;
 }
 

@@ -47,8 +47,6 @@ struct link {
     int64_t acknowledged_at, lost_at;
     /* When link_tick() last ran. New packets take this time as their `queued_at`. */
     int64_t ticked_at;
-    /* A packet from the peer is missing, so the peer has to resend. */
-    bool has_gap;
     /* A message has to be sent, even if it has only a header. */
     bool is_header_due;
 };
