@@ -17,15 +17,15 @@ from faults import MERGE, RANKS
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
-from problems import watch_problems
+from problems import list_false_problems, watch_problems
 from real_influxdb import start_influxdb
 from verdict import Verdict
+from wire import Wire
 
 from . import extras, workload
 from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
 from .impairments import ImpairingStage
 from .judge import SINGLE, judge
-from .wire import Wire
 
 ACTIONS = (*KINDS, *TRAITS)
 CONFIG = '''http = {{log-enabled = false}}
@@ -65,6 +65,7 @@ class Both(ImpairingStage):
         self.unfed_since: dict[str, float] = {}
         self.unfed_times: list[tuple[str, float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
+        self.refusals: list[float] = []     # when the only member that the hosts know refused their points
         self.extras = set(case.extras.split(',')) - {''}
         self.tasks = workload.TASKS | {task: text for extra in sorted(self.extras) for task, text in extras.TASKS[extra].items()}
         if case.feed == 'none':
@@ -172,6 +173,8 @@ class Both(ImpairingStage):
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
         if self.is_balanced:
             self.stalls = outputs[1].stalls
+        if self.sole_receiver:
+            self.refusals = outputs[1].refusals
         host = self.rank[self.case.agent]
         agents = [Output(lambda member=member: member, self.began, every, {}, self.network.namespace(member.name))
                   for member in (self.single, host) if 'agent' in self.extras]
@@ -318,10 +321,14 @@ class Both(ImpairingStage):
         facts = self.facts()
         if not self.has_one_view():
             self.verdict.find('several views')
+        self.verdict.notes += [f'waited {seconds:.1f} s for one view after the repair' for seconds in self.rejoined_after]
         (self.folder / 'facts.json').write_text(json.dumps(facts))
         judge(facts, self.verdict)
         for member in self.cluster.everyone:
             member.stop()
+        for member in self.everyone:
+            for problem in list_false_problems(member):
+                self.verdict.find('false problem', f'{member.name}: {problem}')
         for defect in self.cluster.defects():
             self.verdict.find('defect', defect)
 
@@ -345,7 +352,7 @@ class Both(ImpairingStage):
                 'slowdowns': [since(times) for times in self.slowdowns],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'suspensions': [(name, *since([at])) for name, at in self.suspensions],
-                'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
+                'returns': since(self.returns), 'refusals': since(self.refusals), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
 
