@@ -19,6 +19,8 @@ sources += files(
     'udf.c',
     'backup/backup.c',
     'kafka/kafka_inputs.c',
+    'kafka/moved_alerts.c',
+    'kafka/top_client.c',
     'kafka/top_sync.c',
 )
 subdir('audit')

@@ -17,8 +17,9 @@ PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDI
 SASL_HANDSHAKE, SASL_AUTHENTICATE, JOIN_GROUP = 17, 36, 11  # librdkafka infers from the last one that a broker knows SASL.
 VERSIONS = {PRODUCE: (3, 3), FETCH: (4, 4), LIST_OFFSETS: (1, 2), METADATA: (4, 4), OFFSET_COMMIT: (2, 2), OFFSET_FETCH: (1, 1),
             FIND_COORDINATOR: (0, 0), API_VERSIONS: (0, 0), SASL_HANDSHAKE: (0, 1), SASL_AUTHENTICATE: (0, 0), JOIN_GROUP: (0, 0)}
-OFFSET_OUT_OF_RANGE, UNSUPPORTED_VERSION, SASL_AUTHENTICATION_FAILED = 1, 35, 58
-GZIP, ZSTD = 1, 4
+OFFSET_OUT_OF_RANGE, LEADER_NOT_AVAILABLE, NOT_LEADER, GROUP_AUTHORIZATION_FAILED = 1, 5, 6, 30
+UNSUPPORTED_VERSION, SASL_AUTHENTICATION_FAILED = 35, 58
+GZIP, ZSTD, TRANSACTIONAL, CONTROL = 1, 4, 16, 32  # attributes of a batch
 
 
 def pack(form, *values):
@@ -36,8 +37,9 @@ def pack_varint(number):
     return out + bytes([number])
 
 
-def pack_record(index, value):
-    record = b'\0\0' + pack_varint(index) + b'\1' + pack_varint(len(value)) + value + b'\0'  # It has no key and no headers.
+def pack_record(index, value, key=None):
+    packed_key = b'\1' if key is None else pack_varint(len(key)) + key
+    record = b'\0\0' + pack_varint(index) + packed_key + pack_varint(len(value)) + value + b'\0'  # It has no headers.
     return pack_varint(len(record)) + record
 
 
@@ -66,19 +68,27 @@ class Batch(NamedTuple):
 
 
 class Partition:
-    """A test may set `batches`, the group's offset `committed`, and `open_transaction`, the offset at which one begins."""
+    """A test may set `batches`, the group's offset `committed`, `open_transaction`, the offset at which one begins,
+    `start`, before which retention has deleted the messages, and `is_offline`, which leaves the partition without a leader."""
 
     def __init__(self):
         self.batches, self.committed, self.metadata, self.open_transaction = [], -1, '', None
+        self.start, self.is_offline = 0, False
+
+    def append_batch(self, attributes, count, records, age):
+        """Its checksum is 0, as librdkafka does not check it by default."""
+        first, ms = self.find_ends()[0], int((time.time() - age) * 1000)
+        body = pack('ibIhiqqqhii', 0, 2, 0, attributes, count - 1, ms, ms, -1, -1, -1, count) + records
+        self.batches = [*self.batches, Batch(first, first + count, ms, pack('qi', first, len(body)) + body)]
 
     def send(self, *messages, age=0, compress=None):
-        """Appends one batch. Its checksum is 0, as librdkafka does not check it by default."""
-        first, ms = self.find_ends()[0], int((time.time() - age) * 1000)
+        """Appends one batch."""
         records = b''.join(pack_record(i, message.encode()) for i, message in enumerate(messages))
-        codec = {None: 0, compress_zstd: ZSTD}.get(compress, GZIP)
-        body = pack('ibIhiqqqhii', 0, 2, 0, codec, len(messages) - 1, ms, ms, -1, -1, -1, len(messages))
-        body += compress(records) if compress else records
-        self.batches = [*self.batches, Batch(first, first + len(messages), ms, pack('qi', first, len(body)) + body)]
+        self.append_batch({None: 0, compress_zstd: ZSTD}.get(compress, GZIP), len(messages), compress(records) if compress else records, age)
+
+    def send_commit_marker(self, age=0):
+        """Appends the end of a transaction, which has an offset but is no message."""
+        self.append_batch(TRANSACTIONAL | CONTROL, 1, pack_record(0, pack('hi', 0, 0), key=pack('hh', 0, 1)), age)
 
     def find_ends(self):
         """Returns the end of the log, and the end of what consumers may read."""
@@ -88,8 +98,13 @@ class Partition:
 
     def find_offset(self, time_ms):
         if time_ms < 0:
-            return self.find_ends()[1] if time_ms == -1 else 0
-        return next((batch.first for batch in self.batches if batch.time_ms >= time_ms), -1)
+            return self.find_ends()[1] if time_ms == -1 else self.start
+        return next((batch.first for batch in self.batches if batch.time_ms >= time_ms and batch.first >= self.start), -1)
+
+    def find_error(self, offset=None):
+        if self.is_offline:
+            return NOT_LEADER
+        return 0 if offset is None or self.start <= offset <= self.find_ends()[0] else OFFSET_OUT_OF_RANGE
 
     def read(self, offset, stable, limit, is_first):
         """The last batch is cut at the limit. A first batch beyond the limit is sent only as the first of the whole response."""
@@ -116,8 +131,8 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class Broker(socketserver.ThreadingTCPServer, Partition):
-    """The broker itself is partition 0 of its `partitions`. It refuses every login."""
-    daemon_threads = True
+    """The broker itself is partition 0 of its `partitions`. It refuses every login, and the consumer group if `forbids_group` is set."""
+    daemon_threads, forbids_group = True, False
 
     def __init__(self, partitions=1):
         super().__init__(('127.0.0.1', 0), Connection)
@@ -138,10 +153,11 @@ class Broker(socketserver.ThreadingTCPServer, Partition):
             return pack('hi', UNSUPPORTED_VERSION if version else 0, len(VERSIONS)) + b''.join(pack('hhh', k, *v) for k, v in VERSIONS.items())
         if api == METADATA:
             topic = pack('ih', 1, 0) + pack_string('telegraf') + pack('?i', False, len(self.partitions))
-            topic += b''.join(pack('hiiiiii', 0, i, 1, 1, 1, 1, 1) for i in range(len(self.partitions)))
+            topic += b''.join(pack('hiiiiii', LEADER_NOT_AVAILABLE * p.is_offline, i, -1 if p.is_offline else 1, 1, 1, 1, 1)
+                              for i, p in enumerate(self.partitions))
             return pack('ii', 0, 1) + node + pack('h', -1) + pack_string('test') + pack('i', 1) + topic
         if api == FIND_COORDINATOR:
-            return pack('h', 0) + node
+            return pack('h', GROUP_AUTHORIZATION_FAILED * self.forbids_group) + node
         if api == SASL_HANDSHAKE:
             return pack('hi', 0, 1) + body
         if api == SASL_AUTHENTICATE:
@@ -150,7 +166,7 @@ class Broker(socketserver.ThreadingTCPServer, Partition):
             return pack_partitions([pack('iq', i, self.partitions[i].committed) + pack_string(self.partitions[i].metadata) + pack('h', 0)
                                     for i, in unpack_partitions(body, 'i')])
         if api == LIST_OFFSETS:
-            return pack('i', 0) + pack_partitions([pack('ihqq', i, 0, -1, self.partitions[i].find_offset(time_ms))
+            return pack('i', 0) + pack_partitions([pack('ihqq', i, self.partitions[i].find_error(), -1, self.partitions[i].find_offset(time_ms))
                                                    for i, time_ms in unpack_partitions(body, 'iq')])
         return self.commit(body) if api == OFFSET_COMMIT else self.fetch(body)
 
@@ -167,8 +183,11 @@ class Broker(socketserver.ThreadingTCPServer, Partition):
         results, total = [], 0
         for i, offset, limit in unpack_partitions(body, 'iqi'):
             end, stable = self.partitions[i].find_ends()
+            error = self.partitions[i].find_error(offset)
+            if error:
+                end = stable = -1
             records = self.partitions[i].read(offset, stable, max(min(limit, most - total), 0), total == 0)
-            results.append(pack('ihqqii', i, OFFSET_OUT_OF_RANGE if offset > end else 0, end, stable, 0, len(records)) + records)
+            results.append(pack('ihqqii', i, error, end, stable, 0, len(records)) + records)
             total += len(records)
         if total < least:
             time.sleep(0.1)

@@ -3,6 +3,7 @@
 
 usage: test_cells.py BUILD
 """
+import itertools
 import json
 import pathlib
 import shutil
@@ -50,10 +51,10 @@ class Example(unittest.TestCase):
         self.cell.start()
         unsuited = {'dc': "stream|from().groupBy('dc')|window().period(1m)|mean('v')|alert()",
                     'regrouped': "stream|from().groupBy('host')|groupBy(*).exclude('host')|deadman(0.0, 1m)",
-                    'late': "stream|from().groupBy('host').lateness(5s)|alert()",
                     'long': "stream|from().groupBy('host')|window().period(1d).every(1h)|mean('v')|alert()",
                     'batch': "batch|query('SELECT v FROM d.r.m').period(1m).every(1m).groupBy('host')|alert()"}
         suited = {'host': "stream|from().groupBy(*)|deadman(0.0, 1m)", 'other': 'dbrp "other"."autogen"\nstream|from()|alert()',
+                  'late': "stream|from().groupBy('host').lateness(5s)|alert()",
                   'sums': "stream|from().groupBy('dc')|influxDBOut().database('cells').cellTags()"}
         result = self.cell.post('/definitions/check', {'tasks': {name: {'script': script} for name, script in (unsuited | suited).items()}})
         self.assertEqual({hint['id'] for found in result.values() for hint in found if hint['check'] == 'cells'}, set(unsuited))
@@ -80,9 +81,15 @@ DEAD = """dbrp "telegraf"."autogen"
 stream|from().measurement('cpu').groupBy('host')|deadman(0.0, 8s).id('dead/{{ .Tags.host }}').stateChangesOnly().topic('site')"""
 
 
+def make_rule(name, levels, source=".groupBy('host')", nodes=''):
+    return f"""dbrp "telegraf"."autogen"
+stream|from().measurement('cpu'){source}{nodes}|alert().id('{name}/{{{{ .Tags.host }}}}'){levels}.stateChangesOnly().topic('site')"""
+
+
 class Site(unittest.TestCase):
-    """Host N writes to partition N % 6 twice a second, with its value in `usage`."""
+    """Host N writes to partition N % 6 twice a second, with its value in `usage`, which may be a function."""
     tests_per_part = 1
+    tasks = {'dead': DEAD}
 
     def start(self, cells, members_of_first=1):
         self.broker, self.pager, self.usage, self.expected = Broker(6), Sink(), {}, {}
@@ -111,7 +118,8 @@ class Site(unittest.TestCase):
         for member in self.cells[number].members:
             folder = install_cell(member, number, {'kafka:9092': f'127.0.0.1:{self.broker.server_address[1]}', 'http://top:9092': self.top.url,
                                                    'cells = 4': f'cells = {cells}', '.unit(1m)': '.unit(200ms)'})
-            (folder / 'tasks/dead.tick').write_text(DEAD)
+            for name, script in self.tasks.items():
+                (folder / f'tasks/{name}.tick').write_text(script)
 
     def wait_for_commits(self):
         for cell in self.cells:
@@ -119,7 +127,7 @@ class Site(unittest.TestCase):
 
     def send(self, usage, age=0):
         for host, value in dict(usage).items():
-            self.broker.partitions[host % 6].send(f'cpu,cpu=cpu-total,dc=a,host=h{host} usage_user={value}', age=age)
+            self.broker.partitions[host % 6].send(f'cpu,cpu=cpu-total,dc=a,host=h{host} usage_user={value() if callable(value) else value}', age=age)
 
     def expect_later(self, level, task, *hosts):
         for host in hosts:
@@ -143,6 +151,20 @@ class Site(unittest.TestCase):
 
     def act_at_top(self, action, name):
         self.top.post(f'/alerts/{action}', {'alerts': [{'topic': 'site', 'id': self.list_open(self.top)[name]['id']}]})
+
+    def grow(self, while_stopped, has_started=None):
+        """Adds a cell, and waits for `has_started`, or else until all cells have finished the move."""
+        count = len(self.cells)
+        for cell in self.cells:
+            wait_delivered(cell.members)
+            for member in cell.members:
+                self.assertEqual(member.stop(), 0)
+                edit_config(member, f'cells = {count}', f'cells = {count + 1}')
+        while_stopped()
+        self.add_cell(count + 1)
+        for cell in self.cells:
+            cell.start()
+        (has_started or self.wait_for_commits)()
 
     def kill_hosts(self, *hosts):
         for host in hosts:
@@ -169,21 +191,18 @@ class Top(Site):
         self.usage[0] = 95
         self.expect('CRITICAL', 'host_busy', 0)
 
+    def test_retiring_a_tag_at_the_top_ends_only_the_alerts_of_groups_that_have_it(self):
+        self.tasks = {'by_dc': make_rule('by_dc', '.crit(lambda: "usage_user" > 90)', source=".groupBy('host', 'dc')")}
+        self.start(cells=2)
+        self.usage[0] = 95
+        self.expect_later('CRITICAL', 'by_dc', 0)
+        self.expect('CRITICAL', 'host_busy', 0)
+        self.top.post('/alerts/retire', {'tags': [{'dc': 'a'}]})
+        self.expect('OK', 'by_dc', 0)
+        self.assertEqual(list(self.list_open(self.top)), ['host_busy/h0'])
+
 
 class Growth(Site):
-    def grow(self, while_stopped):
-        count = len(self.cells)
-        for cell in self.cells:
-            wait_delivered(cell.members)
-            for member in cell.members:
-                self.assertEqual(member.stop(), 0)
-                edit_config(member, f'cells = {count}', f'cells = {count + 1}')
-        while_stopped()
-        self.add_cell(count + 1)
-        for cell in self.cells:
-            cell.start()
-        self.wait_for_commits()
-
     def check_growth(self, members_of_first):
         """The partitions 0 to 5 belong to the cells 0 1 0 1 0 1, and then to 0 1 2 0 1 2. So partition 3 moves twice."""
         self.start(1, members_of_first)
@@ -240,6 +259,124 @@ class Growth(Site):
     @soak_only
     def test_one_cluster_becomes_two_cells_and_then_three(self):
         self.check_growth(3)
+
+
+class OlderState(Site):
+    """The causes of these alerts are older than the two hours that a cell reads back at most."""
+
+    def check_reset_expression(self, members_of_first):
+        """In both steps, the hosts of partition 3 move. host_busy begins above 90, and ends below 80."""
+        self.tasks = {}
+        self.start(1, members_of_first)
+        for age in 9005, 9000:
+            self.send(dict.fromkeys((3, 9, 15, 21, 27), 95), age)
+        self.usage |= dict.fromkeys((3, 9, 15, 21, 27, 33), 85)
+        self.expect('CRITICAL', 'host_busy', 3, 9, 15, 21, 27)
+        self.act_at_top('take', 'host_busy/h3')
+        time.sleep(2)
+        self.kill_hosts(27)
+        self.grow(lambda: self.send({9: 5}))  # This host recovers during the move, and then has the value 85 again.
+        self.expect('OK', 'host_busy', 9)
+        held = {f'host_busy/h{host}' for host in (3, 15, 21, 27)}
+        wait_equal('the alerts of cell 1', lambda: set(self.list_open(self.cells[1].members[0])), held)
+        self.grow(lambda: self.usage.update({15: 5}))
+        self.expect('OK', 'host_busy', 15)
+        for member in self.cells[0].members:
+            wait_equal('the alerts of cell 0', lambda m=member: set(self.list_open(m)), held - {'host_busy/h15'})
+        self.assertEqual(self.list_open(self.top)['host_busy/h3']['state'], 'taken')
+        if members_of_first > 1:  # Every replica must have adopted the alerts, and not only that of the leader.
+            next(m for m in self.cells[0].members if m.stats('kapacitor_kafka_input')['reading']).kill()
+        self.usage |= dict.fromkeys((3, 21, 27), 5)
+        self.expect('OK', 'host_busy', 3, 21, 27)
+
+    def test_a_reset_expression_holds_its_alert_unless_the_host_recovers_during_the_move(self):
+        self.check_reset_expression(1)
+
+    @soak_only
+    def test_all_members_of_a_cell_adopt_an_alert(self):
+        self.check_reset_expression(3)
+
+    @soak_only
+    def test_durations_counts_and_flapping_hold_their_alerts(self):
+        """Host 1 stays bad, host 3 recovers during the move, and host 5 flaps. Its old cell has stopped at CRITICAL, and reading back stops at OK."""
+        is_warm = 'lambda: "usage_user" > 50'
+        self.tasks = {'long': make_rule('long', '.crit(lambda: "state_duration" >= 140)', nodes=f'|stateDuration({is_warm}).unit(1m)'),
+                      'many': make_rule('many', '.crit(lambda: "state_count" >= 1000)', nodes=f'|stateCount({is_warm})'),
+                      'flaps': make_rule('flaps', '.crit(lambda: "usage_user" == 20).flapping(0.01, 0.12)')}
+        self.start(1)
+        for host in 1, 3:  # The message is older than its points, so that it is not read back.
+            lines = (f'cpu,cpu=cpu-total,dc=a,host=h{host} usage_user=60 {int(time.time()) - age}' for age in range(10000, 0, -10))
+            self.broker.partitions[host].send(*lines, age=9000)
+        self.broker.partitions[5].send(*(f'cpu,cpu=cpu-total,dc=a,host=h5 usage_user=20 {int(time.time()) - age}' for age in range(30, 0, -1)), age=9000)
+        self.usage |= {1: 60, 3: 60}
+        self.expect_later('CRITICAL', 'flaps', 5)
+        self.expect_later('CRITICAL', 'long', 1, 3)
+        self.expect('CRITICAL', 'many', 1, 3)
+        for level, value in ('OK', 5), ('CRITICAL', 20):  # The third change in a row counts as flapping, and is not sent.
+            self.broker.partitions[5].send(f'cpu,cpu=cpu-total,dc=a,host=h5 usage_user={value} {time.time_ns()}', age=9000)
+            self.expect(level, 'flaps', 5)
+        self.usage[5] = itertools.cycle((5, 20)).__next__
+        time.sleep(10)
+        self.grow(lambda: self.usage.update({3: 5}))
+        self.expect_later('OK', 'long', 3)
+        self.expect('OK', 'many', 3)
+        self.assertEqual(set(self.list_open(self.cells[1].members[0])), {'long/h1', 'many/h1', 'flaps/h5'})
+
+
+class ReadingBack(Site):
+    def test_lateness_passes_the_past_of_new_hosts_and_counts_no_point_twice_in_shared_groups(self):
+        """Partition 3 returns to cell 0, whose tasks are ahead of its past points by then."""
+        count = 'dbrp "telegraf"."autogen"\nstream|from().measurement(\'m\').lateness(1s)%s|cumulativeSum(\'v\')|httpOut(\'out\')'
+        self.tasks = {'by_host': count % "|groupBy('host')", 'all': count % ''}
+        self.start(1)
+        self.grow(lambda: None)
+
+        def read_sums(cell, task):
+            series = self.cells[cell].members[0].get(f'/tasks/{task}/out')['series'] or []
+            return {row.get('tags', {}).get('host'): row['values'][0][1] for row in series}
+        self.broker.partitions[3].send(*(f'm,host=moves v=1 {int(time.time()) - age}' for age in range(100, 90, -1)))
+        self.broker.partitions[0].send('m,host=stays v=100')
+        wait_equal('the sums', lambda: [read_sums(cell, 'all') for cell in (0, 1)], [{None: 100}, {None: 10}])
+        self.grow(lambda: self.broker.partitions[0].send('m,host=stays v=100'))
+        wait_equal('the sums of the hosts', lambda: read_sums(0, 'by_host'), {'moves': 10, 'stays': 200})
+        wait_equal('the sum of all', lambda: read_sums(0, 'all'), {None: 200})
+        self.assertNotIn('later than lateness() allows', self.cells[0].members[0].log.read_text())
+
+    def test_retention_and_empty_partitions_do_not_hold_up_a_move_and_only_unread_messages_count_as_lost(self):
+        self.tasks = {}
+        self.start(1)
+        self.usage[3] = 95
+        self.broker.partitions[1].send(*['m v=1'] * 10)
+        self.expect('CRITICAL', 'host_busy', 3)
+        wait_for('the commit', lambda: self.broker.partitions[1].committed == 10)
+
+        def expire():
+            self.broker.partitions[1].send('m v=1', 'm v=1')
+            self.broker.partitions[1].start = 12
+        self.grow(expire)
+        self.assertEqual(self.cells[1].members[0].stats('kapacitor_kafka_input')['messages_lost'], 2)
+        self.usage[3] = 5
+        self.expect('OK', 'host_busy', 3)
+
+    @soak_only
+    def test_a_partition_without_a_leader_delays_only_its_own_hosts(self):
+        """Partition 1 is away while it moves. Neither cell may wait for it, or report its hosts as dead."""
+        self.start(1)
+        self.usage |= {0: 5, 1: 95, 3: 5, 7: 5}
+        self.expect('CRITICAL', 'host_busy', 1)
+        wait_for('the commit', lambda: self.broker.partitions[1].committed > 0)
+
+        def fail():
+            self.broker.partitions[1].is_offline = True
+            self.usage |= {0: 95, 3: 95}
+        self.grow(fail, has_started=lambda: None)
+        self.expect('CRITICAL', 'host_busy', 0, 3)
+        self.broker.partitions[1].is_offline = False
+        wait_for('the release', lambda: 'released the partitions' in self.cells[0].members[0].log.read_text(), 120, every=1)
+        self.usage[1] = 5
+        self.expect('OK', 'host_busy', 1)
+        self.kill_hosts(0, 7)
+        self.expect('CRITICAL', 'dead', 0, 7)
 
 
 if __name__ == '__main__':

@@ -80,6 +80,49 @@ class States(unittest.TestCase):
         self.check_sum(52)
         self.assertIn('has been replaced', str(self.scene.list_problems('MessagesLost')))
 
+    def test_markers_of_transactions_and_compacted_messages_cause_no_lag_and_hide_no_new_topic(self):
+        self.broker.committed = 0
+        for value in 1, 1000, 1:
+            self.broker.send(f'm v={value}', age=50)
+            self.broker.send_commit_marker(age=50)
+        del self.broker.batches[2]
+        self.start()
+        self.check_sum(2)
+        wait_for('the commit is behind the last marker', lambda: self.broker.committed == 6)
+        self.assertEqual(self.server.stats('kapacitor_kafka_input')['lag_messages'], 0)
+        self.server.stop()
+        self.broker.send('m v=10', age=40)
+        self.broker.send_commit_marker(age=40)
+        self.server.start()
+        self.check_sum(12)
+        wait_for('the next commit', lambda: self.broker.committed == 8)
+        self.assertEqual(self.scene.list_problems('MessagesLost'), [])
+        self.server.stop()
+        self.broker.batches = []
+        self.broker.send(*['m v=100'] * 9)
+        self.server.start()
+        self.check_sum(912)
+
+    def test_a_forbidden_consumer_group_is_named(self):
+        self.broker.forbids_group = True
+        self.server.write_config(self.broker.make_config())
+        self.server.start()
+        wait_for('the log has the reason', lambda: 'Group authorization failed' in self.server.log.read_text(), 30)
+        self.broker.forbids_group = False
+        wait_for('the server commits', lambda: self.server.stats('kapacitor_kafka_input')['commit_timestamp_seconds'], 30)
+
+    @soak_only
+    def test_a_stalled_consumer_is_replaced_and_notices_a_new_topic(self):
+        self.start()
+        self.broker.send('m v=1', 'm v=1', age=50)
+        self.check_sum(2)
+        self.broker.is_offline = True
+        wait_for('a new consumer', lambda: self.server.log.read_text().count('msg=reading') == 2, 90, every=1)
+        self.broker.batches = []
+        self.broker.send(*['m v=10'] * 5)
+        self.broker.is_offline = False
+        self.check_sum(52)
+
     def test_a_failed_scram_login_names_an_old_library(self):
         login = 'sasl-mechanism = "SCRAM-SHA-512"\nsasl-username = "u"\nsasl-password = "p"\nbrokers'
         self.server.write_config(self.broker.make_config().replace('brokers', login))

@@ -24,27 +24,14 @@ static bool is_divided(const struct kap_config *config, const struct kap_graph *
     return false;
 }
 
-static bool has_host(struct kap_strings tags)
-{
-    for (size_t i = 0; i < tags.n; i++)
-        if (kap_str_is(tags.v[i], KAP_HOST_TAG))
-            return true;
-    return false;
-}
-
-static bool separates_hosts(const struct kap_group_by *by)
-{
-    return !has_host(by->exclude) && (by->has_star || has_host(by->names));
-}
-
 /* Returns whether each group of the node's output has only one host. `is_by_host` has the results for the earlier
  * nodes, by their IDs. */
 static bool is_grouped_by_host(const struct kap_graph_node *node, const bool *is_by_host)
 {
     if (node->type == &kap_node_from)
-        return separates_hosts(&((const struct kap_from *)node->config)->group_by);
+        return kap_group_by_separates_hosts(&((const struct kap_from *)node->config)->group_by);
     if (node->type == &kap_node_group_by)
-        return separates_hosts(node->config);
+        return kap_group_by_separates_hosts(node->config);
     if (node->watched)
         return is_by_host[node->watched->id];
     for (size_t i = 0; i < node->nparents; i++)
@@ -69,22 +56,16 @@ void validation_check_cells(struct validation *v, struct kap_graph *g)
         return;
     }
     KAP_AUTO_FREE bool *is_by_host = KAP_ARRAY(bool, (size_t)g->next_id + 1);
-    bool has_lateness = false;
     const bool is_long = kap_moves_find_lookback(g) > KAP_READ_BACK_MAX_NS;
     for (size_t i = 0; i < g->n; i++) {
         const struct kap_graph_node *node = g->nodes[i];
         is_by_host[node->id] = is_grouped_by_host(node, is_by_host);
-        has_lateness |= node->type == &kap_node_from && ((const struct kap_from *)node->config)->lateness_ns > 0;
         if (node->type != &kap_node_alert)
             continue;
         if (!is_by_host[node->id])
             add_hint(v, node,
                      "the alert is not grouped by \"host\", and each cell sees only a part of the hosts: group by it, "
                      "or write sums to the top and alert there");
-        else if (has_lateness)
-            add_hint(v, node,
-                     "lateness() drops the past points of a host that moves to this cell: Kafka keeps the points of a "
-                     "host in order without it");
         else if (is_long)
             add_hint(v, node,
                      "the rule looks back further than the 2 hours that a cell reads for a host that moves to it");

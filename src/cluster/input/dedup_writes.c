@@ -17,7 +17,7 @@ static struct kap_dedup_marker choose_marker(const struct cluster_input_origin *
 {
     if (from->loop)
         return (struct kap_dedup_marker){ KAP_DEDUP_MARKER_LOOPED, .origin = from->loop->node };
-    if (from->is_from_server || (rule == KAP_EQUAL_POINTS_EACH && !from->messages))
+    if (from->is_from_server || (from->messages ? from->messages->is_read_back : rule == KAP_EQUAL_POINTS_EACH))
         return (struct kap_dedup_marker){ KAP_DEDUP_MARKER_UNIQUE };
     if (is_dated)
         return (struct kap_dedup_marker){ rule == KAP_EQUAL_POINTS_ONCE ? KAP_DEDUP_MARKER_TIMELESS

@@ -56,6 +56,9 @@ struct kap_cluster_input_messages {
     /* Identifies the messages for the quarantine, which refuses work that has crashed the server
      * (base/daemon/quarantine.h). It is needed as the bytes of their write differ when they are read again. */
     uint64_t identity;
+    /* The points are read back for hosts that have moved here (inputs/kafka/moves.h). They count even if the cluster
+     * has had them, as it has dropped its state of these hosts since. */
+    bool is_read_back;
 };
 /* Like kap_cluster_input_send_input(), for points from Kafka. Points that another member has read too count once. */
 void kap_cluster_input_send_messages(struct kap_cluster_input *input, struct kap_input *in,

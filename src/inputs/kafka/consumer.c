@@ -7,6 +7,7 @@
 #include "inputs/kafka/consumer.h"
 
 #include "alerts/handlers/brokers/kafka.h"
+#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
 #include "base/threads/thread.h"
@@ -79,6 +80,8 @@ struct fetch {
     bool is_verifying;
     /* During a move, the offset up to which the partition is read back, or 0. */
     int64_t read_back_end;
+    /* For how long the partition has delivered nothing, although it is not known to be at its end. */
+    int64_t stalled_ns;
     struct search search;
     /* The latest successful probe. Protected by the consumer's lock. */
     struct kap_probe probe;
@@ -109,6 +112,8 @@ struct kap_consumer {
     /* Round-robin counter that selects the next suspect to probe. */
     size_t next_suspect;
     _Atomic bool has_suspects, is_closing;
+    /* The brokers have refused to name the coordinator of the consumer group, and no request has reached it since. */
+    _Atomic bool is_group_forbidden;
     /* Protects the following fields, and the `probe` of each fetch. */
     kap_mutex lock;
     struct kap_error probe_failure;
@@ -158,6 +163,21 @@ static enum kap_status check_list(struct kap_consumer *c, rd_kafka_resp_err_t er
     if (!error && c->has_suspects)
         return KAP_OK;
     return kap_kafka_check_result(&c->client, error, err);
+}
+
+/* Like check_list(), for a request to the consumer group. If the user may not read the group, librdkafka lets the
+ * request time out, and reports the reason only once, on the group's queue. */
+static enum kap_status check_group_list(struct kap_consumer *c, rd_kafka_resp_err_t error,
+                                        const rd_kafka_topic_partition_list_t *list, struct kap_error *err)
+{
+    rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(c->client.rk);
+    for (rd_kafka_event_t *event; (event = rd_kafka_queue_poll(queue, 0)); rd_kafka_event_destroy(event))
+        if (rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED)
+            c->is_group_forbidden = true;
+    rd_kafka_queue_destroy(queue);
+    if (error >= RD_KAFKA_RESP_ERR_NO_ERROR) /* Errors of the library itself are negative. */
+        c->is_group_forbidden = false;
+    return check_list(c, c->is_group_forbidden ? RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED : error, list, err);
 }
 
 /* --- Probes --- */
@@ -304,7 +324,7 @@ static enum kap_status start_at_committed(struct kap_consumer *c, struct kap_str
                                           int64_t *handover_ns, struct kap_error *err)
 {
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, RD_KAFKA_OFFSET_INVALID);
-    if (check_list(c, rd_kafka_committed(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
+    if (check_group_list(c, rd_kafka_committed(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
         return kap_wrap(err, "the offsets of group %s", c->opts.config->group.p);
     for (const rd_kafka_topic_partition_t *p = list->elems; p < list->elems + list->cnt; p++) {
         const size_t i = find_index(c, p);
@@ -331,7 +351,8 @@ static enum kap_status start_at_ends(struct kap_consumer *c, struct kap_error *e
     return KAP_OK;
 }
 
-/* Begins a move, by setting each partition that is at its `read_back_end` back to the lookback before `handover_ns`. */
+/* Begins a move, by setting each partition that is at its `read_back_end` back to the lookback before `handover_ns`.
+ * A partition without a leader gets an error of its own, which must not hold up the others. */
 static enum kap_status begin_move(struct kap_consumer *c, int64_t handover_ns, struct kap_error *err)
 {
     const int64_t since_ns = handover_ns - c->opts.find_lookback(c->opts.ctx);
@@ -339,17 +360,18 @@ static enum kap_status begin_move(struct kap_consumer *c, int64_t handover_ns, s
     if (c->n == 0)
         return KAP_OK;
     AUTO_LIST rd_kafka_topic_partition_list_t *list = list_partitions(c, c->move.since_ns / KAP_MS);
-    if (check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), list, err) != KAP_OK)
+    if (check_list(c, rd_kafka_offsets_for_times(c->client.rk, list, REQUEST_MS), NULL, err) != KAP_OK)
         return kap_wrap(err, "the recent messages of the moved partitions");
     for (const rd_kafka_topic_partition_t *found = list->elems; found < list->elems + list->cnt; found++) {
         struct kap_partition *p = &c->partitions[find_index(c, found)];
         struct fetch *f = &c->fetches[find_index(c, found)];
         if (!f->read_back_end || p->next != f->read_back_end)
             continue;
-        p->next = found->offset >= 0 ? KAP_MIN(found->offset, p->next) : KAP_MAX(p->next - SEARCHED_MESSAGES, 0);
+        const bool is_found = !found->err && found->offset >= 0;
+        p->next = is_found ? KAP_MIN(found->offset, p->next) : KAP_MAX(p->next - SEARCHED_MESSAGES, 0);
         *f = (struct fetch){ .broker = f->broker,
                              .read_back_end = f->read_back_end,
-                             .skips_before_ns = found->offset >= 0 ? 0 : c->move.since_ns,
+                             .skips_before_ns = is_found ? 0 : c->move.since_ns,
                              .has_sought = true,
                              .skipped_from = -1 };
     }
@@ -373,9 +395,10 @@ static void restore_partition(struct kap_consumer *c, size_t i, struct kap_str o
     struct kap_partition *p = &c->partitions[i];
     struct fetch *f = &c->fetches[i];
     const struct kap_str list = kap_offsets_find(floor, p->id) > kap_offsets_find(offsets, p->id) ? floor : offsets;
-    p->next = f->last_end = kap_offsets_find(list, p->id);
+    p->next = kap_offsets_find(list, p->id);
+    f->last_end = p->next - kap_offsets_find_note(list, KAP_NOTE_LAST_MESSAGE_GAP, p->id);
     f->last_ms = kap_offsets_find_note(list, KAP_NOTE_LAST_MESSAGE_MS, p->id);
-    f->is_verifying = f->last_ms && p->next > 0;
+    f->is_verifying = f->last_ms && f->last_end > 0;
     f->read_back_end = kap_offsets_find_note(list, KAP_NOTE_READ_BACK_END, p->id);
 }
 
@@ -426,8 +449,9 @@ bool kap_consumer_has_read_back(const struct kap_consumer *c)
 void kap_consumer_end_move(struct kap_consumer *c, int64_t now_ns)
 {
     c->move.ended_ns = now_ns;
-    for (size_t i = 0; i < c->n; i++)
-        c->fetches[i].read_back_end = 0;
+    for (struct fetch *f = c->fetches; f < c->fetches + c->n; f++)
+        if (f->read_back_end)
+            f->read_back_end = f->skips_before_ns = 0;
 }
 
 void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out)
@@ -435,8 +459,10 @@ void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *ou
     for (size_t i = 0; i < c->n; i++) {
         const struct kap_partition *p = &c->partitions[i];
         kap_offsets_add(out, p->id, p->next);
-        if (c->fetches[i].last_end == p->next)
+        if (c->fetches[i].last_ms && c->fetches[i].last_end <= p->next) {
             kap_offsets_add_note(out, KAP_NOTE_LAST_MESSAGE_MS, p->id, c->fetches[i].last_ms);
+            kap_offsets_add_note(out, KAP_NOTE_LAST_MESSAGE_GAP, p->id, p->next - c->fetches[i].last_end);
+        }
         if (p->next < c->fetches[i].read_back_end)
             kap_offsets_add_note(out, KAP_NOTE_READ_BACK_END, p->id, c->fetches[i].read_back_end);
     }
@@ -460,7 +486,8 @@ enum kap_status kap_consumer_commit_offsets(struct kap_consumer *c, struct kap_s
     rd_kafka_event_t *result = error ? NULL : rd_kafka_queue_poll(queue, REQUEST_MS);
     if (!error)
         error = result ? rd_kafka_event_error(result) : RD_KAFKA_RESP_ERR__TIMED_OUT;
-    const enum kap_status st = check_list(c, error, result ? rd_kafka_event_topic_partition_list(result) : NULL, err);
+    const enum kap_status st = check_group_list(c, error, result ? rd_kafka_event_topic_partition_list(result) : NULL,
+                                                err);
     rd_kafka_event_destroy(result);
     rd_kafka_queue_destroy(queue);
     return st;
@@ -479,8 +506,8 @@ static void start_fetch(struct kap_consumer *c, size_t i)
     f->queue = rd_kafka_queue_new(c->client.rk);
     f->error = RD_KAFKA_RESP_ERR_NO_ERROR;
     f->is_at_end = false;
-    const int64_t offset = f->search.error ? find_middle(&f->search)
-                                           : c->partitions[i].next - (f->is_verifying ? 1 : 0);
+    const int64_t next = f->is_verifying ? f->last_end - 1 : c->partitions[i].next;
+    const int64_t offset = f->search.error ? find_middle(&f->search) : next;
     if (rd_kafka_consume_start_queue(c->topic, c->partitions[i].id, offset, f->queue) != 0)
         f->error = rd_kafka_last_error();
 }
@@ -527,8 +554,9 @@ static void jump_into_range(struct kap_consumer *c, size_t i)
         (p->next < low || p->next > high)) {
         const int64_t to = p->next < low || low == 0 ? low : high;
         /* Messages that another cell has read are not lost, and end_skipping() reports old ones. */
-        if (f->read_back_end ? to > f->read_back_end : !f->skips_before_ns)
-            c->opts.on_jump(c->opts.ctx, to > p->next ? KAP_JUMP_EXPIRED : KAP_JUMP_SHORTER, p->id, p->next, to);
+        const int64_t from = KAP_MAX(p->next, f->read_back_end);
+        if (f->read_back_end ? to > from : !f->skips_before_ns)
+            c->opts.on_jump(c->opts.ctx, to > from ? KAP_JUMP_EXPIRED : KAP_JUMP_SHORTER, p->id, from, to);
         if (to == 0)
             rewind_partition(c, i);
         f->skipped_from = KAP_MIN(f->skipped_from, to);
@@ -600,11 +628,12 @@ enum action { KEEP, DISCARD, RESTART };
 static enum action verify_last_message(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
 {
     const struct kap_partition *p = &c->partitions[i];
-    c->fetches[i].is_verifying = false;
-    if (m->err || m->offset != p->next - 1)
+    struct fetch *f = &c->fetches[i];
+    f->is_verifying = false;
+    if (m->err || m->offset != f->last_end - 1)
         return RESTART;
-    if (rd_kafka_message_timestamp(m, NULL) == c->fetches[i].last_ms)
-        return DISCARD;
+    if (rd_kafka_message_timestamp(m, NULL) == f->last_ms)
+        return f->last_end == p->next ? DISCARD : RESTART;
     c->opts.on_jump(c->opts.ctx, KAP_JUMP_REPLACED, p->id, p->next, 0);
     rewind_partition(c, i);
     return RESTART;
@@ -621,11 +650,21 @@ static void end_skipping(struct kap_consumer *c, size_t i)
     f->skips_before_ns = 0;
 }
 
+bool kap_consumer_is_skipping(const struct kap_consumer *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        if (c->fetches[i].skips_before_ns)
+            return true;
+    return false;
+}
+
 /* Updates partition `i` with a message or an error from its queue. */
 static enum action examine_message(struct kap_consumer *c, size_t i, const rd_kafka_message_t *m)
 {
     struct kap_partition *p = &c->partitions[i];
     struct fetch *f = &c->fetches[i];
+    if (!m->err || is_damaged(m))
+        f->stalled_ns = 0;
     if (f->is_verifying)
         return verify_last_message(c, i, m);
     if (f->search.error || is_damaged(m)) {
@@ -694,6 +733,53 @@ static void update_pause(struct kap_consumer *c, size_t i)
     c->partitions[i].is_paused = kap_kafka_move_is_in_progress(c->move) && has_read_back(c, i);
 }
 
+static bool is_stalled(const struct fetch *f)
+{
+    return f->stalled_ns >= KAP_PARTITION_STALL_NS;
+}
+
+bool kap_consumer_is_stalled(const struct kap_consumer *c)
+{
+    for (size_t i = 0; i < c->n; i++)
+        if (is_stalled(&c->fetches[i]))
+            return true;
+    return false;
+}
+
+/* Adds the time since the previous poll to the partitions that deliver nothing. A long pause of this process is not
+ * their fault, and counts as a short one. Returns whether any partition works. */
+static bool measure_stalls(struct kap_consumer *c, int64_t now_ns)
+{
+    const int64_t passed_ns = KAP_MIN(now_ns - c->polled_ns, PROBE_NS);
+    bool does_any_work = false;
+    for (size_t i = 0; i < c->n; i++) {
+        const struct kap_partition *p = &c->partitions[i];
+        const bool is_reachable = kap_partition_is_reachable(p, now_ns);
+        const bool works = p->has_head || (is_reachable && p->next == p->latest.end);
+        c->fetches[i].stalled_ns = works ? 0 : c->fetches[i].stalled_ns + passed_ns;
+        does_any_work |= works && is_reachable;
+    }
+    return does_any_work;
+}
+
+/* Lets the stalled partitions of a move continue where their old cell has stopped, since all new messages wait for the
+ * end of the move. */
+static void abandon_stalled_read_backs(struct kap_consumer *c)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        struct fetch *f = &c->fetches[i];
+        if (!is_stalled(f) || has_read_back(c, i))
+            continue;
+        kap_log(KAP_LOG_WARN, "kafka", "cannot read back in a partition, so its hosts begin without their past",
+                kap_kv_n("topic", c->opts.config->topic), kap_kv_i("partition", c->partitions[i].id));
+        c->partitions[i].next = f->read_back_end;
+        f->skips_before_ns = 0;
+        f->search.error = RD_KAFKA_RESP_ERR_NO_ERROR;
+        restart_fetch(c, i);
+        update_pause(c, i);
+    }
+}
+
 void kap_consumer_poll_partitions(struct kap_consumer *c)
 {
     c->polled_wall_ns = kap_clock_wall(&kap_clock_system);
@@ -708,7 +794,10 @@ void kap_consumer_poll_partitions(struct kap_consumer *c)
     for (size_t i = 0; i < c->n; i++)
         kap_partition_note_probe(&c->partitions[i], c->fetches[i].probe);
     kap_unlock(&c->lock);
-    c->polled_ns = kap_clock_mono(&kap_clock_system);
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (measure_stalls(c, now_ns) && kap_kafka_move_is_in_progress(c->move) && c->opts.released.n == 0)
+        abandon_stalled_read_backs(c);
+    c->polled_ns = now_ns;
 }
 
 bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message *ret)
@@ -801,9 +890,6 @@ static int on_statistics(rd_kafka_t *rk, char *json, size_t bytes, void *client)
 
 int64_t kap_consumer_choose_fetch_size(struct kap_consumer *c)
 {
-    for (size_t i = 0; i < c->n; i++)
-        if (c->fetches[i].skips_before_ns) /* A new consumer would not continue to skip. */
-            return c->opts.fetch_bytes;
     kap_lock(&c->lock);
     const int64_t bytes = c->meter.best_bytes;
     kap_unlock(&c->lock);

@@ -77,12 +77,16 @@ bool kap_consumer_take_message(struct kap_consumer *c, struct kap_kafka_message 
 /* Appends the offsets that follow the messages taken so far, in the format of offsets.h. */
 void kap_consumer_write_offsets(const struct kap_consumer *c, struct kap_buf *out);
 
+/* Returns whether a partition has delivered nothing for KAP_PARTITION_STALL_NS, and is not known to be at its end. */
+bool kap_consumer_is_stalled(const struct kap_consumer *c);
+/* Returns whether the consumer is still skipping old messages, which a new one would not continue to do. */
+bool kap_consumer_is_skipping(const struct kap_consumer *c);
 /* Returns the fetch size that suits the latest data. If it differs from the options, a new consumer can use it. */
 int64_t kap_consumer_choose_fetch_size(struct kap_consumer *c);
 
 /* Returns the latest move. While it is in progress, only the messages are taken that have to be read back. */
 struct kap_kafka_move kap_consumer_get_move(const struct kap_consumer *c);
-/* Returns whether all these messages have been taken. */
+/* Returns whether all these messages have been taken, except those of stalled partitions that the cell has gained. */
 bool kap_consumer_has_read_back(const struct kap_consumer *c);
 /* Ends the move at this wall-clock time, so that all partitions continue. */
 void kap_consumer_end_move(struct kap_consumer *c, int64_t now_ns);

@@ -6,6 +6,9 @@
  * without a notification. Kafka thus says which hosts have moved, whatever partitioner their agents use.
  * 2. It *reads back* in the partitions that it has gained: its tasks get the recent messages that the old cell has read
  * already. A silence mutes the tasks meanwhile, so that only alerts are sent which are still open at its end.
+ * The tasks then adopt the open alerts whose causes are older (server/kafka/moved_alerts.h).
+ *
+ * An unreachable partition holds up neither step for long. Its release is tried again later, and it is not read back.
  *
  * The consumer (consumer.h) selects these messages, and this module has their effects on the server. Only the thread of
  * the Kafka input (reader.h) uses it. */

@@ -5,6 +5,9 @@
 #include "base/memory/mem.h"
 #include "base/data/binary.h"
 
+/* The number of a note is the negative sum of its kind and this multiple of its partition. */
+enum { KINDS_MAX = 16 };
+
 void kap_offsets_add(struct kap_buf *offsets, int32_t partition, int64_t offset)
 {
     kap_add_i64(offsets, partition);
@@ -31,7 +34,6 @@ int64_t kap_offsets_find(struct kap_str offsets, int32_t partition)
 
 static int64_t make_note_number(enum kap_offsets_note kind, int32_t partition)
 {
-    enum { KINDS_MAX = 16 };
     return -((int64_t)partition * KINDS_MAX + kind);
 }
 
@@ -55,13 +57,16 @@ struct kap_kafka_move kap_offsets_find_move(struct kap_str offsets)
                                     kap_offsets_find_note(offsets, KAP_NOTE_MOVE_ENDED_NS, 0) };
 }
 
-bool kap_offsets_have_other_cells(struct kap_str offsets, int64_t cell, int64_t cells)
+void kap_offsets_copy_other_cells(struct kap_str offsets, int64_t cell, int64_t cells, struct kap_buf *out)
 {
     for (struct kap_reader in = { .in = offsets }; in.in.n && !in.bad;) {
-        const int64_t id = kap_get_i64(&in, "partition");
-        (void)kap_get_i64(&in, "offset");
-        if (!in.bad && id >= 0 && id % cells != cell)
-            return true;
+        const int64_t number = kap_get_i64(&in, "partition");
+        const int64_t value = kap_get_i64(&in, "offset");
+        const int64_t partition = number < 0 ? -(number / KINDS_MAX) : number;
+        if (in.bad || partition % cells == cell || number == make_note_number(KAP_NOTE_MOVE_SINCE_NS, 0) ||
+            number == make_note_number(KAP_NOTE_MOVE_ENDED_NS, 0))
+            continue;
+        kap_add_i64(out, number);
+        kap_add_i64(out, value);
     }
-    return false;
 }

@@ -17,13 +17,15 @@ int64_t kap_offsets_find(struct kap_str offsets, int32_t partition);
 
 /* The kinds of notes. The numbers are stored. */
 enum kap_offsets_note {
-    /* The timestamp of the message just before the partition's offset, in milliseconds. */
+    /* The timestamp of the last message that was read in the partition, in milliseconds. */
     KAP_NOTE_LAST_MESSAGE_MS = 1,
     /* While the partition is being read back (moves.h), the offset at which its old cell has stopped. */
     KAP_NOTE_READ_BACK_END,
     /* The fields of struct kap_kafka_move, which are stored for partition 0. */
     KAP_NOTE_MOVE_SINCE_NS,
     KAP_NOTE_MOVE_ENDED_NS,
+    /* The number of offsets between that last message and the partition's offset, such as markers of transactions. */
+    KAP_NOTE_LAST_MESSAGE_GAP,
 };
 
 /* Appends a note about a partition, unless its value is 0. */
@@ -46,7 +48,7 @@ static inline bool kap_kafka_move_is_in_progress(struct kap_kafka_move move)
 
 /* Returns the move in the notes of the list. */
 struct kap_kafka_move kap_offsets_find_move(struct kap_str offsets);
-/* Returns whether the list has the offset of a partition that does not belong to this cell. */
-bool kap_offsets_have_other_cells(struct kap_str offsets, int64_t cell, int64_t cells);
+/* Appends the offsets and notes of the partitions that do not belong to this cell to `out`. */
+void kap_offsets_copy_other_cells(struct kap_str offsets, int64_t cell, int64_t cells, struct kap_buf *out);
 
 #endif

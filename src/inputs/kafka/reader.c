@@ -33,6 +33,11 @@
 #define ANNOUNCE_NS (5 * KAP_S)
 /* The least time between two changes of the fetch size. */
 #define RESIZE_NS KAP_MINUTE
+/* The least time between two replacements of a stalled consumer. */
+#define RENEW_NS (5 * KAP_MINUTE)
+/* A release of partitions is postponed by RELEASE_RETRY_NS if it cannot start within RELEASE_START_NS. */
+#define RELEASE_START_NS (10 * KAP_S)
+#define RELEASE_RETRY_NS KAP_MINUTE
 /* The pause between the steps of a move. Events need it to reach the alert table, and tasks need it to tell the points
  * of two steps apart, since they store arrivals in whole seconds. */
 #define SETTLE_NS KAP_S
@@ -65,6 +70,8 @@ struct kap_kafka_reader {
     int partitions;
     /* The fetch size of the consumer, and the monotonic time from which it may change. */
     int64_t fetch_bytes, resize_at_ns;
+    /* The monotonic time at which the consumer was opened, and from which a stalled one may be replaced. */
+    int64_t opened_ns, renew_at_ns;
     struct kap_timer committer;
     /* The offsets after this member's latest batch. It must not read earlier messages again within COUNTED_NS, because
      * equal points from the same member count as new points and are not deduplicated. */
@@ -79,8 +86,13 @@ struct kap_kafka_reader {
     /* The hosts that were found so far, while the consumer is started for the partitions that the cell has lost.
      * Otherwise NULL. */
     struct kap_moved_hosts *moved_hosts;
-    /* This member has checked for lost partitions since it became the leader, and has released them. */
-    bool has_released;
+    /* `is_releasing`: the consumer is opened for the lost partitions. `has_released`: this member has released them
+     * since it became the leader. */
+    bool is_releasing, has_released;
+    /* The offsets of the lost partitions, which each bookmark keeps until they are released. */
+    struct kap_buf unreleased;
+    /* Monotonic time from which they may be released. */
+    int64_t release_at_ns;
     /* Monotonic time at which the silence of a move has to be stored again. */
     int64_t mute_at_ns;
 };
@@ -106,13 +118,27 @@ bool kap_kafka_reader_can_read(const struct kap_kafka_reader *r)
     return kap_clock_mono(&kap_clock_system) < r->readable_until_ns;
 }
 
-/* Updates the lag statistics, and either raises the problem that the input lags or announces that it is current. */
+/* Tells the tasks during a move that past points are to be expected. */
+static void announce_reading_back(const struct kap_kafka_reader *r)
+{
+    if (r->is_reading && kap_kafka_move_is_in_progress(kap_consumer_get_move(r->consumer)))
+        (void)kap_engine_publish_control_entry(
+            r->opts.engine, (struct kap_control_entry){ KAP_CONTROL_ENTRY_READING_BACK, r->opts.config->database });
+}
+
+/* Updates the lag statistics, and either raises the problem that the input lags or announces that it is current.
+ * It is not current before it has released the lost partitions, because a deadman would report their hosts. */
 static void report_lag(struct kap_kafka_reader *r)
 {
     struct kap_kafka_lag lag;
     struct kap_error why;
-    const enum kap_status status = kap_consumer_check_lag(r->consumer, &lag, &why);
+    enum kap_status status = kap_consumer_check_lag(r->consumer, &lag, &why);
+    if (status == KAP_OK && r->unreleased.n)
+        status = kap_fail(&why, KAP_ESTATE,
+                          "it could not yet read all partitions that have moved to other cells, to "
+                          "find their hosts");
     note_readable(r, status != KAP_EIO);
+    announce_reading_back(r);
     if (status == KAP_OK) {
         kap_problem_end(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name));
         (void)kap_engine_publish_control_entry(
@@ -217,6 +243,13 @@ struct kap_kafka_move kap_kafka_reader_find_move(const struct kap_kafka_reader *
     return kap_offsets_find_move(find_logged_offsets(r, &list));
 }
 
+/* Appends the offsets for a bookmark. */
+static void write_offsets(const struct kap_kafka_reader *r, struct kap_buf *out)
+{
+    kap_consumer_write_offsets(r->consumer, out);
+    kap_buf_add(out, kap_buf_str(&r->unreleased));
+}
+
 /* Records the consumer's offsets in `counted_offsets` and in the input log, once the tasks have received all messages
  * taken so far. This is needed because offsets also advance without points: at the start, and past bad or expired
  * messages. */
@@ -225,7 +258,7 @@ static void record_offsets(struct kap_kafka_reader *r)
     static const struct kap_line_batch no_points;
     KAP_AUTO_BUF struct kap_buf bookmark = { 0 };
     kap_buf_reset(&r->counted_offsets);
-    kap_consumer_write_offsets(r->consumer, &r->counted_offsets);
+    write_offsets(r, &r->counted_offsets);
     r->counted_ns = kap_clock_mono(&kap_clock_system);
     kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&r->counted_offsets));
     if (r->opts.log && r->opts.is_leading(r->opts.ctx))
@@ -351,14 +384,15 @@ static enum kap_status send_batch(struct batch *b, struct kap_error *err)
 {
     struct kap_kafka_reader *r = b->reader;
     KAP_AUTO_BUF struct kap_buf offsets = { 0 }, bookmark = { 0 };
-    kap_consumer_write_offsets(r->consumer, &offsets);
+    write_offsets(r, &offsets);
     kap_bookmark_write(&bookmark, kap_str(r->bookmark_name), kap_buf_str(&offsets));
     while (!r->is_stopping && !kap_engine_has_capacity(r->opts.engine, b->points, NULL, NULL)) {
         kap_sleep(SPACE_POLL_NS);
         report_lag(r);
     }
     const enum kap_status st = r->opts.send(r->opts.ctx, b->points, kap_buf_str(&bookmark),
-                                            ~identify_message(r, &b->first), err);
+                                            ~identify_message(r, &b->first),
+                                            kap_kafka_move_is_in_progress(kap_consumer_get_move(r->consumer)), err);
     if (st != KAP_EINVAL && st != KAP_ELIMIT)
         return st;
     report_skipped(r, &b->first, b->messages, KAP_STR(""), err->msg);
@@ -404,25 +438,32 @@ static void close_consumer(struct kap_kafka_reader *r)
         (void)commit_offsets(r);
     kap_problem_end(KAP_PROBLEM_OFFSETS_UNCOMMITTED, kap_str(r->name));
     r->is_reading = false;
-    r->is_on_trial = false;
+    r->is_on_trial = r->is_releasing = false;
     r->lag_messages = r->lag_ns = 0;
     r->partitions = kap_consumer_count_partitions(r->consumer);
     kap_moved_hosts_free(KAP_STEAL(r->moved_hosts));
     kap_consumer_free(KAP_STEAL(r->consumer));
 }
 
-/* Closes the consumer if another fetch size suits its data better. An input that keeps up is not interrupted. */
-static void adjust_fetch_size(struct kap_kafka_reader *r)
+/* Closes the consumer if a new one may do better. An input that keeps up is not interrupted.
+ *
+ * Another fetch size may suit the data better. And a stalled consumer may never recover: when a topic is created again,
+ * librdkafka 2.8 ignores its new leader epochs as outdated. */
+static void close_unfit_consumer(struct kap_kafka_reader *r)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    if (!r->consumer || now_ns < r->resize_at_ns || !kap_problem_is_open(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name)))
+    if (!r->consumer || !kap_problem_is_open(KAP_PROBLEM_INPUT_BEHIND, kap_str(r->name)) ||
+        kap_consumer_is_skipping(r->consumer))
         return;
     const int64_t bytes = kap_consumer_choose_fetch_size(r->consumer);
-    if (bytes == r->fetch_bytes)
-        return;
-    r->fetch_bytes = bytes;
-    r->resize_at_ns = now_ns + RESIZE_NS;
-    close_consumer(r);
+    if (bytes != r->fetch_bytes && now_ns >= r->resize_at_ns) {
+        r->fetch_bytes = bytes;
+        r->resize_at_ns = now_ns + RESIZE_NS;
+        close_consumer(r);
+    } else if (r->is_reading && now_ns >= r->renew_at_ns && kap_consumer_is_stalled(r->consumer)) {
+        r->renew_at_ns = now_ns + RENEW_NS;
+        close_consumer(r);
+    }
 }
 
 static int64_t find_lookback(void *reader)
@@ -449,7 +490,16 @@ static enum kap_status open_consumer(struct kap_kafka_reader *r, struct kap_str 
                                                .ctx = r,
                                                .find_lookback = find_lookback,
                                                .released = released };
+    r->opened_ns = kap_clock_mono(&kap_clock_system);
     return kap_consumer_new(&opts, &r->consumer, err);
+}
+
+/* Returns whether there are lost partitions to release now. A release must not interrupt the reading back, whose
+ * silence could expire meanwhile. */
+static bool is_release_due(const struct kap_kafka_reader *r)
+{
+    return r->unreleased.n && kap_clock_mono(&kap_clock_system) >= r->release_at_ns &&
+           !kap_kafka_move_is_in_progress(kap_kafka_reader_find_move(r));
 }
 
 /* Opens the consumer if necessary, and starts reading at the bookmark. Partitions that the cell has lost are released
@@ -459,13 +509,16 @@ static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_err
     KAP_AUTO_BUF struct kap_buf list = { 0 };
     const struct kap_str offsets = find_logged_offsets(r, &list);
     if (!r->consumer) {
-        r->has_released |= !kap_offsets_have_other_cells(offsets, r->opts.config->cell, r->opts.config->cells);
-        KAP_TRY(open_consumer(r, r->has_released ? KAP_STR("") : offsets, err));
+        kap_buf_reset(&r->unreleased);
+        if (!r->has_released)
+            kap_offsets_copy_other_cells(offsets, r->opts.config->cell, r->opts.config->cells, &r->unreleased);
+        r->is_releasing = is_release_due(r);
+        KAP_TRY(open_consumer(r, r->is_releasing ? kap_buf_str(&r->unreleased) : KAP_STR(""), err));
     }
     if (kap_clock_mono(&kap_clock_system) - r->counted_ns > COUNTED_NS)
         kap_buf_reset(&r->counted_offsets);
     KAP_TRY(kap_consumer_start(r->consumer, offsets, kap_buf_str(&r->counted_offsets), err));
-    if (!r->has_released) {
+    if (r->is_releasing) {
         r->moved_hosts = kap_moved_hosts_new();
         return KAP_OK;
     }
@@ -519,6 +572,23 @@ static int64_t release_partitions(struct kap_kafka_reader *r)
     return SETTLE_NS;
 }
 
+/* Closes the consumer to postpone a release that makes no progress, or to try it again. The cell's own hosts must not
+ * wait for a broker that has only those of other cells. */
+static void reschedule_release(struct kap_kafka_reader *r)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (!r->consumer)
+        return;
+    if (r->is_reading && is_release_due(r)) {
+        close_consumer(r);
+    } else if (r->is_releasing &&
+               (r->moved_hosts ? kap_consumer_is_stalled(r->consumer) && !kap_consumer_has_read_back(r->consumer)
+                               : now_ns - r->opened_ns > RELEASE_START_NS)) {
+        r->release_at_ns = now_ns + RELEASE_RETRY_NS;
+        close_consumer(r);
+    }
+}
+
 static void keep_tasks_muted(struct kap_kafka_reader *r)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
@@ -534,8 +604,13 @@ static void keep_tasks_muted(struct kap_kafka_reader *r)
 /* Ends the move once the tasks have processed what was read back. */
 static void end_move(struct kap_kafka_reader *r)
 {
+    struct kap_error err;
     await_tasks(r);
     kap_sleep(SETTLE_NS);
+    if (r->opts.adopt_alerts(r->opts.ctx, kap_consumer_get_move(r->consumer), &r->is_stopping, &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "kafka", "cannot get the open alerts of the moved hosts from the top yet",
+                kap_kv_s("input", r->name), kap_kv_s("err", err.msg));
+    announce_reading_back(r);
     kap_moves_unmute_tasks(r->opts.silences, r->name);
     kap_consumer_end_move(r->consumer, kap_clock_wall(&kap_clock_system));
     record_offsets(r);
@@ -549,9 +624,15 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
 {
     struct batch b = { r };
     struct kap_error err;
+    if (r->is_reading && r->opts.config->cells > 1 && have_partitions_changed(r))
+        kap_log(
+            KAP_LOG_WARN, "kafka",
+            "the number of partitions has changed: retire the hosts that now report to another cell in their old one",
+            kap_kv_s("input", r->name));
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
-    adjust_fetch_size(r);
+    close_unfit_consumer(r);
+    reschedule_release(r);
     if (!r->is_reading && !r->moved_hosts && start_consumer(r, &err) != KAP_OK) {
         note_readable(r, false);
         raise_lag_problem(r, err.msg);
@@ -670,6 +751,7 @@ void kap_kafka_reader_free(struct kap_kafka_reader *r)
 {
     kap_kafka_reader_stop(r);
     kap_buf_done(&r->counted_offsets);
+    kap_buf_done(&r->unreleased);
     kap_free(r->bookmark_name);
     kap_free(r->name);
     kap_free(r);

@@ -37,6 +37,9 @@ struct kap_kafka_reader_options {
     void *ctx;
     /* Adds the enabled tasks that read the database to `ret`. */
     void (*list_tasks)(void *ctx, struct kap_str database, struct kap_moving_tasks *ret);
+    /* Lets the tasks continue the open alerts of the hosts that have moved here, before they get the next points. */
+    enum kap_status (*adopt_alerts)(void *ctx, struct kap_kafka_move move, const _Atomic bool *is_cancelled,
+                                    struct kap_error *err);
     /* Returns whether this member is the leader, and so has to read. */
     bool (*is_leading)(void *ctx);
     /* Returns whether another member leads and is impaired. The reader then tests whether it could take over. */
@@ -45,7 +48,7 @@ struct kap_kafka_reader_options {
      * `identity` identifies the batch, so that it can be quarantined if it crashes the server. See
      * kap_cluster_input_send_messages(). */
     enum kap_status (*send)(void *ctx, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
-                            struct kap_error *err);
+                            bool is_read_back, struct kap_error *err);
 };
 
 /* Creates a reader and starts its thread. */

@@ -13,6 +13,7 @@
 #include "cluster/membership/cluster_api.h"
 #include "config/section_input.h"
 #include "inputs/kafka/reader.h"
+#include "server/kafka/moved_alerts.h"
 #include "server/kafka/top_sync.h"
 #include "stream/engine/messages.h"
 #include "stream/engine/control_entries.h"
@@ -41,6 +42,7 @@ enum kap_status kap_kafka_inputs_prepare(const struct kap_config *config, struct
 {
     size_t n;
     const struct kap_kafka_input_config *sections = kap_config_elements(config, "kafka-input", &n);
+    kap_engine_set_task_message_handler(engine, kap_moved_alerts_handle_message);
     for (size_t i = 0; i < n; i++) {
         if (!sections[i].enabled)
             continue;
@@ -108,6 +110,16 @@ static void list_tasks(void *inputs, struct kap_str database, struct kap_moving_
     kap_map_free(search.ids);
 }
 
+static enum kap_status adopt_alerts(void *inputs, struct kap_kafka_move move, const _Atomic bool *is_cancelled,
+                                    struct kap_error *err)
+{
+    struct kap_top_client top = { .api = ((const struct kap_kafka_inputs *)inputs)->opt->api,
+                                  .is_cancelled = is_cancelled };
+    const enum kap_status status = kap_moved_alerts_adopt(&top, move, NULL, err);
+    kap_http_pool_done(&top.pool);
+    return status == KAP_ESTATE ? KAP_OK : status; /* A cell need not have a top. */
+}
+
 /* Gets the latest move of all inputs. Returns false if this member does not lead, or while a move is in progress. */
 static bool find_latest_move(void *inputs, struct kap_kafka_move *ret)
 {
@@ -144,7 +156,7 @@ static void set_result(void *result, enum kap_status status, const char *why)
  * `bookmark` has the Kafka offsets, which the input log stores with the points. `identity` names the messages for the
  * quarantine, in case they crash the server. */
 static enum kap_status send_points(void *inputs, struct kap_input *in, struct kap_str bookmark, uint64_t identity,
-                                   struct kap_error *err)
+                                   bool is_read_back, struct kap_error *err)
 {
     struct kap_cluster_input *cluster_input = ((const struct kap_kafka_inputs *)inputs)->opt->cluster_input;
     if (!kap_cluster_input_has_members(cluster_input)) {
@@ -154,8 +166,8 @@ static enum kap_status send_points(void *inputs, struct kap_input *in, struct ka
     }
     struct write_result r = { .status = KAP_OK };
     sem_init(&r.is_known, 0, 0);
-    kap_cluster_input_send_messages(cluster_input, in, &(struct kap_cluster_input_messages){ bookmark, identity },
-                                    set_result, &r);
+    kap_cluster_input_send_messages(
+        cluster_input, in, &(struct kap_cluster_input_messages){ bookmark, identity, is_read_back }, set_result, &r);
     kap_sem_wait(&r.is_known);
     sem_destroy(&r.is_known);
     return r.status == KAP_OK ? KAP_OK : kap_fail(err, r.status, "%s", r.why);
@@ -181,6 +193,7 @@ enum kap_status kap_kafka_inputs_new(const struct kap_inputs_options *options, s
                                                     .silences = options->api->silences,
                                                     .ctx = all,
                                                     .list_tasks = list_tasks,
+                                                    .adopt_alerts = adopt_alerts,
                                                     .is_leading = is_leading,
                                                     .is_leader_impaired = is_leader_impaired,
                                                     .send = send_points };

@@ -3,8 +3,7 @@
  *
  * - It copies the top's retirements, and ends the alerts that were ended there. So these actions have the same effect
  * as on a single cluster.
- * - It ends the *leftovers* of a move (inputs/kafka/moves.h) at the top. These are alerts that began before the move,
- * and whose groups now report to this cell without an alert. The old cell cannot know of their recovery.
+ * - After a move, it keeps looking for the alerts of its new hosts (moved_alerts.h), since a host may return later.
  *
  * Nothing is stored, so any member can continue. The requests run on a timer. */
 #ifndef KAP_SERVER_TOP_SYNC_H

@@ -2,6 +2,8 @@
  * (control_entries.h). For each kind and subject, a ring holds the latest time spans in which the condition held. */
 #include "stream/engine/control_entries.h"
 
+#include "base/daemon/quarantine.h"
+#include "base/data/binary.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "stream/engine/core.h"
@@ -20,6 +22,8 @@ static const int64_t lifetimes_ns[KAP_CONTROL_ENTRY_KINDS] = {
     [KAP_CONTROL_ENTRY_TASK_FULL] = 2 * KAP_MINUTE,
     [KAP_CONTROL_ENTRY_INPUT_CURRENT] = 3 * KAP_S,
     [KAP_CONTROL_ENTRY_INPUT_SET] = 15 * KAP_S,
+    /* The condition also covers the first new points, which may be older than the last ones that were read back. */
+    [KAP_CONTROL_ENTRY_READING_BACK] = 30 * KAP_S,
 };
 
 /* The times at which one condition held for one subject. */
@@ -45,6 +49,8 @@ struct kap_control_entries {
     size_t ninputs, inputs_cap;
     /* Sends an entry to the cluster. May be NULL. */
     void (*propose)(void *ctx, struct kap_control_entry control_entry);
+    /* Handles task messages. May be NULL. */
+    void (*handle_task_message)(struct kap_instance *s, struct kap_str message);
     /* The kind has a history. Otherwise look-ups need not take the lock. */
     _Atomic bool has_any[KAP_CONTROL_ENTRY_KINDS];
     /* Protects the following fields. */
@@ -128,6 +134,15 @@ void kap_engine_set_control_proposer(struct kap_engine *e,
     e->control_entries->propose = propose;
 }
 
+/* Proposes the entry to the cluster, or applies it if the server is alone. */
+static void submit_entry(struct kap_engine *e, struct kap_control_entry entry)
+{
+    if (kap_engine_is_ordered(e) && e->control_entries->propose)
+        e->control_entries->propose(e->tick_ctx, entry);
+    else
+        kap_engine_apply_control_entry(e, entry, kap_engine_now(e) - 1);
+}
+
 bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_entry entry)
 {
     const int64_t mono_ns = kap_clock_mono(e->clock);
@@ -137,11 +152,64 @@ bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_e
     if (is_due)
         h->repeat_at_ns = mono_ns + REPEAT_NS;
     kap_unlock(&e->control_entries->lock);
-    if (is_due && kap_engine_is_ordered(e) && e->control_entries->propose)
-        e->control_entries->propose(e->tick_ctx, entry);
-    else if (is_due)
-        kap_engine_apply_control_entry(e, entry, kap_engine_now(e) - 1);
+    if (is_due)
+        submit_entry(e, entry);
     return is_due;
+}
+
+void kap_engine_set_task_message_handler(struct kap_engine *e,
+                                         void (*handle)(struct kap_instance *s, struct kap_str message))
+{
+    e->control_entries->handle_task_message = handle;
+}
+
+void kap_engine_publish_task_message(struct kap_engine *e, struct kap_str task, struct kap_str message)
+{
+    KAP_AUTO_BUF struct kap_buf subject = { 0 };
+    kap_add_str(&subject, task);
+    kap_buf_add(&subject, message);
+    submit_entry(e, (struct kap_control_entry){ KAP_CONTROL_ENTRY_TASK_MESSAGE, kap_buf_str(&subject) });
+}
+
+/* A task message on its way to the worker. */
+struct task_message {
+    struct kap_msg msg;
+    /* The cluster's time of the entry, or 0 on a single server. */
+    int64_t clock_ns;
+    struct kap_buf task, message;
+};
+
+static void run_task_message(struct kap_worker *w, struct kap_msg *msg)
+{
+    struct task_message *m = (void *)msg;
+    if (m->clock_ns) /* The timers that are due must have fired on all replicas. */
+        kap_worker_begin_entry(w, &(struct kap_entry_time){ w->at.position_ns, m->clock_ns });
+    struct kap_task *t = kap_worker_find_task(w, kap_buf_str(&m->task), 0);
+    if (t) {
+        KAP_WORK_ON(work, KAP_WORK_TASK, { kap_buf_str(&m->task) });
+        const int64_t before_ns = kap_pin_time(m->clock_ns);
+        w->engine->control_entries->handle_task_message(t->instance, kap_buf_str(&m->message));
+        (void)kap_pin_time(before_ns);
+    }
+    kap_buf_done(&m->task);
+    kap_buf_done(&m->message);
+    kap_free(m);
+}
+
+/* Queues a task message behind the task's input so far, if this member runs the task. */
+static void queue_task_message(struct kap_engine *e, struct kap_str subject, int64_t clock_ns)
+{
+    struct kap_reader in = { .in = subject };
+    const struct kap_str task = kap_get_bytes(&in, "task");
+    struct kap_worker *w = in.bad ? NULL : kap_task_find_worker(e, task);
+    if (!w || !e->control_entries->handle_task_message)
+        return;
+    struct task_message *m = KAP_NEW(struct task_message);
+    m->msg.run = run_task_message;
+    m->clock_ns = kap_engine_is_ordered(e) ? clock_ns : 0;
+    kap_buf_add(&m->task, task);
+    kap_buf_add(&m->message, in.in);
+    kap_worker_send(w, &m->msg);
 }
 
 /* Remembers the announced settings as missing if this server has no such input. The caller holds the lock. */
@@ -157,6 +225,10 @@ static void note_if_input_missing(struct kap_control_entries *all, struct kap_st
 
 void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t clock_ns)
 {
+    if (entry.kind == KAP_CONTROL_ENTRY_TASK_MESSAGE) {
+        queue_task_message(e, entry.subject, clock_ns);
+        return;
+    }
     kap_lock(&e->control_entries->lock);
     struct history *h = find_history(e->control_entries, entry, true);
     if (clock_ns < h->spans[h->latest].after_ns || clock_ns > h->spans[h->latest].until_ns) {
@@ -183,17 +255,26 @@ int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_e
     return KAP_MIN(latest_ns, until_ns);
 }
 
-int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
+/* Returns the latest time up to `until_ns` at which the condition held for a database of the task, or 0. */
+static int64_t find_in_databases(const struct kap_task *t, enum kap_control_entry_kind kind, int64_t until_ns)
 {
-    const struct kap_task *t = task;
     int64_t latest_ns = 0;
     for (size_t i = 0; i < t->ningress_dbs; i++) {
-        const struct kap_control_entry refused = { KAP_CONTROL_ENTRY_WRITES_REFUSED,
-                                                   kap_sym_str(t->ingress_dbs[i]->source.db) };
-        const int64_t refused_ns = kap_engine_find_control_entry(t->worker->engine, refused, until_ns);
-        latest_ns = KAP_MAX(latest_ns, refused_ns);
+        const struct kap_control_entry entry = { kind, kap_sym_str(t->ingress_dbs[i]->source.db) };
+        const int64_t held_ns = kap_engine_find_control_entry(t->worker->engine, entry, until_ns);
+        latest_ns = KAP_MAX(latest_ns, held_ns);
     }
     return latest_ns;
+}
+
+int64_t kap_task_find_refused_write(void *task, int64_t until_ns)
+{
+    return find_in_databases(task, KAP_CONTROL_ENTRY_WRITES_REFUSED, until_ns);
+}
+
+bool kap_instance_is_reading_back(const struct kap_instance *s, int64_t now_ns)
+{
+    return s->engine_task && find_in_databases(s->engine_task, KAP_CONTROL_ENTRY_READING_BACK, now_ns) == now_ns;
 }
 
 void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings)

@@ -6,6 +6,8 @@
  * A condition expires unless its entry is repeated. The engine remembers the recent time spans in which each condition
  * held, so a task that lags finds the conditions from the time of its input.
  *
+ * A *task message* is a control entry that announces no condition, but is handed to all replicas of one task.
+ *
  * Threads: any, including workers. */
 #ifndef KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
 #define KAP_STREAM_ENGINE_CONTROL_ENTRIES_H
@@ -14,6 +16,7 @@
 
 struct kap_engine;
 struct kap_control_entries;
+struct kap_instance;
 
 /* Members exchange these numbers, so they must not change. */
 enum kap_control_entry_kind {
@@ -26,6 +29,11 @@ enum kap_control_entry_kind {
     KAP_CONTROL_ENTRY_INPUT_CURRENT,
     /* A member has such an input configured. The subject is the input's settings. */
     KAP_CONTROL_ENTRY_INPUT_SET,
+    /* A cell is reading the past points of hosts that have moved to it (inputs/kafka/moves.h). The subject is the
+     * database. */
+    KAP_CONTROL_ENTRY_READING_BACK,
+    /* A task message. The subject is the task's ID with its length, followed by the message. */
+    KAP_CONTROL_ENTRY_TASK_MESSAGE,
     KAP_CONTROL_ENTRY_KINDS
 };
 
@@ -58,5 +66,14 @@ bool kap_engine_publish_control_entry(struct kap_engine *e, struct kap_control_e
 void kap_engine_apply_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t clock_ns);
 /* Returns the latest time up to `until_ns` at which the condition held, or 0 if there is none. */
 int64_t kap_engine_find_control_entry(struct kap_engine *e, struct kap_control_entry entry, int64_t until_ns);
+/* Returns whether KAP_CONTROL_ENTRY_READING_BACK holds for a database of the task at this time of its clock. Only the
+ * task's worker may call it. Returns false if no engine runs the instance. */
+bool kap_instance_is_reading_back(const struct kap_instance *s, int64_t now_ns);
+
+/* Sets the function that a task's worker calls with each task message. Must be called before any task starts. */
+void kap_engine_set_task_message_handler(struct kap_engine *e,
+                                         void (*handle)(struct kap_instance *s, struct kap_str message));
+/* Sends a copy of the message to all replicas of the task, without waiting. It is lost if the cluster has no leader. */
+void kap_engine_publish_task_message(struct kap_engine *e, struct kap_str task, struct kap_str message);
 
 #endif

@@ -30,6 +30,7 @@ sources += files(
     'aggregates/sum.c',
     'aggregates/top.c',
     'alert/alert.c',
+    'alert/alert_by_id.c',
     'alert/alert_emit.c',
     'alert/alert_events.c',
     'alert/alert_facts.c',

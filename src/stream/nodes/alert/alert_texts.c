@@ -296,7 +296,9 @@ struct kap_event *kap_alert_new_event(struct kap_node *n, struct kap_alert_texts
     const bool may_recur = kap_node_has_replicas(n) || kap_node_is_in_query(n);
     ev->sequence = may_recur ? (uint64_t)kap_node_input_time(n) : t->sequence++;
     copy_subject(ev, sub);
-    if (!t->has_default_details || !render_simple_message(t, ev))
+    if (v->message)
+        ev->message = kap_arena_str(ev->arena, *v->message);
+    else if (!t->has_default_details || !render_simple_message(t, ev))
         render_texts(n, t, sub, v, ev);
     if (t->has_default_details)
         defer_details(t, ev);

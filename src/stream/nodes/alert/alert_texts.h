@@ -65,6 +65,8 @@ struct kap_alert_verdict {
     int64_t time_ns, duration_ns;
     /* The time of the previous event of the group and ID, or 0 if there is none. */
     int64_t after_ns;
+    /* The message of an alert that another server has rendered, or NULL. No template is then rendered. */
+    const struct kap_str *message;
 };
 
 /* Compiles the three templates into a zeroed `t`. Call kap_alert_texts_close() after a failure too. */

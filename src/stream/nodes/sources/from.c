@@ -6,7 +6,9 @@
  * it reads. The router then sends only such points, usually with their group already set. */
 #include "stream/nodes/sources/from.h"
 
+#include "alerts/state/lifecycle/retirements.h"
 #include "base/memory/mem.h"
+#include "stream/engine/control_entries.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/sources/lateness.h"
 #include "stream/runtime/rows.h"
@@ -72,6 +74,19 @@ int64_t kap_from_max_age(const struct kap_graph_node *node)
     const bool applies = usual_ns > 0 && !c->lateness_ns && node->parents[0]->type == &kap_node_stream &&
                          kap_serves_only_alerts(node);
     return applies ? usual_ns : 0;
+}
+
+static bool has_host(struct kap_strings tags)
+{
+    for (size_t i = 0; i < tags.n; i++)
+        if (kap_str_is(tags.v[i], KAP_HOST_TAG))
+            return true;
+    return false;
+}
+
+bool kap_group_by_separates_hosts(const struct kap_group_by *by)
+{
+    return !has_host(by->exclude) && (by->has_star || has_host(by->names));
 }
 
 static enum kap_status open_from(struct kap_node *n, void *state, struct kap_error *err)
@@ -283,6 +298,32 @@ static __attribute__((noinline)) void release_delayed(struct kap_node *n, struct
         process_point(n, s, p);
 }
 
+static bool is_any_node_grouped_by_host(const struct kap_graph *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_node_run *run = g->nodes[i]->type->run;
+        if (run && run->grouping && kap_group_by_separates_hosts(run->grouping(g->nodes[i])))
+            return true;
+    }
+    return false;
+}
+
+/* Handles a point that is too late for lateness(). That is expected while a cell reads the past of hosts that have
+ * moved to it (inputs/kafka/moves.h). If these get groups of their own, sorting begins anew at that time. In other
+ * groups the points would distort the present results, and the old cell has counted them already. */
+static void handle_late_point(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (!kap_instance_is_reading_back(n->instance, kap_node_now(n))) {
+        kap_node_error(n, p->group, "dropped a point that came later than lateness() allows");
+    } else if (is_any_node_grouped_by_host(n->gn->graph)) {
+        release_delayed(n, s, true);
+        kap_late_restart(&s->late);
+        (void)kap_late_add(&s->late, n, p);
+    } else {
+        kap_node_note_dropped(n, 1, "it was read back for a host that has moved from another cell");
+    }
+}
+
 /* The ID of the timer that releases the delayed points when no more arrive. */
 enum { IDLE_TIMER = 1 };
 
@@ -299,7 +340,7 @@ static __attribute__((noinline)) void delay_point(struct kap_node *n, struct sta
     if (!q.group)
         q.group = find_group(n, s, p);
     if (!kap_late_add(&s->late, n, &q))
-        kap_node_error(n, q.group, "dropped a point that came later than lateness() allows");
+        handle_late_point(n, s, &q);
     if (!p->group)
         kap_group_unref(kap_node_groups(n), q.group);
     if (first)

@@ -91,8 +91,24 @@ TEST(notes_do_not_change_the_offsets)
     assert_int_equal(kap_offsets_find_note(kap_buf_str(&offsets), KAP_NOTE_LAST_MESSAGE_MS, 0), 70);
     assert_int_equal(kap_offsets_find(kap_buf_str(&offsets), 0), 5);
     assert_true(kap_offsets_find(kap_buf_str(&offsets), 1) == -1);
-    assert_false(kap_offsets_have_other_cells(kap_buf_str(&offsets), 0, 2));
-    assert_true(kap_offsets_have_other_cells(kap_buf_str(&offsets), 1, 2));
+}
+
+TEST(the_offsets_of_other_cells_are_copied_with_their_notes_but_without_the_move)
+{
+    KAP_AUTO_BUF struct kap_buf offsets = { 0 }, others = { 0 }, none = { 0 };
+    for (int32_t partition = 0; partition < 2; partition++) {
+        kap_offsets_add(&offsets, partition, 5);
+        kap_offsets_add_note(&offsets, KAP_NOTE_LAST_MESSAGE_MS, partition, 70);
+    }
+    kap_offsets_add_note(&offsets, KAP_NOTE_MOVE_SINCE_NS, 0, 9);
+    kap_offsets_copy_other_cells(kap_buf_str(&offsets), 1, 2, &others);
+    assert_int_equal(kap_offsets_find(kap_buf_str(&others), 0), 5);
+    assert_int_equal(kap_offsets_find_note(kap_buf_str(&others), KAP_NOTE_LAST_MESSAGE_MS, 0), 70);
+    assert_true(kap_offsets_find(kap_buf_str(&others), 1) == -1);
+    assert_int_equal(kap_offsets_find_note(kap_buf_str(&others), KAP_NOTE_LAST_MESSAGE_MS, 1), 0);
+    assert_int_equal(kap_offsets_find_move(kap_buf_str(&others)).since_ns, 0);
+    kap_offsets_copy_other_cells(kap_buf_str(&offsets), 0, 1, &none);
+    assert_int_equal(none.n, 0);
 }
 
 TEST(a_message_from_the_future_does_not_hold_up_its_partition)
