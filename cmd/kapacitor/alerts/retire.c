@@ -84,17 +84,21 @@ static void describe_retirement(const json_t *retired, bool is_dry_run, struct k
     kap_buf_addc(out, '\n');
 }
 
-static void warn_of_unknown(struct kap_str name, struct kap_buf *out)
+/* Appends a line about a name that no group has. `retired` is its entry in the response. */
+static void warn_of_unknown(struct kap_str name, const json_t *retired, struct kap_buf *out)
 {
     if (name.n && memchr(name.p, '=', name.n))
         kap_buf_addf(out,
-                     "No task on this member has a group with %.*s. Give exact values of tags that a rule groups by.\n",
+                     "No task on this member has a group with %.*s. Give exact values of tags that a rule groups by.",
                      KAP_STR_ARG(name));
     else
         kap_buf_addf(out,
                      "No task on this member has a group whose tag host is \"%.*s\". Is the name right? Give exact "
-                     "host names, separated by spaces.\n",
+                     "host names, separated by spaces.",
                      KAP_STR_ARG(name));
+    if (json_integer_value(json_object_get(retired, "alerts")) == 0)
+        kap_buf_adds(out, " This ends no alert: if the name is misspelt, its host is still watched.");
+    kap_buf_addc(out, '\n');
 }
 
 int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_retire_flags flags)
@@ -131,7 +135,8 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
     /* Scripts may rely on it that retiring hosts by their names prints nothing. */
     for (size_t i = flags.is_dry_run ? 0 : json_array_size(hosts); i < json_array_size(retired); i++)
         describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
-    for (size_t i = 0; i < json_array_size(unknown); i++)
-        warn_of_unknown(kap_json_text(json_array_get(unknown, i)), &out);
+    for (size_t i = 0, k = 0; i < json_array_size(retired); i++) /* Both lists have the order of the request. */
+        if (json_integer_value(json_object_get(json_array_get(retired, i), "groups")) == 0)
+            warn_of_unknown(kap_json_text(json_array_get(unknown, k++)), json_array_get(retired, i), &out);
     return out.n ? kap_command_print(&out) : 0;
 }

@@ -14,6 +14,7 @@
 #include "config/definitions/retirements.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/silent_groups.h"
+#include "stream/nodes/alert/alert_by_id.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 /* For how long the points of a retired host are ignored by default, which leaves it time to shut down, and at most. */
@@ -176,6 +177,12 @@ static void skip_task(struct kap_instance *s, void *ctx)
 {
 }
 
+/* Returns whether the subject names a host and nothing else. That tag of an alert does not become outdated. */
+static bool is_whole_host(const struct subject *s)
+{
+    return s->host.n || (s->tags->n == 1 && kap_tags_get(s->tags, kap_sym_c(KAP_HOST_TAG)));
+}
+
 /* Returns a new object for `host_tasks` of a subject with these tags, or NULL if they do not name a part of a host. */
 static json_t *find_host_tasks(const struct kap_api *api, const struct kap_tags *tags)
 {
@@ -190,16 +197,37 @@ static json_t *find_host_tasks(const struct kap_api *api, const struct kap_tags 
     return tasks;
 }
 
-/* Returns whether the alert may belong to a live group of the host that is not being retired. The tags of an alert are
- * those of a past event, so they can match the subject although the host has changed them since. */
-static bool may_belong_to_other_group(const struct kap_listed_alert *a, const struct subject *s)
+/* The arguments and the result of find_other_group(). */
+struct group_search {
+    const struct kap_listed_alert *alert;
+    const struct subject *subject;
+    bool is_found;
+};
+
+static void find_other_group(struct kap_instance *s, void *ctx)
 {
-    return !a->no_data_ns && !json_object_getn(s->tasks, a->task.p, a->task.n) &&
-           json_object_getn(s->host_tasks, a->task.p, a->task.n);
+    struct group_search *search = ctx;
+    search->is_found = kap_alert_is_open_outside(s, search->alert->id, search->alert->tags, search->subject->tags);
+}
+
+/* Returns whether the alert may belong to a live group that is not being retired. The tags of an alert are those of a
+ * past event, so they can match the subject although the host has changed them since. After an edit of its task, no
+ * group has the alert until the next point, so any other group of the host counts too. */
+static bool may_belong_to_other_group(const struct kap_api *api, const struct kap_listed_alert *a,
+                                      const struct subject *s)
+{
+    struct group_search search = { a, s };
+    if (a->no_data_ns || is_whole_host(s))
+        return false;
+    if (!json_object_getn(s->tasks, a->task.p, a->task.n) && json_object_getn(s->host_tasks, a->task.p, a->task.n))
+        return true;
+    (void)kap_engine_with_task(api->engine, a->task, find_other_group, &search, NULL);
+    return search.is_found;
 }
 
 /* Counts an open alert for the subjects that it belongs to. It also ends the alert if its task cannot, because that has
- * lost the groups, as by an edit while the host was down, or runs in a cell. */
+ * lost the groups, as by an edit while the host was down. The alerts of cells are ended only for a whole host.
+ * Otherwise the cell decides when it has copied the retirement, because only it knows the present tags. */
 static void visit_alert(void *ctx, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
@@ -209,11 +237,11 @@ static void visit_alert(void *ctx, const struct kap_listed_alert *a)
     if (a->ended_ns || (is_posted && !kap_labels_are_from_cell(a->tags, a->fields, a->nfields)))
         return;
     for (struct subject *s = r->subjects; s < r->subjects + r->n; s++) {
-        if (!kap_retirement_has_all_tags(a->tags, s->tags) || (!is_posted && may_belong_to_other_group(a, s)))
+        if (!kap_retirement_has_all_tags(a->tags, s->tags) || (!is_posted && may_belong_to_other_group(r->api, a, s)))
             continue;
         s->nalerts++;
         s->ngroups += is_posted; /* The cell has a group for the alert. */
-        is_stateless |= is_posted || !json_object_getn(s->tasks, a->task.p, a->task.n);
+        is_stateless |= is_posted ? is_whole_host(s) : !json_object_getn(s->tasks, a->task.p, a->task.n);
     }
     if (r->is_dry_run || !is_stateless ||
         (!is_posted && kap_engine_with_task(r->api->engine, a->task, skip_task, NULL, NULL) != KAP_OK))
