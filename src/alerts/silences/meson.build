@@ -3,6 +3,7 @@ sources += files(
     'matcher_list.c',
     'silence.c',
     'silence_create.c',
+    'silence_index.c',
     'silences.c',
     'time_window.c',
 )

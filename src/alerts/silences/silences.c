@@ -1,8 +1,9 @@
 /* The registry of silences and acknowledgements that silences.h describes. The silences are in a reference-counted set
  * that is copied for each change, so readers use it without the lock. A silence that lists its alerts is found through
- * a map by topic and event ID. A silence with patterns is found through an index of the set. */
+ * a map by topic and event ID. A silence with patterns is found through the set's index (silence_index.h). */
 #include "alerts/silences/silences.h"
 
+#include "alerts/silences/silence_index.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
@@ -27,27 +28,10 @@ struct alert_ref {
     struct alert_ref *next;
 };
 
-/* A silence with patterns, in one of the lists of the index. */
-struct candidate {
-    const struct kap_silence *s;
-    const struct candidate *next;
-};
-
-/* Finds the silences with patterns that may match an event. Each is filed under one value that an event must have to
- * match it. */
-struct index {
-    /* Maps such a value to its first struct candidate. */
-    struct kap_map *by_value;
-    /* The silences that require no particular value. */
-    const struct candidate *others;
-    /* Storage for all candidates. */
-    struct candidate v[];
-};
-
 /* A snapshot of all silences, in byte order of their IDs. */
 struct set {
     _Atomic uint32_t refs;
-    struct index *index; /* NULL until the first search builds it, with the lock held. */
+    struct kap_silence_index *index; /* NULL until the first search builds it, with the lock held. */
     size_t n;
     struct entry *v[];
 };
@@ -110,9 +94,7 @@ static void set_unref(struct set *set)
         return;
     for (size_t i = 0; i < set->n; i++)
         entry_unref(set->v[i]);
-    if (set->index)
-        kap_map_free(set->index->by_value);
-    kap_free(set->index);
+    kap_silence_index_free(set->index);
     kap_free(set);
 }
 
@@ -205,88 +187,6 @@ static bool mutes_alert(const struct alert_ref *p, enum kap_level level, const s
     return level != KAP_LEVEL_OK && level <= s->alerts[p->i].level && (s->levels == 0 || s->levels >> level & 1) &&
            is_of_active_alert(p, timestamps) && !has_alert_worsened(p, timestamps) &&
            kap_silence_is_active_at(s, now_ns);
-}
-
-/* --- Silences with patterns --- */
-
-static bool is_literal(struct kap_str glob)
-{
-    for (size_t i = 0; i < glob.n; i++)
-        if (strchr("*?[\\", glob.p[i]))
-            return false;
-    return glob.n > 0;
-}
-
-/* Returns a value that every event must have to match the silence, or "" if there is none. The topic is the last
- * choice, because many silences have the same one. */
-static struct kap_str find_required_value(const struct kap_silence *s)
-{
-    if (is_literal(s->event))
-        return s->event;
-    for (size_t i = 0; i < s->ntags; i++)
-        if (is_literal(s->tags[i].value))
-            return s->tags[i].value;
-    for (size_t i = s->nmatchers; i-- > 0;)
-        if (s->matchers[i].is_equal && !s->matchers[i].regex && s->matchers[i].value.n)
-            return s->matchers[i].value;
-    return is_literal(s->topic) ? s->topic : KAP_STR("");
-}
-
-static struct index *index_new(const struct set *set)
-{
-    struct index *x = kap_calloc(1, sizeof *x + set->n * sizeof *x->v);
-    x->by_value = kap_map_new();
-    for (size_t i = set->n; i-- > 0;) {
-        struct candidate *c = &x->v[i];
-        c->s = &set->v[i]->s;
-        const struct kap_str value = find_required_value(c->s);
-        if (c->s->nalerts)
-            continue;
-        c->next = value.n ? kap_map_put(x->by_value, value, c) : x->others;
-        x->others = value.n ? x->others : c;
-    }
-    return x;
-}
-
-/* The arguments of a search for the silences that match an event. */
-struct search {
-    const struct kap_event *ev;
-    int64_t now_ns;
-    void (*fn)(void *ctx, const struct kap_silence *s);
-    void *ctx;
-};
-
-static void search_list(const struct search *q, const struct candidate *c)
-{
-    for (; c; c = c->next)
-        if (kap_silence_is_active_at(c->s, q->now_ns) && kap_silence_matches(c->s, q->ev))
-            q->fn(q->ctx, c->s);
-}
-
-/* Number of an event's values that are not tags. */
-enum { BUILTIN_VALUES = 4 };
-
-/* Returns value number `i` of those by which the index is searched: the event's ID, topic, alert name and level, and
- * then its tag values. They must include every value that a matcher can see (matcher.c). */
-static struct kap_str get_event_value(const struct kap_event *ev, size_t i)
-{
-    const struct kap_str builtin[BUILTIN_VALUES] = { ev->id, ev->topic, *kap_event_get_alertname(ev),
-                                                     kap_level_label(ev->level) };
-    return i < BUILTIN_VALUES ? builtin[i] : ev->tags->v[i - BUILTIN_VALUES].val;
-}
-
-static void search_index(const struct search *q, const struct index *x)
-{
-    const size_t n = kap_map_len(x->by_value) ? BUILTIN_VALUES + (q->ev->tags ? q->ev->tags->n : 0) : 0;
-    search_list(q, x->others);
-    for (size_t i = 0; i < n; i++) {
-        const struct kap_str value = get_event_value(q->ev, i);
-        const struct candidate *c = value.n ? kap_map_get(x->by_value, value) : NULL;
-        /* An event may have the same value several times, but each list is searched only once. */
-        for (size_t k = 0; c && k < i; k++)
-            c = kap_str_eq(value, get_event_value(q->ev, k)) ? NULL : c;
-        search_list(q, c);
-    }
 }
 
 /* --- Changes --- */
@@ -419,26 +319,71 @@ bool kap_silences_take_changes(struct kap_silences *ss, int64_t now_ns,
 
 enum { FOUND_MAX = 16 }; /* At most this many silences that list an alert are reported for it. */
 
-void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
-                                const struct kap_alert_timestamps *timestamps, int64_t now_ns,
-                                void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+/* A search for the silences of an event. */
+struct search {
+    const struct kap_event *ev;
+    const struct kap_alert_timestamps *timestamps;
+    int64_t now_ns;
+    /* Silences count even if they are not active at present, as kap_silences_each_hitting() describes. */
+    bool includes_inactive;
+    void (*fn)(void *ctx, const struct kap_silence *s);
+    void *ctx;
+};
+
+static struct kap_silence_index *build_index(const struct set *set)
+{
+    struct kap_silence_index *index = kap_silence_index_new(set->n);
+    for (size_t i = set->n; i-- > 0;)
+        if (set->v[i]->s.nalerts == 0)
+            kap_silence_index_add(index, &set->v[i]->s);
+    return index;
+}
+
+static void report_match(void *ctx, const struct kap_silence *s)
+{
+    const struct search *q = ctx;
+    if (q->includes_inactive || kap_silence_is_active_at(s, q->now_ns))
+        q->fn(q->ctx, s);
+}
+
+static bool is_wanted_ref(const struct search *q, const struct alert_ref *p)
+{
+    if (!q->includes_inactive)
+        return mutes_alert(p, q->ev->level, q->timestamps, q->now_ns);
+    return q->now_ns < p->e->s.expires_ns && q->ev->level <= p->e->s.alerts[p->i].level;
+}
+
+static void search_silences(struct kap_silences *ss, struct search q)
 {
     const struct entry *found[FOUND_MAX];
     size_t n = 0;
     if (!ss->has_any)
         return;
     kap_lock(&ss->lock);
-    for (const struct alert_ref *p = find_alert_refs(ss, ev->topic, ev->id); p && n < FOUND_MAX; p = p->next)
-        if (mutes_alert(p, ev->level, timestamps, now_ns))
+    for (const struct alert_ref *p = find_alert_refs(ss, q.ev->topic, q.ev->id); p && n < FOUND_MAX; p = p->next)
+        if (is_wanted_ref(&q, p))
             found[n++] = p->e;
     struct set *set = set_ref(ss); /* The set keeps the found entries alive after the lock is released. */
     if (!set->index)
-        set->index = index_new(set);
+        set->index = build_index(set);
     kap_unlock(&ss->lock);
     for (size_t i = 0; i < n; i++)
-        fn(ctx, &found[i]->s);
-    search_index(&(struct search){ ev, now_ns, fn, ctx }, set->index);
+        q.fn(q.ctx, &found[i]->s);
+    kap_silence_index_search(set->index, q.ev, q.now_ns, report_match, &q);
     set_unref(set);
+}
+
+void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
+                                const struct kap_alert_timestamps *timestamps, int64_t now_ns,
+                                void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+{
+    search_silences(ss, (struct search){ ev, timestamps, now_ns, false, fn, ctx });
+}
+
+void kap_silences_each_hitting(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns,
+                               void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+{
+    search_silences(ss, (struct search){ ev, NULL, now_ns, true, fn, ctx });
 }
 
 bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,

@@ -2,8 +2,7 @@
  * catalog. The alert table and the API ask it which silences apply to an alert.
  *
  * That depends only on the silence, the alert and the time, so all members of a cluster get the same result. An index
- * keeps lookups fast: an event is compared only with the silences that require one of its values, and with those that
- * require no particular value.
+ * keeps lookups fast (silence_index.h).
  *
  * Ownership: the registry owns its silences, and callbacks borrow them. Threads: thread-safe. Callbacks run without the
  * lock, so slow readers do not delay event processing. */
@@ -43,6 +42,10 @@ void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const stru
 void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event *ev,
                                 const struct kap_alert_timestamps *timestamps, int64_t now_ns,
                                 void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
+/* Calls `fn` for each silence that has not expired at `now_ns` and matches the event, or lists its alert with at least
+ * its level. It does not matter whether the silence is active at present. */
+void kap_silences_each_hitting(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns,
+                               void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 /* Calls `fn` with the latest acknowledgement of the alert since it last left OK. Returns false if there is none. If
  * `now_ns` is 0, an acknowledgement counts even if it has expired or its alert has got worse. */
 bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,

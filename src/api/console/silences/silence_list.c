@@ -29,8 +29,8 @@ struct page {
     struct kap_arena *arena;
     /* The text to search for; "" matches all. */
     const char *filter;
-    /* All open alerts. */
-    const struct alert_selection *open;
+    /* The result of silence_count_hits(). */
+    struct kap_map *hits;
     int64_t now_ns;
     /* The entries of all pages. */
     struct entry *entries;
@@ -86,7 +86,7 @@ static void render_silence(void *ctx, const struct kap_silence *s)
     kap_json_object(&j);
     kap_silence_members_json(s, &j);
     kap_json_member_cstr(&j, "state", kap_silence_is_active_at(s, p->now_ns) ? "holds" : "pending");
-    kap_json_member_u64(&j, "hits", silence_count_hits(s, p->open));
+    kap_json_member_u64(&j, "hits", silence_get_hits(p->hits, s));
     kap_json_object_end(&j);
 }
 
@@ -133,7 +133,9 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    struct page p = { .arena = kap_request_arena(rq), .open = &open, .now_ns = kap_clock_wall(api->clock) };
+    struct page p = { .arena = kap_request_arena(rq),
+                      .hits = silence_count_hits(&open),
+                      .now_ns = kap_clock_wall(api->clock) };
     p.filter = kap_arena_str(p.arena, kap_request_query(rq, "filter")).p;
     kap_silences_each(all, collect_silence, &p);
     if (p.n)
@@ -157,6 +159,7 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     kap_json_array_end(&j);
     kap_json_object_end(&j);
     kap_map_free(p.shown);
+    kap_map_free(p.hits);
     kap_free(p.entries);
     kap_reply_body(rq, 200, NULL);
 }

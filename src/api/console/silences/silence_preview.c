@@ -9,6 +9,7 @@
 #include "api/v1/resource.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "config/definitions/silences.h"
 #include "base/time/duration.h"
 #include "history/history.h"
 
@@ -49,12 +50,51 @@ static enum match match_alert(const struct kap_silence *s, const struct kap_list
     return best;
 }
 
-size_t silence_count_hits(const struct kap_silence *s, const struct alert_selection *open)
+/* --- The hits of all silences --- */
+
+/* The hits of one silence. */
+struct hit_count {
+    size_t n;
+    /* The alert that was counted last. A silence may match it in several topics. */
+    const struct kap_listed_alert *last;
+};
+
+/* The context of count_hit(). */
+struct hit_counter {
+    /* Maps the ID of a silence to its struct hit_count, which is in the arena. */
+    struct kap_map *hits;
+    struct kap_arena *arena;
+    const struct kap_listed_alert *alert;
+};
+
+static void count_hit(void *ctx, const struct kap_silence *s)
 {
-    size_t n = 0;
-    for (size_t i = 0; i < open->n; i++)
-        n += match_alert(s, open->items[i].alert) == MATCH_FULL;
-    return n;
+    const struct hit_counter *counter = ctx;
+    struct hit_count *count = kap_map_get(counter->hits, s->id);
+    if (!count)
+        (void)kap_map_put(counter->hits, s->id, count = KAP_ARENA_NEW(counter->arena, struct hit_count));
+    count->n += count->last != counter->alert;
+    count->last = counter->alert;
+}
+
+struct kap_map *silence_count_hits(const struct alert_selection *open)
+{
+    struct kap_silences *all = kap_stored_silences_registry(open->api->silences);
+    struct hit_counter counter = { .hits = kap_map_new(), .arena = open->arena };
+    for (size_t i = 0; i < open->n; i++) {
+        counter.alert = open->items[i].alert;
+        for (size_t t = 0; t < counter.alert->ntopics; t++) {
+            const struct kap_event ev = alert_as_event(counter.alert, counter.alert->topics[t]);
+            kap_silences_each_hitting(all, &ev, open->now_ns, count_hit, &counter);
+        }
+    }
+    return counter.hits;
+}
+
+size_t silence_get_hits(const struct kap_map *hits, const struct kap_silence *s)
+{
+    const struct hit_count *count = kap_map_get(hits, s->id);
+    return count ? count->n : 0;
 }
 
 /* --- Silences that last until their alerts are OK --- */

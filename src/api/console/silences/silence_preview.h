@@ -7,15 +7,17 @@
 #define KAP_API_CONSOLE_SILENCE_PREVIEW_H
 
 #include "api/console/alerts/alert_select.h"
+#include "base/containers/map.h"
 
 #include <jansson.h>
 
 /* The query for alert_select() that selects all open alerts, including acknowledged and silenced ones. */
 extern const struct kap_alert_query silence_all_open;
 
-/* Returns how many alerts of the selection the silence matches. It does not matter whether the silence is active at
- * present. */
-size_t silence_count_hits(const struct kap_silence *s, const struct alert_selection *open);
+/* Counts the alerts of the selection that each unexpired silence matches, whether it is active at present or not. The
+ * caller frees the result with kap_map_free(), and reads it with silence_get_hits(). */
+struct kap_map *silence_count_hits(const struct alert_selection *open);
+size_t silence_get_hits(const struct kap_map *hits, const struct kap_silence *s);
 /* Sets "alerts" in `json`, the definition of `s`, to the open alerts that `s` matches now. Returns KAP_ESTATE if there
  * are none, and KAP_ELIMIT if there are more than a silence can list. */
 enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_silence *s, json_t *json,

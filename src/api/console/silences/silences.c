@@ -20,8 +20,8 @@
 /* The list of silences while it is written. */
 struct listing {
     struct kap_json *j;
-    /* All open alerts, for counting those that a silence matches. NULL unless the request has hits=true. */
-    struct alert_selection *open;
+    /* The result of silence_count_hits(). NULL unless the request has hits=true. */
+    struct kap_map *hits;
     int64_t now_ns;
 };
 
@@ -30,13 +30,13 @@ static void list_silence(void *ctx, const struct kap_silence *s)
     const struct listing *l = ctx;
     kap_json_object(l->j);
     kap_silence_members_json(s, l->j);
-    if (l->open) {
+    if (l->hits) {
         const bool over = s->expires_ns <= l->now_ns;
         kap_json_member_cstr(l->j, "state",
                              over                                     ? "ended"
                              : kap_silence_is_active_at(s, l->now_ns) ? "holds"
                                                                       : "pending");
-        kap_json_member_u64(l->j, "hits", over ? 0 : silence_count_hits(s, l->open));
+        kap_json_member_u64(l->j, "hits", over ? 0 : silence_get_hits(l->hits, s));
     }
     kap_json_object_end(l->j);
 }
@@ -61,7 +61,7 @@ static void list_silences(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    l.open = hits ? &open : NULL;
+    l.hits = hits ? silence_count_hits(&open) : NULL;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/silences");
@@ -71,6 +71,7 @@ static void list_silences(void *ctx, struct kap_request *rq)
     kap_json_object_end(&j);
     if (hits)
         alert_select_done(&open);
+    kap_map_free(l.hits);
     kap_reply_body(rq, 200, NULL);
 }
 

@@ -1,4 +1,5 @@
 #include "test.h"
+#include "seeded.h"
 #include "alerts/state/sample.h"
 
 #include "alerts/silences/silences.h"
@@ -347,6 +348,87 @@ TEST(a_silence_by_alertname_finds_an_alert_from_labels)
     assert_false(is_silenced(ss, ev, 1001 * KAP_S));
     ev->from_labels = true;
     assert_true(is_silenced(ss, ev, 1001 * KAP_S));
+    kap_event_unref(ev);
+    kap_silences_free(ss);
+}
+
+/* Returns a text of up to four of the pieces. */
+static const char *choose_text(struct kap_random *r, const char *const *pieces, size_t n, struct kap_arena *arena)
+{
+    const char *text = "";
+    for (uint64_t left = 1 + kap_random_below(r, 4); left > 0; left--)
+        text = kap_arena_printf(arena, "%s%s", text, pieces[kap_random_below(r, n)]);
+    return text;
+}
+
+static void add_random_silence(struct kap_silences *ss, struct kap_random *r, struct kap_arena *arena)
+{
+    static const char *const pieces[] = { "a",    "a",  "a",   "b",      "b", "ä", "?", "*",    "+",
+                                          ".",    ".*", "{0}", "[ab]",   "|", "(", ")", "(b)?", "(a|b)",
+                                          "(?i)", "A",  "\\b", "\\Q\\E", "$", "^", "-", ")*(",  "[(])*(" };
+    const char *pattern = choose_text(r, pieces, KAP_COUNT(pieces), arena);
+    const uint64_t form = kap_random_below(r, 4);
+    json_auto_t *json = form == 0   ? json_pack("{s:{s:s}}", "tags", "host", pattern)
+                        : form == 1 ? json_pack("{s:s}", "event", pattern)
+                                    : json_pack("{s:[{s:s, s:s, s:b, s:b}]}", "matchers", "name", "host", "value",
+                                                pattern, "isRegex", form == 2, "isEqual", kap_random_below(r, 8) > 0);
+    struct kap_silence s;
+    struct kap_error err;
+    json_object_set_new(json, "duration", json_string("1h"));
+    if (kap_silence_read(json, 1000 * KAP_S, &s, &err) == KAP_OK)
+        kap_silences_put(ss, &s);
+}
+
+struct scan {
+    const struct kap_event *ev;
+    int nmatches;
+};
+
+static void count_if_matching(void *ctx, const struct kap_silence *s)
+{
+    struct scan *scan = ctx;
+    scan->nmatches += kap_silence_matches(s, scan->ev);
+}
+
+static void compare_index_with_scan(struct kap_random *r)
+{
+    static const char *const letters[] = { "a", "a", "b", "ä", "A", "-" };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_silences *ss = kap_silences_new();
+    for (int i = 0; i < 60; i++)
+        add_random_silence(ss, r, arena);
+    assert_true(kap_silences_len(ss) > 10);
+    for (int i = 0; i < 40; i++) {
+        struct kap_event *ev = sample_event("t", choose_text(r, letters, KAP_COUNT(letters), arena), KAP_LEVEL_WARNING);
+        const struct kap_tag host = { kap_sym_c("host"), kap_str(choose_text(r, letters, KAP_COUNT(letters), arena)) };
+        struct scan scan = { ev };
+        kap_tags_unref(ev->tags);
+        ev->tags = kap_tags_new(&host, 1);
+        kap_silences_each(ss, count_if_matching, &scan);
+        assert_int_equal(holding(ss, ev, NULL, 1001 * KAP_S), scan.nmatches);
+        kap_event_unref(ev);
+    }
+    kap_silences_free(ss);
+}
+
+TEST(the_index_finds_each_matching_silence_once)
+{
+    for_seeds(100, compare_index_with_scan);
+}
+
+TEST(a_silence_that_is_not_active_yet_has_hits)
+{
+    struct kap_silences *ss = kap_silences_new();
+    struct kap_silence s = silence(
+        "{\"tags\": {\"host\": \"a*\"}, \"starts\": \"1970-01-01T01:00:00Z\", \"expires\": \"1970-01-01T02:00:00Z\"}");
+    kap_silences_put(ss, &s);
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
+    int before = 0, after = 0;
+    kap_silences_each_hitting(ss, ev, 1001 * KAP_S, count, &before);
+    kap_silences_each_hitting(ss, ev, 3 * KAP_HOUR, count, &after);
+    assert_false(is_silenced(ss, ev, 1001 * KAP_S));
+    assert_int_equal(before, 1);
+    assert_int_equal(after, 0);
     kap_event_unref(ev);
     kap_silences_free(ss);
 }
