@@ -31,6 +31,12 @@ struct kap_match {
     size_t n, cap;
     /* The first type error in the expression, or NULL. */
     char *type_error;
+    /* The expression is false for an event in which this tag has another value than `required_value`. It is NULL if no
+     * such tag is known. */
+    const struct kap_sym *required_tag;
+    /* The value is stored here, as a further cache miss for each handler of a topic would be most of the cost. */
+    uint8_t required_value_bytes;
+    char required_value[63];
 };
 
 /* The next five functions implement the additional functions of match expressions. `ctx` is the event. */
@@ -133,6 +139,30 @@ static enum kap_status rewrite_expr(struct kap_match *m, struct kap_expr *e, con
     return KAP_OK;
 }
 
+static bool is_tag_and_text(const struct kap_expr *tag, const struct kap_expr *text)
+{
+    return tag->kind == KAP_EXPR_REFERENCE && !kap_str_is(tag->name, "time") && text->kind == KAP_EXPR_LITERAL &&
+           text->value.type == KAP_STRING;
+}
+
+/* Finds a comparison such as "team" == 'db' among the operands of the expression's outer ANDs, and stores it in `m`. Of
+ * several it takes the last, because routes go from the general to the particular. */
+static void find_required_tag(struct kap_match *m, const struct kap_expr *e)
+{
+    if (e->kind != KAP_EXPR_BINARY)
+        return;
+    if (e->op == KAP_OP_AND) {
+        find_required_tag(m, e->left);
+        find_required_tag(m, e->right);
+    } else if (e->op == KAP_OP_EQ && is_tag_and_text(e->left, e->right) &&
+               e->right->value.s.n <= sizeof m->required_value) {
+        m->required_tag = kap_sym(e->left->name);
+        m->required_value_bytes = (uint8_t)e->right->value.s.n;
+        if (m->required_value_bytes)
+            memcpy(m->required_value, e->right->value.s.p, m->required_value_bytes);
+    }
+}
+
 static void note_type_error(void *ctx, const struct kap_expr *at, const char *message, const char *hint)
 {
     struct kap_match *m = ctx;
@@ -163,6 +193,8 @@ static enum kap_status compile(struct kap_match *m, struct kap_str text, struct 
         status = kap_wrap(err, "invalid match expression");
     if (status == KAP_OK && !(kap_lambda_types(e, functions, note_type_error, m) & 1U << KAP_BOOL))
         note_type_error(m, e, "a condition must be boolean", NULL);
+    if (status == KAP_OK && !kap_lambda_stateful(m->lambda)) /* Functions such as count() must see every event. */
+        find_required_tag(m, e);
     kap_tick_lambda_free(parsed);
     return status;
 }
@@ -265,6 +297,12 @@ static enum kap_status evaluate(struct kap_match *m, struct kap_lambda_state *st
         .ctx = ev,
     };
     return kap_lambda_eval_bool(m->lambda, state, &env, ret, err);
+}
+
+bool kap_match_excludes_tags(const struct kap_match *m, const struct kap_event *ev)
+{
+    const struct kap_str *value = m && m->required_tag ? kap_tags_get(ev->tags, m->required_tag) : NULL;
+    return value && !kap_str_eq(*value, kap_strn(m->required_value, m->required_value_bytes));
 }
 
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err)

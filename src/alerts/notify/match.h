@@ -18,6 +18,9 @@ enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struc
 void kap_match_free(struct kap_match *m); /* Accepts NULL. */
 /* Returns name number `i` of the tags and fields that the expression reads, or NULL if there are no more. */
 const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i);
+/* Returns true if the expression requires a tag to have one value, and the event has another. Then it is false whatever
+ * the level is. This is much faster than an evaluation. Returns false if `m` is NULL. */
+bool kap_match_excludes_tags(const struct kap_match *m, const struct kap_event *ev);
 /* Evaluates the expression for an event. If that fails, `ret` is false. */
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err);
 /* Returns whether the event matches, without reading or changing the state of functions such as count(). An error

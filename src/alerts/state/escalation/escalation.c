@@ -18,6 +18,8 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
+#include <assert.h>
+
 /* How long an escalation waits for the acknowledgement of its incident to be copied to it. */
 #define ACK_COPY_WAIT_NS (5 * KAP_S)
 
@@ -439,24 +441,47 @@ static struct kap_str get_schedule_name(const struct kap_handler *h)
     return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
 }
 
-/* Combines the settings of the topic's handlers for this schedule, and prefers one that matches and is within its
- * hours. Returns false if a handler before the index `first` has the schedule, which was then processed already. */
-static bool combine_handler_settings(struct kap_reconcile *v, size_t first, struct kap_str schedule,
-                                     struct handler_settings *ret)
+/* The schedules that concern a row: those of its escalations, and as many further ones that a matching handler names.
+ */
+struct row_schedules {
+    struct row_schedule {
+        struct kap_str name;
+        struct handler_settings settings;
+    } v[2 * KAP_ESCALATIONS_MAX];
+    size_t n, nnew;
+};
+
+/* Returns the settings of the schedule in `all`, and adds it if it concerns the row. Returns NULL if it does not. */
+static struct handler_settings *find_or_add_schedule(struct row_schedules *all, const struct kap_active_alert *o,
+                                                     struct kap_str name, bool matches)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (kap_str_eq(all->v[i].name, name))
+            return &all->v[i].settings;
+    const bool is_new = !kap_escalation_find(o, name);
+    if (is_new && (!matches || all->nnew == KAP_ESCALATIONS_MAX))
+        return NULL;
+    all->nnew += is_new;
+    assert(all->n < KAP_COUNT(all->v));
+    all->v[all->n] = (struct row_schedule){ .name = name };
+    return &all->v[all->n++].settings;
+}
+
+/* Combines the settings of the topic's handlers for each schedule, in one pass over the handlers. Of several for one
+ * schedule, it prefers one that matches and is within its hours. */
+static void collect_schedules(struct kap_reconcile *v, struct row_schedules *ret)
 {
     struct kap_handler *h;
-    *ret = (struct handler_settings){ 0 };
+    ret->n = ret->nnew = 0;
     for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
-        if (!kap_str_eq(get_schedule_name(h), schedule))
+        const struct kap_str name = get_schedule_name(h);
+        if (name.n == 0 || kap_reconcile_get_latest(v)->is_internal_only)
             continue;
-        if (i < first)
-            return false;
         const bool is_on = kap_due_check_hours(v, h), matches = kap_due_matches(v, h, v->alert->previous);
-        if ((matches && is_on) || !ret->matches)
-            *ret = (struct handler_settings){ matches, is_on || !matches, h->rules.ignores_silences,
-                                              h->rules.repeat_ns };
+        struct handler_settings *s = find_or_add_schedule(ret, v->alert, name, matches);
+        if (s && ((matches && is_on) || !s->matches))
+            *s = (struct handler_settings){ matches, is_on || !matches, h->rules.ignores_silences, h->rules.repeat_ns };
     }
-    return true;
 }
 
 static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedule)
@@ -471,23 +496,19 @@ static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedul
 void kap_escalation_reconcile(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
-    const struct kap_handler *h;
+    struct row_schedules schedules;
     bool notifies = false;
     if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
         return;
     /* An escalation whose handler was removed is kept, and continues if the handler returns. */
     for (size_t i = 0; i < o->nescalations; i++)
         o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
-    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
-        const struct kap_str schedule = get_schedule_name(h);
-        struct handler_settings s;
-        if (schedule.n == 0 || kap_reconcile_get_latest(v)->is_internal_only ||
-            !combine_handler_settings(v, i, schedule, &s))
-            continue;
-        struct kap_escalation *e = kap_escalation_find(o, schedule);
-        if (!e && s.matches)
-            e = kap_escalation_add(o, kap_sym(schedule));
-        notifies |= e && escalate(v, e, &s);
+    collect_schedules(v, &schedules);
+    for (const struct row_schedule *s = schedules.v; s < schedules.v + schedules.n; s++) {
+        struct kap_escalation *e = kap_escalation_find(o, s->name);
+        if (!e)
+            e = kap_escalation_add(o, kap_sym(s->name));
+        notifies |= e && escalate(v, e, &s->settings);
     }
     if (notifies)
         kap_contacts_send_updates(v);

@@ -13,6 +13,8 @@
 /* Returns whether the handler's `match` accepts the event. It is false while the handler is in quarantine. */
 static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
 {
+    if (kap_match_excludes_tags(h->match, ev))
+        return false;
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     return !h->match || (!kap_is_quarantined(&work) && kap_match_try_event(h->match, ev));
 }

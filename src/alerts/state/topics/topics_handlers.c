@@ -14,7 +14,7 @@ bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, c
 {
     if (!h->match)
         return true;
-    if (h->rules.is_fallback && !kap_topic_needs_fallback(t, ev))
+    if (kap_match_excludes_tags(h->match, ev) || (h->rules.is_fallback && !kap_topic_needs_fallback(t, ev)))
         return false;
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     if (kap_is_quarantined(&work))
