@@ -46,8 +46,43 @@ bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
     return false;
 }
 
+/* Goes through the counters of a task's measurements in one database. It is used with `ingress_lock` held. */
+struct counter_cursor {
+    const struct kap_task *task;
+    const struct kap_ingress_db *db;
+    /* The counter that was returned last, if the task reads all measurements. */
+    const struct kap_ingress *latest;
+    /* The next branch to look at otherwise. */
+    size_t branch;
+};
+
+static bool is_first_branch_with_name(const struct kap_task *t, size_t i)
+{
+    size_t first = 0;
+    while (t->branches[first]->key.name != t->branches[i]->key.name)
+        first++;
+    return first == i;
+}
+
+/* Returns the next counter, or NULL. Named measurements are looked up, because going through all of a database for each
+ * task would take quadratic time. One that has had no points yet is represented by zeros. */
+static const struct kap_ingress *get_next_counter(struct counter_cursor *c)
+{
+    static const struct kap_ingress zeros;
+    const struct kap_task *t = c->task;
+    if (t->reads_all_names)
+        return c->latest = c->latest ? c->latest->next : c->db->first;
+    while (c->branch < t->nbranches && !is_first_branch_with_name(t, c->branch))
+        c->branch++;
+    if (c->branch == t->nbranches)
+        return NULL;
+    const struct kap_sym *name = t->branches[c->branch++]->key.name;
+    const struct kap_ingress *in = kap_map_get(c->db->by_name, kap_strn((const char *)&name, sizeof(void *)));
+    return in ? in : &zeros;
+}
+
 /* Stores the current counters of the task's measurements in `start_counts`. New counters are only appended to a
- * database's list, so later the stored values still belong to the first matching counters. */
+ * database's list, so later the stored values still belong to the first counters that a cursor returns. */
 static void record_start_counts(struct kap_engine *e, struct kap_task *t)
 {
     size_t cap = 0;
@@ -56,9 +91,8 @@ static void record_start_counts(struct kap_engine *e, struct kap_task *t)
         size_t n = 0;
         const size_t at = t->nstart_counts++;
         KAP_GROW(t->start_counts, cap, t->nstart_counts);
-        for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
-            if (!kap_task_reads(t, in->name))
-                continue;
+        struct counter_cursor cursor = { t, t->ingress_dbs[i] };
+        for (const struct kap_ingress *in; (in = get_next_counter(&cursor));) {
             KAP_GROW(t->start_counts, cap, t->nstart_counts + 1);
             t->start_counts[t->nstart_counts++] = atomic_load(&in->points);
             n++;
@@ -82,9 +116,8 @@ static int64_t count_arrivals(struct kap_engine *e, const struct kap_task *t, st
     kap_lock(&e->ingress_lock);
     for (size_t i = 0; i < t->ningress_dbs; i++) {
         int64_t known = *base++;
-        for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
-            if (!kap_task_reads(t, in->name))
-                continue;
+        struct counter_cursor cursor = { t, t->ingress_dbs[i] };
+        for (const struct kap_ingress *in; (in = get_next_counter(&cursor));) {
             sum += atomic_load(&in->points) - (known > 0 ? *base++ : 0);
             known--;
             per_second += kap_ingress_rate(in, now_ns);
