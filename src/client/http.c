@@ -299,6 +299,7 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     KAP_AUTO_BUF struct kap_buf response = { .max = MAX_RESPONSE_BYTES };
     char curl_error[CURL_ERROR_SIZE] = "";
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+    headers = curl_slist_append(headers, "X-Kapacitor-Validation: skip"); /* See receive_header(). */
     build_url(c, path, &url);
     kap_http_url(c->curl, kap_buf_str(&url));
     curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, method);

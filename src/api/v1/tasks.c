@@ -70,7 +70,7 @@ static void send_change_result(const struct kap_api *api, struct kap_request *rq
     const struct kap_str shown = kap_buf_str(kap_request_out(rq));
     json_t *task = st == KAP_OK ? json_loadb(shown.p, shown.n, 0, NULL) : NULL;
     if (task)
-        kap_reply_findings(rq, kap_api_validate(api, "tasks", kap_json_get_str(task, "id"), json_null()));
+        kap_reply_validation(api, rq, "tasks", kap_json_get_str(task, "id"), json_null());
     json_decref(task);
     send_result(rq, st, err);
 }

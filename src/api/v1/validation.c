@@ -77,6 +77,16 @@ void kap_reply_findings(struct kap_request *rq, json_t *findings)
     json_decref(findings);
 }
 
+void kap_reply_validation(const struct kap_api *api, struct kap_request *rq, const char *kinds, struct kap_str id,
+                          json_t *body)
+{
+    const char *wish = kap_request_header(rq, "X-Kapacitor-Validation");
+    if (wish && kap_str_is_nocase(kap_str(wish), "skip"))
+        json_decref(body);
+    else
+        kap_reply_findings(rq, kap_api_validate(api, kinds, id, body));
+}
+
 /* --- PromQL, which only the store can parse --- */
 
 #define QUERY_TIMEOUT_NS (10 * KAP_S)

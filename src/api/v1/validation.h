@@ -23,5 +23,13 @@ json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct ka
 /* Adds the messages of the first few findings to the response as X-Kapacitor-Warning headers, and releases `findings`.
  * Call it before responding. */
 void kap_reply_findings(struct kap_request *rq, json_t *findings);
+/* Validates a definition that has just been stored, and adds the first few findings to the response as
+ * X-Kapacitor-Warning headers. Call it before responding. `kinds` is the plural of its kind, such as "tasks". Takes
+ * over the reference to `body`. For a task, a JSON null means the stored one.
+ *
+ * This compares the definition with all stored tasks. So a client that stores many, and checks them together, sends
+ * the header "X-Kapacitor-Validation: skip". */
+void kap_reply_validation(const struct kap_api *api, struct kap_request *rq, const char *kinds, struct kap_str id,
+                          json_t *body);
 
 #endif

@@ -42,13 +42,20 @@ struct known_alert {
     bool has_id_warning;
 };
 
+/* The proposed alert nodes of a topic whose event IDs are made in the same way. Only these can share IDs. */
+struct similar_alerts {
+    struct known_alert *v;
+    size_t n;
+};
+
 /* What is connected to a topic that the proposal names. */
 struct known_topic {
     /* The proposed handlers, and the stored ones that the proposal keeps. */
     struct known_handler *handlers;
-    /* The proposed alert nodes that publish to the topic. */
-    struct known_alert *alerts;
-    size_t nhandlers, nalerts;
+    size_t nhandlers;
+    /* The proposed alert nodes that publish to the topic. It maps an `id_hash` of their outlines to a struct
+     * similar_alerts. */
+    struct kap_map *alerts;
     /* The stored handlers have been added to `handlers`. */
     bool has_stored_handlers;
 };

@@ -38,6 +38,7 @@ static struct known_topic *get_topic(struct validation *v, struct kap_str name)
     if (t)
         return t;
     t = KAP_ARENA_NEW(v->arena, struct known_topic);
+    t->alerts = kap_map_new();
     kap_map_put(v->topics, name, t);
     return t;
 }
@@ -141,6 +142,23 @@ static void check_ids(struct validation *v, struct known_alert *own, const char 
                     is_same_task ? "give each its own id()" : "add {{ .TaskName }} to id()");
 }
 
+static struct kap_str get_id_key(const struct kap_alert_outline *a)
+{
+    return kap_strn((const char *)&a->id_hash, sizeof a->id_hash);
+}
+
+/* Compares a proposed alert node with those that the topic has so far, and adds it to them. */
+static void add_known_alert(struct validation *v, const struct known_topic *t, struct known_alert own)
+{
+    struct similar_alerts *similar = kap_map_get(t->alerts, get_id_key(own.outline));
+    if (!similar)
+        kap_map_put(t->alerts, get_id_key(own.outline), similar = KAP_ARENA_NEW(v->arena, struct similar_alerts));
+    for (size_t i = 0; i < similar->n && !own.has_id_warning; i++)
+        check_ids(v, &own, similar->v[i].task, similar->v[i].outline);
+    similar->v = KAP_ARENA_GROW(v->arena, similar->v, similar->n);
+    similar->v[similar->n++] = own;
+}
+
 void validation_add_alerts(struct validation *v, const struct kap_graph *g)
 {
     struct kap_task_outline *outline = kap_task_outline_new(g, kap_str(v->subject.id));
@@ -158,10 +176,7 @@ void validation_add_alerts(struct validation *v, const struct kap_graph *g)
         for (size_t k = 0; k < t->nhandlers; k++)
             check_tags(v, &t->handlers[k], own.task, own.outline, reported);
         json_decref(reported);
-        for (size_t k = 0; k < t->nalerts; k++)
-            check_ids(v, &own, t->alerts[k].task, t->alerts[k].outline);
-        t->alerts = KAP_ARENA_GROW(v->arena, t->alerts, t->nalerts);
-        t->alerts[t->nalerts++] = own;
+        add_known_alert(v, t, own);
     }
 }
 
@@ -176,8 +191,9 @@ static void check_stored_alert(void *ctx, struct kap_str task, const struct kap_
     validation_mark_used(v->used_topics, a->topic);
     if (!t)
         return;
-    for (size_t i = 0; i < t->nalerts; i++)
-        check_ids(v, &t->alerts[i], task.p, a);
+    const struct similar_alerts *similar = kap_map_get(t->alerts, get_id_key(a));
+    for (size_t i = 0; similar && i < similar->n; i++)
+        check_ids(v, &similar->v[i], task.p, a);
     for (size_t i = 0; i < t->nhandlers; i++) {
         struct known_handler *h = &t->handlers[i];
         if (!h->is_proposed || h->ndropping == DROPPING_TASKS_MAX)
@@ -203,6 +219,7 @@ void validation_free_topics(struct validation *v)
         const struct known_topic *t = p;
         for (size_t k = 0; k < t->nhandlers; k++)
             kap_tick_lambda_free(t->handlers[k].match);
+        kap_map_free(t->alerts);
     }
     for (size_t i = 0; i < v->noutlines; i++)
         kap_task_outline_free(v->outlines[i]);

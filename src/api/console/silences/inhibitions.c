@@ -55,7 +55,7 @@ static void show_inhibition(void *ctx, struct kap_request *rq)
         return;
     }
     json_auto_t *entry = make_entry(id, kap_buf_str(&stored));
-    kap_reply_findings(rq, kap_api_validate(api, "inhibitions", id, json_incref(entry)));
+    kap_reply_validation(api, rq, "inhibitions", id, json_incref(entry));
     reply_with(rq, entry);
 }
 
