@@ -16,28 +16,44 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
     kap_client_escape(path, value);
 }
 
+/* The server goes through all alerts for each page. So a long list is read in LARGE_PAGES pages after the first one,
+ * and not in ever more. Releases up to 0.5.0 refuse pages with more than SMALL_PAGE_ROWS. */
+enum { SMALL_PAGE_ROWS = 1000, LARGE_PAGE_ROWS = 25000, LARGE_PAGES = 4 };
+
+/* Appends the next `limit` alerts to `all`. */
+static enum kap_status fetch_page(struct kap_client *c, struct kap_alert_search search, size_t limit, json_t *all,
+                                  size_t *ret_total, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *response;
+    kap_buf_addf(&path, "/alerts/events?limit=%zu&offset=%zu", limit, json_array_size(all));
+    add_parameter(&path, "filter", search.filter);
+    add_parameter(&path, "state", search.states);
+    add_parameter(&path, "fold", search.incident);
+    KAP_TRY(kap_client_call_json(c, "GET", path.p, NULL, &response, err));
+    json_array_extend(all, json_object_get(response, "events"));
+    *ret_total = (size_t)kap_json_get_int(response, "total");
+    json_decref(response);
+    return KAP_OK;
+}
+
 enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search search, json_t **ret, size_t *ret_total,
                                  struct kap_error *err)
 {
-    json_t *all = json_array(), *response;
-    size_t before;
+    json_auto_t *all = json_array();
+    size_t before, most_rows = LARGE_PAGE_ROWS;
+    *ret_total = 0;
     do {
-        KAP_AUTO_BUF struct kap_buf path = { 0 };
+        const size_t limit = KAP_MIN(KAP_MAX(*ret_total / LARGE_PAGES, (size_t)SMALL_PAGE_ROWS), most_rows);
         before = json_array_size(all);
-        kap_buf_addf(&path, "/alerts/events?limit=1000&offset=%zu", before);
-        add_parameter(&path, "filter", search.filter);
-        add_parameter(&path, "state", search.states);
-        add_parameter(&path, "fold", search.incident);
-        const enum kap_status st = kap_client_call_json(c, "GET", path.p, NULL, &response, err);
-        if (st != KAP_OK) {
-            json_decref(all);
-            return st;
+        enum kap_status st = fetch_page(c, search, limit, all, ret_total, err);
+        if (st != KAP_OK && limit > SMALL_PAGE_ROWS) { /* The server is older, or the response is too large or slow. */
+            most_rows = SMALL_PAGE_ROWS;
+            st = fetch_page(c, search, most_rows, all, ret_total, err);
         }
-        json_array_extend(all, json_object_get(response, "events"));
-        *ret_total = (size_t)kap_json_get_int(response, "total");
-        json_decref(response);
+        KAP_TRY(st);
     } while (json_array_size(all) < *ret_total && json_array_size(all) > before);
-    *ret = all;
+    *ret = json_incref(all);
     return KAP_OK;
 }
 

@@ -19,7 +19,7 @@ static void list_events(void *ctx, struct kap_request *rq)
                                  .fold = kap_request_query(rq, "fold") };
     struct kap_alert_list list;
     struct kap_error err;
-    if (!kap_query_page(rq, INT32_MAX, KAP_PAGE_ROWS, &q.offset, &q.limit))
+    if (!kap_query_page(rq, INT32_MAX, KAP_ALERT_PAGE_ROWS, &q.offset, &q.limit))
         return;
     if (q.limit == 0 && kap_request_query(rq, "limit").n)
         kap_reply_header(rq, "X-Kapacitor-Warning",

@@ -186,7 +186,7 @@ enum kap_status kap_alert_list(const struct kap_api *api, const struct kap_alert
     kap_json_init(&j, &json, false);
     if (st == KAP_OK) {
         const size_t from = KAP_MIN(q->offset, total), limit = q->limit ? q->limit : DEFAULT_LIMIT;
-        *ret = (struct kap_alert_list){ .n = KAP_MIN(total - from, KAP_MIN(limit, (size_t)KAP_PAGE_ROWS)),
+        *ret = (struct kap_alert_list){ .n = KAP_MIN(total - from, KAP_MIN(limit, (size_t)KAP_ALERT_PAGE_ROWS)),
                                         .total = total };
         memcpy(ret->counts, s.counts, sizeof ret->counts);
         ret->rows = KAP_ARENA_ARRAY(arena, struct kap_alert_row, ret->n + 1);

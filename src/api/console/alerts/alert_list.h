@@ -9,6 +9,9 @@
 #include "alerts/state/events/event.h"
 #include "api/v1/api.h"
 
+/* The most rows of one page. Each page costs a pass over all alerts, so a long list is read in a few large pages. */
+enum { KAP_ALERT_PAGE_ROWS = 25000 };
+
 /* The parameters of a list. A zeroed query means the first 50 unacknowledged and acknowledged alerts of all levels, one
  * in each row. */
 struct kap_alert_query {
