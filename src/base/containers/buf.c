@@ -1,5 +1,5 @@
 /* Implements the functions of the growable byte buffer (base/containers/buf.h) that are not inline. The capacity starts
- * at 64 bytes and doubles. */
+ * at 64 bytes and doubles, up to what the buffer's limit allows. */
 #include "base/containers/buf.h"
 #include "base/memory/mem.h"
 #include <stdio.h>
@@ -22,6 +22,7 @@ char *kap_buf_grow(struct kap_buf *b, size_t n)
         size_t cap = b->cap ? b->cap * 2 : 64;
         while (cap < b->n + n + 1)
             cap *= 2;
+        cap = b->max && cap > b->max ? b->max + 1 : cap;
         b->p = kap_realloc(b->p, cap);
         b->cap = cap;
     }

@@ -4,6 +4,7 @@
  *
  * Version 2.0 stores each string once in a symbol table, and labels refer to it by index. Version 1.0 repeats the
  * strings in every series. A small request can therefore become very large, which is why the output has a size limit.
+ * The request is converted twice, and the first time its bytes are only counted, so a refusal takes no memory for them.
  * Functions that return bool return false for malformed input. */
 #include "base/memory/mem.h"
 #include "base/data/binary.h"
@@ -26,23 +27,37 @@ struct translation {
      * most of the request. */
     uint32_t *symbols;
     size_t nsymbols, symbols_cap;
-    /* The symbol indices of the current series: label names and values in turn. */
-    uint32_t *refs;
-    size_t nrefs, refs_cap;
-    /* The current series, and its current label or sample, encoded as version 1.0. */
-    struct kap_buf series, part;
+};
+
+/* Where converted bytes go. If `buf` is NULL, they are only counted. */
+struct output {
+    struct kap_buf *buf;
+    size_t bytes;
     struct kap_remote_write_counts counts;
 };
 
-/* Appends a length-delimited protobuf field. */
-static void write_bytes(struct kap_buf *b, unsigned field, struct kap_str s)
+static void write_raw(struct output *out, const void *p, size_t n)
 {
-    kap_add_u64(b, KAP_PB_FIELD(field, KAP_PB_BYTES));
-    kap_add_str(b, s);
+    out->bytes += n;
+    if (out->buf)
+        kap_buf_addn(out->buf, p, n);
+}
+
+static void write_number(struct output *out, uint64_t number)
+{
+    char bytes[KAP_U64_BYTES];
+    write_raw(out, bytes, (size_t)(kap_put_u64(bytes, number) - bytes));
+}
+
+/* Writes the key and the length of a length-delimited protobuf field, whose `n` bytes must follow. */
+static void begin_field(struct output *out, unsigned field, size_t n)
+{
+    write_number(out, KAP_PB_FIELD(field, KAP_PB_BYTES));
+    write_number(out, n);
 }
 
 /* Looks up a string in the symbol table. Returns false if the index is out of range. */
-static bool get_symbol(const struct translation *t, uint32_t ref, struct kap_str *ret)
+static bool get_symbol(const struct translation *t, uint64_t ref, struct kap_str *ret)
 {
     uint64_t n;
     if (ref >= t->nsymbols)
@@ -72,110 +87,118 @@ static bool read_symbols(struct translation *t)
     return !request.is_broken;
 }
 
-static bool add_ref(struct translation *t, uint64_t ref)
-{
-    KAP_GROW(t->refs, t->refs_cap, t->nrefs + 1);
-    t->refs[t->nrefs++] = ref < t->nsymbols ? (uint32_t)ref : UINT32_MAX;
-    return ref < t->nsymbols;
-}
-
-/* Reads a packed list of symbol indices. */
-static bool add_refs(struct translation *t, struct kap_pb_message *packed)
-{
-    uint64_t ref;
-    while (packed->p < packed->end)
-        if (!kap_pb_read_varint(packed, &ref) || !add_ref(t, ref))
-            return false;
-    return true;
-}
-
-/* Appends the labels in `refs` to the current series, with their strings spelled out. */
-static bool write_labels(struct translation *t)
-{
+/* A label whose symbol indices are being read. A series may spread its indices over several fields. */
+struct label {
     struct kap_str name, value;
-    if (t->nrefs % 2)
+    bool has_name;
+};
+
+static void write_label_fields(struct output *out, const struct label *label)
+{
+    begin_field(out, 1, label->name.n);
+    write_raw(out, label->name.p, label->name.n);
+    begin_field(out, 2, label->value.n);
+    write_raw(out, label->value.p, label->value.n);
+}
+
+/* Takes the next symbol index of a series. Names and values alternate, and each value completes a label, which is
+ * written with its strings spelled out. */
+static bool add_ref(const struct translation *t, uint64_t ref, struct label *label, struct output *out)
+{
+    if (!get_symbol(t, ref, label->has_name ? &label->value : &label->name))
         return false;
-    for (size_t i = 0; i < t->nrefs && !t->series.failed; i += 2) {
-        if (!get_symbol(t, t->refs[i], &name) || !get_symbol(t, t->refs[i + 1], &value))
-            return false;
-        kap_buf_reset(&t->part);
-        write_bytes(&t->part, 1, name);
-        write_bytes(&t->part, 2, value);
-        write_bytes(&t->series, 1, kap_buf_str(&t->part));
-    }
+    label->has_name = !label->has_name;
+    if (label->has_name)
+        return true;
+    struct output size = { 0 };
+    write_label_fields(&size, label);
+    begin_field(out, 1, size.bytes);
+    write_label_fields(out, label);
     return true;
 }
 
-/* Appends a sample to the current series. It always writes both value and time, although senders omit a field that is
- * 0. */
-static bool write_sample(struct translation *t, struct kap_pb_message *sample)
+static bool write_labels(const struct translation *t, struct kap_pb_message series, struct output *out)
+{
+    struct label label = { 0 };
+    struct kap_pb_field f = { 0 };
+    while (kap_pb_next(&series, &f)) {
+        if (f.key == SERIES_REF && !add_ref(t, f.number, &label, out))
+            return false;
+        while (f.key == SERIES_REFS && f.bytes.p < f.bytes.end) {
+            uint64_t ref;
+            if (!kap_pb_read_varint(&f.bytes, &ref) || !add_ref(t, ref, &label, out))
+                return false;
+        }
+    }
+    return !series.is_broken && !label.has_name;
+}
+
+/* Writes a sample, always with both value and time, although senders omit a field that is 0. */
+static bool write_sample(struct kap_pb_message sample, struct output *out)
 {
     uint64_t value = 0, time_ms = 0;
     struct kap_pb_field f = { 0 };
-    while (kap_pb_next(sample, &f))
+    while (kap_pb_next(&sample, &f))
         if (f.key == SAMPLE_VALUE)
             value = f.number;
         else if (f.key == SAMPLE_TIME)
             time_ms = f.number;
-    kap_buf_reset(&t->part);
-    kap_add_u64(&t->part, SAMPLE_VALUE);
-    kap_buf_addn(&t->part, &value, sizeof value); /* The bytes are still in wire order. */
-    kap_add_u64(&t->part, SAMPLE_TIME);
-    kap_add_u64(&t->part, time_ms);
-    write_bytes(&t->series, 2, kap_buf_str(&t->part));
-    t->counts.samples++;
-    return !sample->is_broken;
+    char bytes[2 + sizeof value + KAP_U64_BYTES], *end = kap_put_u64(bytes, SAMPLE_VALUE);
+    end = kap_put_bytes(end, (const char *)&value, sizeof value); /* The bytes are still in wire order. */
+    end = kap_put_u64(kap_put_u64(end, SAMPLE_TIME), time_ms);
+    begin_field(out, 2, (size_t)(end - bytes));
+    write_raw(out, bytes, (size_t)(end - bytes));
+    out->counts.samples++;
+    return !sample.is_broken;
 }
 
-/* Converts the labels and samples of one series into `t->series`, and counts the samples. Its histograms and exemplars
- * are only counted, and are dropped. */
-static bool write_series(struct translation *t, const struct kap_pb_message *series)
+/* Writes the labels and samples of one series. Its histograms and exemplars are only counted, and are dropped. */
+static bool write_series_fields(const struct translation *t, struct kap_pb_message series, struct output *out)
 {
-    struct kap_pb_message labels = *series, samples = *series;
     struct kap_pb_field f = { 0 };
-    kap_buf_reset(&t->series);
-    t->nrefs = 0;
-    while (kap_pb_next(&labels, &f))
-        if ((f.key == SERIES_REFS && !add_refs(t, &f.bytes)) || (f.key == SERIES_REF && !add_ref(t, f.number)))
-            return false;
-    if (labels.is_broken || !write_labels(t))
+    if (!write_labels(t, series, out))
         return false;
-    while (kap_pb_next(&samples, &f)) {
-        if (f.key == SERIES_SAMPLE && !write_sample(t, &f.bytes))
+    while (kap_pb_next(&series, &f)) {
+        if (f.key == SERIES_SAMPLE && !write_sample(f.bytes, out))
             return false;
-        t->counts.histograms += f.key == SERIES_HISTOGRAM;
-        t->counts.exemplars += f.key == SERIES_EXEMPLAR;
+        out->counts.histograms += f.key == SERIES_HISTOGRAM;
+        out->counts.exemplars += f.key == SERIES_EXEMPLAR;
     }
     return true;
 }
 
-static enum kap_status translate(struct translation *t, struct kap_buf *out, struct kap_error *err)
+static bool write_request(const struct translation *t, struct output *out)
 {
     struct kap_pb_message request = { t->body.p, t->body.p + t->body.n, false };
     struct kap_pb_field f = { 0 };
-    bool ok = t->body.n < UINT32_MAX && read_symbols(t);
-    while (ok && !out->failed && kap_pb_next(&request, &f))
-        if (f.key == REQUEST_SERIES) {
-            ok = write_series(t, &f.bytes);
-            write_bytes(out, 1, kap_buf_str(&t->series));
-            out->failed = out->failed || t->series.failed;
-        }
-    if (!ok)
-        return kap_fail(err, KAP_EINVAL, "the body is no io.prometheus.write.v2.Request of Prometheus");
-    if (out->failed)
-        return kap_fail(err, KAP_ELIMIT, "the labels of the request have more than %zu bytes", out->max);
-    return KAP_OK;
+    while (kap_pb_next(&request, &f)) {
+        struct output size = { 0 };
+        if (f.key != REQUEST_SERIES)
+            continue;
+        if (!write_series_fields(t, f.bytes, &size))
+            return false;
+        begin_field(out, 1, size.bytes);
+        if (out->buf)
+            (void)write_series_fields(t, f.bytes, out);
+        else
+            out->bytes += size.bytes;
+    }
+    return true;
 }
 
 enum kap_status kap_remote_write_convert_v2(struct kap_str body, struct kap_buf *out,
                                             struct kap_remote_write_counts *ret, struct kap_error *err)
 {
-    struct translation t = { .body = body, .series = { .max = out->max } };
-    const enum kap_status st = translate(&t, out, err);
-    *ret = t.counts;
-    kap_buf_done(&t.series);
-    kap_buf_done(&t.part);
+    struct translation t = { .body = body };
+    struct output size = { 0 }, converted = { .buf = out };
+    enum kap_status st = KAP_OK;
+    if (body.n >= UINT32_MAX || !read_symbols(&t) || !write_request(&t, &size))
+        st = kap_fail(err, KAP_EINVAL, "the body is no io.prometheus.write.v2.Request of Prometheus");
+    else if (!kap_buf_reserve(out, size.bytes))
+        st = kap_fail(err, KAP_ELIMIT, "the labels of the request have more than %zu bytes", out->max);
+    else
+        (void)write_request(&t, &converted);
+    *ret = converted.counts;
     kap_free(t.symbols);
-    kap_free(t.refs);
     return st;
 }
