@@ -214,6 +214,7 @@ class Calls(WithTwilio):
         wait_for('both calls', lambda: len(self.twilio.sent) == 2)
         self.write(97, 'db-1')
         wait_for('both wait', lambda: sum(d['event'] == 'db-1' for d in self.server.get('/alerts/deliveries')['deliveries']) == 2)
+        self.assertIn("it is waiting in the contact's queue", [r['reason'] for r in self.server.get('/alerts/why/disk/db-1')['receivers']])
         self.server.post('/alerts/silences', {'id': 'work', 'tags': {'host': 'db-1'}, 'duration': '1h'})
         wait_delivered(self.members)
         self.assertEqual([r['result'] for r in self.server.get('/alerts/why/disk/db-1')['receivers']], ['not sent'] * 2)
@@ -341,6 +342,13 @@ class Sms(WithTwilio):
         for name in 'ann', 'ben':
             await_problem(f'{name}/twilio has refused the open alert db-1')
         wait_for('the report', lambda: 'Failed notifications: 2' in self.server.client('kapacitor', 'alert', 'report')[1])
+
+    def test_an_alert_that_begins_and_ends_in_one_write_is_sent_before_its_recovery(self):
+        self.twilio.config = '[alert]\nsingle-messages = 3\n' + self.twilio.config
+        self.start(ann=[make_contact(ANN, call=False)])
+        self.server.write('disk,host=db-1 used=97 1\ndisk,host=db-1 used=1 2')
+        self.expect('Message', ANN, 'CRITICAL: db-1')
+        self.expect('Message', ANN, 'Resolved: db-1')
 
     def test_repeated_contacts_share_the_recovery(self):
         self.start(ann=[make_contact(ANN, call=False), make_contact(ANN, call=False, after='2s')])

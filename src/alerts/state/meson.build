@@ -2,6 +2,7 @@ sources += files(
     'escalation/acknowledgements.c',
     'escalation/announcement_event.c',
     'escalation/announcements.c',
+    'escalation/brief_alerts.c',
     'escalation/contacts.c',
     'escalation/escalation.c',
     'escalation/pages.c',

@@ -9,6 +9,9 @@
 
 /* The table and the replicated log read their clocks for one notification at most this far apart. */
 #define QUEUEING_NS (100 * KAP_MS)
+/* An SMS that has waited no longer than this has only been gathered with others. One that has waited longer was behind
+ * another message to the same phone, or its service has failed. */
+#define GATHERING_NS (3 * KAP_S)
 
 bool kap_pages_are_checked(const struct kap_handler *h)
 {
@@ -49,8 +52,9 @@ static enum kap_page_state check_contact_page(struct kap_reconcile *v, const str
         return KAP_PAGE_REPLACED;
     if (ev->level == KAP_LEVEL_OK)
         return KAP_PAGE_DUE;
-    if (v->alert->level == KAP_LEVEL_OK) /* With noRecoveries(), a rule reports things that have happened. */
-        return is_call || ev->recoverable ? KAP_PAGE_OBSOLETE : KAP_PAGE_DUE;
+    /* With noRecoveries(), a rule reports things that have happened. A brief alert has no other chance to be sent. */
+    if (v->alert->level == KAP_LEVEL_OK)
+        return is_call || (ev->recoverable && waited_ns > GATHERING_NS) ? KAP_PAGE_OBSOLETE : KAP_PAGE_DUE;
     const unsigned mutes = kap_reconcile_get_mutes(v);
     const bool is_muted = mutes & KAP_MUTED_INHIBITED ||
                           (mutes & KAP_MUTED_SILENCE && !escalates_despite_silences(v->alert->topic)) ||

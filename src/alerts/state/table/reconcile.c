@@ -7,6 +7,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/escalation/announcements.h"
+#include "alerts/state/escalation/brief_alerts.h"
 #include "alerts/state/grouping/groups.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -106,8 +107,14 @@ static void run_effect(struct kap_topics *ts, const struct kap_effect *e)
 
 void kap_effects_run(struct kap_topics *ts, struct kap_effects *all)
 {
-    for (size_t i = 0; i < all->n; i++) {
+    for (size_t i = 0; i < all->n; i++)
         run_effect(ts, &all->v[i]);
+    kap_effects_clear(all);
+}
+
+void kap_effects_clear(struct kap_effects *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
         kap_event_unref(all->v[i].ev);
         kap_handler_unref(all->v[i].internal);
     }
@@ -399,6 +406,7 @@ void kap_topics_stop_leading(struct kap_topics *ts)
     while ((o = kap_heap_peek(&ts->table.timers)))
         kap_row_cancel_timer(ts, o);
     kap_groups_forget_all(ts);
+    kap_brief_alerts_drop_pages(ts);
     ts->table.is_leader = false;
     kap_unlock(&ts->lock);
 }
@@ -408,6 +416,8 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     int64_t next_ns = kap_tasks_poll(ts, wall_ns);
     decides = decides && ts->opts.driver.notify;
+    if (decides)
+        kap_brief_alerts_send_pages(ts);
     kap_lock(&ts->lock);
     kap_rows_expire(ts, wall_ns);
     struct kap_listed_alerts *old = kap_listed_alerts_expire(ts, kap_clock_mono(ts->opts.clock));
@@ -418,8 +428,9 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(old);
     KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
+    /* The effects of a row may be events that end further brief alerts, whose pages must precede their recoveries. */
     for (int n = 0; has_due && n < BATCH_ROWS && reconcile_next(ts, arena); n++)
-        continue;
+        kap_brief_alerts_send_pages(ts);
     for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows)
         rows = reconcile_next_group(ts);
     kap_lock(&ts->lock);

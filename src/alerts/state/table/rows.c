@@ -4,6 +4,7 @@
  * functions, which run with the lock of the topics held. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/state/escalation/brief_alerts.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
@@ -25,6 +26,7 @@ void kap_alert_table_free(struct kap_topics *ts)
 {
     struct kap_alert_table *table = &ts->table;
     void *v;
+    kap_brief_alerts_drop_pages(ts);
     kap_tasks_forget_all(ts);
     kap_inhibitions_free_all(ts);
     kap_escalation_forget_steps(ts);

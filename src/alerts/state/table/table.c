@@ -10,6 +10,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/brief_alerts.h"
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/lifecycle/evaluators.h"
@@ -294,6 +295,8 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     }
     if (old && old->active_alert && old->active_alert->is_nflog_assumed)
         create_assumed_nflog(ts, old->active_alert, e.wall_ns);
+    if (old && old->active_alert)
+        kap_brief_alerts_decide_pages(ts, old->active_alert, ev, e.wall_ns);
     ev->rule = kap_alert_table_get_rule(e.topic, ev);
     const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
     e.alert = a.state->active_alert;

@@ -36,7 +36,8 @@ struct kap_effect {
      * are its author and comment, and `handler` is the receiver that it is limited to. */
     struct kap_str handler, by, note;
     struct kap_row_name row;
-    /* For a change, the time of the row's latest event. For a copied acknowledgement, its expiry. */
+    /* For a change or the page of a brief alert, the time of the row's latest event. For a copied acknowledgement, its
+     * expiry. */
     int64_t time_ns;
 };
 
@@ -308,6 +309,8 @@ struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap
 void kap_effects_add_change(struct kap_topics *ts, struct kap_effects *all, struct kap_active_alert *o);
 /* Makes the calls to the driver, and empties the list. The caller must not hold the lock. */
 void kap_effects_run(struct kap_topics *ts, struct kap_effects *all);
+/* Empties the list without making the calls. */
+void kap_effects_clear(struct kap_effects *all);
 
 /* --- tasks.c: the status of the tasks that have open alerts --- */
 /* An alert node in the present run of a task. */

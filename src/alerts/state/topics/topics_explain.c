@@ -72,6 +72,8 @@ struct contacts {
     const char *kind;
     enum kap_unsent_reason reason;
     const char *mismatch;
+    /* The row's active alert, or NULL. */
+    const struct kap_active_alert *alert;
 };
 
 /* Returns whether the row has notified any person's contact, whose IDs are the only ones with a slash. `o` may be
@@ -87,7 +89,13 @@ static bool has_contacts(const struct kap_active_alert *o)
 static void report_contact(void *ctx, struct kap_str contact)
 {
     const struct contacts *c = ctx;
-    c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, c->mismatch, c->reason });
+    struct kap_topic_receiver receiver = { contact, c->kind, c->mismatch, c->reason };
+    const struct kap_nflog_entry *r = c->alert ? kap_nflog_find_latest(c->alert, contact) : NULL;
+    if (c->reason == KAP_UNSENT_TURN && r && r->result == KAP_RESULT_QUEUED) {
+        receiver.reason = KAP_UNSENT_MATCH;
+        receiver.mismatch = "it is waiting in the contact's queue";
+    }
+    c->fn(c->ctx, &receiver);
 }
 
 /* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
@@ -99,8 +107,12 @@ static void report_handler(const struct query *v, const struct kap_handler *h, c
     KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
     const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
     const struct kap_schedules *e = &v->ts->schedules;
-    struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
-                          kap_buf_str(&mismatch).p };
+    struct contacts c = { fn,
+                          ctx,
+                          h->type->kind,
+                          reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
+                          kap_buf_str(&mismatch).p,
+                          v->alert };
     if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
         e->contacts(e->ctx, *(const struct kap_str *)h->options, report_contact, &c);
     else

@@ -131,7 +131,7 @@ struct kap_alert_table {
     struct kap_map *tasks;
     /* Rule whose task was last added to `tasks`. It saves most lookups. */
     const struct kap_sym *latest_rule;
-    /* Number of open inhibitors for each hash of a category and tag values (inhibitors.c). */
+    /* The counts of the open inhibitors for each hash of a category and tag values (inhibitors.c). */
     struct kap_map *inhibitor_counts;
     /* The distinct inhibit() clauses that open alerts have had. */
     struct kap_inhibit *inhibits;
@@ -150,6 +150,8 @@ struct kap_alert_table {
     bool is_leader, inhibition_changed, topics_changed;
     /* Number of scans for rows that have to be reconciled because of such changes. */
     uint64_t scan_count;
+    /* Pages for alerts that have ended since the leader's last run (brief_alerts.h), or NULL. */
+    struct kap_effects *brief_pages;
     /* Timers of the rows and of the groups, the earliest first. */
     struct kap_heap timers, group_timers;
     /* The groups of the handlers with `group`, by struct kap_group_key (groups.c). */

@@ -103,6 +103,33 @@ WORLD_TEST(those_who_were_notified_get_changes_and_the_end)
     SENT(w, "bob/chat:OK ann/pager:OK ann/chat:OK");
 }
 
+/* Applies an alert and its recovery without a run of the table in between, as for the points of one write. */
+static void raise_briefly(struct world *w, bool has_recovery)
+{
+    struct kap_event *alert = event_now(w, "t", "x", KAP_LEVEL_CRITICAL);
+    accept_event(w, alert);
+    kap_event_unref(alert);
+    w->now_ns += KAP_MS;
+    struct kap_event *recovery = event_now(w, "t", "x", KAP_LEVEL_OK);
+    recovery->is_quiet = !has_recovery;
+    submit(w, recovery);
+    advance(w, KAP_HOUR);
+}
+
+WORLD_TEST(an_alert_that_ends_in_the_same_write_reaches_the_first_contact)
+{
+    add_handler(w, "oncall", "");
+    raise_briefly(w, true);
+    SENT(w, "ann/chat:CRITICAL ann/chat:OK");
+    raise_briefly(w, false);
+    SENT(w, "ann/chat:CRITICAL");
+    change_leader(w);
+    SENT(w, "");
+    silence(w, "{id: s, topic: t, duration: 5m}");
+    raise_briefly(w, true);
+    SENT(w, "");
+}
+
 WORLD_TEST(a_lost_end_does_not_bring_a_later_step_forward)
 {
     page(w, KAP_LEVEL_CRITICAL);
