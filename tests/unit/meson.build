@@ -40,6 +40,7 @@ unit_tests = {
         'inhibitions',
         'list',
         'model',
+        'no_data',
         'packed_row',
         'topics',
     ],

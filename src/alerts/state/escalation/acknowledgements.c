@@ -263,6 +263,13 @@ void kap_acknowledgement_reconcile(struct kap_reconcile *v)
 
 /* --- Paging again --- */
 
+/* Returns whether the incident is as good as acknowledged for this row. An alert without data may have kept it open
+ * for weeks, and we do not learn whether somebody has acknowledged it at the service. */
+static bool pages_nobody(const struct kap_group_member *m)
+{
+    return m->entry->was_acknowledged || (m->entry->confirmed_level != KAP_LEVEL_OK && kap_no_data_get_start(m->alert));
+}
+
 /* Returns whether the service regards the incident as acknowledged. An alert that it has accepted since the
  * acknowledgement has replaced the incident, for the other rows too. */
 static bool is_acknowledged_at_service(const struct incident *in)
@@ -270,11 +277,24 @@ static bool is_acknowledged_at_service(const struct incident *in)
     bool ret = false;
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_nflog_entry *r = in->v[i].entry;
-        if (r->is_open && r->confirmed_level != KAP_LEVEL_OK && !r->was_acknowledged)
+        if (r->is_open && r->confirmed_level != KAP_LEVEL_OK && !pages_nobody(&in->v[i]))
             return false;
-        ret |= r->was_acknowledged && (r->is_open || kap_nflog_is_pending(r));
+        ret |= pages_nobody(&in->v[i]) && (r->is_open || kap_nflog_is_pending(r));
     }
     return ret;
+}
+
+/* Returns whether the incident has an open alert for which somebody has to be paged. An alert without data has paged
+ * before, so it counts only if we have acknowledged it at the service since. */
+static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t wall_ns)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        const struct kap_group_member *m = &in->v[i];
+        if (m->entry->is_open && m->alert->level != KAP_LEVEL_OK && (m->entry->was_acknowledged || !pages_nobody(m)) &&
+            !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns))
+            return true;
+    }
+    return false;
 }
 
 /* Returns the incident that the handler's event goes to. It is empty if the table does not have the alert. */
@@ -300,7 +320,7 @@ bool kap_topics_needs_new_incident(struct kap_topics *ts, const struct kap_event
         return false;
     kap_lock(&ts->lock);
     const struct incident in = find_incident_of_event(ts, ev, handler);
-    const bool ret = is_acknowledged_at_service(&in) && !are_all_acknowledged(ts, &in, kap_clock_wall(ts->opts.clock));
+    const bool ret = is_acknowledged_at_service(&in) && needs_page(ts, &in, kap_clock_wall(ts->opts.clock));
     kap_unlock(&ts->lock);
     kap_free(in.v);
     return ret;

@@ -8,6 +8,14 @@
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 
+/* The open inhibitors with one hash. */
+struct inhibitor_count {
+    /* Their number, and the number of those without data (no_data.h). */
+    size_t all, silent;
+    /* The latest time at which the data of such an inhibitor have stopped, or 0 if there is none. */
+    int64_t no_data_ns;
+};
+
 /* Returns whether the ID of a group, such as "dc=ams,host=a", contains this tag key. */
 static bool group_has_tag(struct kap_str group, struct kap_str key)
 {
@@ -71,14 +79,18 @@ void kap_inhibitor_update_count(struct kap_topics *ts, struct kap_alert_source *
     s->is_inhibiting = counts;
     if (counts)
         register_clauses(table, s->rule);
+    const int64_t no_data_ns = kap_no_data_get_source_start(s);
+    const size_t change = counts ? 1 : (size_t)-1;
     for (size_t i = 0; i < s->ninhibits; i++) {
         const struct kap_str key = kap_strn((const char *)&s->inhibit_hashes[i], sizeof *s->inhibit_hashes);
-        size_t *n = kap_map_get(table->inhibitor_counts, key);
+        struct inhibitor_count *n = kap_map_get(table->inhibitor_counts, key);
         if (!n)
-            (void)kap_map_put(table->inhibitor_counts, key, n = KAP_NEW(size_t));
-        table->inhibition_changed |= *n == (counts ? 0 : 1);
-        *n += counts ? 1 : (size_t)-1;
-        if (*n == 0)
+            (void)kap_map_put(table->inhibitor_counts, key, n = KAP_NEW(struct inhibitor_count));
+        table->inhibition_changed |= no_data_ns || n->all - n->silent == (counts ? 0 : 1);
+        n->all += change;
+        n->silent += no_data_ns ? change : 0;
+        n->no_data_ns = n->silent ? KAP_MAX(n->no_data_ns, no_data_ns) : 0;
+        if (n->all == 0)
             kap_free(kap_map_del(table->inhibitor_counts, key));
     }
     table->revision++;
@@ -91,7 +103,9 @@ bool kap_inhibitors_mute_event(const struct kap_topics *ts, const struct kap_eve
         if (!kap_str_eq(table->inhibits[i].category, ev->category))
             continue;
         const uint64_t hash = hash_inhibit(&table->inhibits[i], ev, false);
-        if (kap_map_get(table->inhibitor_counts, kap_strn((const char *)&hash, sizeof hash)))
+        const struct inhibitor_count *n = kap_map_get(table->inhibitor_counts,
+                                                      kap_strn((const char *)&hash, sizeof hash));
+        if (n && (n->all > n->silent || kap_no_data_may_inhibit(n->no_data_ns, ev)))
             return true;
     }
     return kap_inhibitions_find_source(ts, ev, NULL) != NULL;

@@ -6,6 +6,21 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
+/* An outage often stops the data of its cause first, as when a UPS runs empty. Alerts that begin within this time may
+ * still be its consequences. */
+#define CONSEQUENCES_NS KAP_HOUR
+
+/* The counts of the inhibitors depend on the status. */
+static void set_status(struct kap_topics *ts, struct kap_alert_source *s, enum kap_source_status status,
+                       uint32_t status_s)
+{
+    const bool is_inhibiting = s->is_inhibiting;
+    kap_inhibitor_update_count(ts, s, false);
+    s->status = status;
+    s->status_s = status_s;
+    kap_inhibitor_update_count(ts, s, is_inhibiting);
+}
+
 /* --- Renewing a row --- */
 
 /* Ends the row's acknowledgement, and makes the alert due again wherever it is open. */
@@ -20,6 +35,8 @@ static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t
         begins_round |= o->escalations[i].is_paused;
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *entry = &o->nflog[i];
+        /* Somebody may have acknowledged the old incident at the service, which would then page nobody. */
+        entry->was_acknowledged |= entry->is_open && entry->destination.options;
         if (!entry->is_open || (begins_round && kap_is_contact(kap_sym_str(entry->handler))))
             continue;
         entry->is_uncertain = entry->is_out_of_date = true;
@@ -47,11 +64,10 @@ void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, c
     if (!s)
         return;
     if (is_new_source ? count_silent_sources(o) + 1 == o->nsources : s->status >= KAP_SOURCE_SILENT) {
-        s->status = KAP_SOURCE_REPORTS;
+        set_status(ts, s, KAP_SOURCE_REPORTS, s->status_s);
         renew_row(ts, o, wall_ns);
     } else if (is_new_source) {
-        s->status = KAP_SOURCE_JOINED;
-        s->status_s = (uint32_t)(wall_ns / KAP_S);
+        set_status(ts, s, KAP_SOURCE_JOINED, (uint32_t)(wall_ns / KAP_S));
     }
 }
 
@@ -86,9 +102,11 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
         struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
         if (!s || s->time_ns > last_ns || is_silent == (s->status == KAP_SOURCE_SILENT))
             continue;
-        s->status = is_silent ? KAP_SOURCE_SILENT : KAP_SOURCE_RETURNED;
-        if (is_silent)
-            s->status_s = since_s;
+        set_status(ts, s, is_silent ? KAP_SOURCE_SILENT : KAP_SOURCE_RETURNED, is_silent ? since_s : s->status_s);
+        if (is_silent) { /* Indexing the row anew makes the leader check the alerts that it has inhibited by labels. */
+            kap_inhibitions_unindex_row(ts, o);
+            kap_inhibitions_index_row(ts, o, NULL);
+        }
         if (is_silent && hides_later_failure(ts, o, wall_ns))
             renew_row(ts, o, wall_ns);
         kap_effects_add_change(ts, effects, o);
@@ -97,15 +115,27 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
 
 /* --- Queries --- */
 
+int64_t kap_no_data_get_source_start(const struct kap_alert_source *s)
+{
+    return s->status != KAP_SOURCE_SILENT || kap_rule_read(s->rule).watched ? 0 : s->status_s * KAP_S;
+}
+
 int64_t kap_no_data_get_start(const struct kap_active_alert *o)
 {
-    uint32_t latest_s = 0;
+    int64_t latest_ns = 0;
     for (size_t i = 0; i < o->nsources; i++) {
-        if (o->sources[i].status != KAP_SOURCE_SILENT || kap_rule_read(o->sources[i].rule).watched)
+        const int64_t since_ns = kap_no_data_get_source_start(&o->sources[i]);
+        if (!since_ns)
             return 0;
-        latest_s = KAP_MAX(latest_s, o->sources[i].status_s);
+        latest_ns = KAP_MAX(latest_ns, since_ns);
     }
-    return latest_s * KAP_S;
+    return latest_ns;
+}
+
+bool kap_no_data_may_inhibit(int64_t since_ns, const struct kap_event *target)
+{
+    const int64_t limit_ns = since_ns + CONSEQUENCES_NS;
+    return !since_ns || target->time_ns <= limit_ns || target->time_ns - limit_ns <= target->duration_ns;
 }
 
 struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str group)

@@ -3,7 +3,8 @@
  * A task reports when a group with an open alert falls silent, and when it returns
  * (stream/runtime/group_lifecycle/group_lifecycle.h). The alert stays open. It is *renewed* if the group returns in a
  * bad state, or if another group fails while only silent ones have kept the row open. A renewal ends the
- * acknowledgement, and sends the alert again without a recovery.
+ * acknowledgement, and sends the alert again without a recovery. A silent group also does not inhibit the alerts that
+ * begin more than an hour after its last data.
  *
  * Threads: the caller holds the lock of the topics, except where noted. */
 #ifndef KAP_ALERTS_STATE_NO_DATA_H
@@ -12,6 +13,7 @@
 #include "alerts/state/events/event.h"
 
 struct kap_active_alert;
+struct kap_alert_source;
 struct kap_effects;
 struct kap_topics;
 
@@ -48,5 +50,10 @@ void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, c
 /* Returns since when all sources of the row have had no data, or 0. It is 0 for a deadman, which still evaluates its
  * silent groups. */
 int64_t kap_no_data_get_start(const struct kap_active_alert *o);
+/* Does the same for one source. */
+int64_t kap_no_data_get_source_start(const struct kap_alert_source *s);
+/* Returns whether an alert that has had no data since `since_ns` may inhibit the alert of `target`. It always may if
+ * `since_ns` is 0. The result is the same for all events of one episode, so it needs no timer. */
+bool kap_no_data_may_inhibit(int64_t since_ns, const struct kap_event *target);
 
 #endif
