@@ -14,6 +14,7 @@
 #include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/plan.h"
+#include "stream/runtime/supplements.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 #include <time.h>
@@ -26,13 +27,16 @@
  * Groups appear in the order in which they were saved. All numbers are little-endian, and a string is preceded by its
  * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot.
  *
- * The root node has no state, so release 0.4.0 skips G records with its number. They are used for two other things:
+ * The root node has no state, so release 0.4.0 skips G records with its number. They are used for three other things:
  * - The groups of the group tracker (group_tracker.h).
  * - The *annex* of a node, which precedes its groups. In place of an index it has ANNEX_BIT and the node's number. Its
  *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
- *   of groups the time at which data last arrived. */
+ *   of groups the time at which data last arrived.
+ * - The supplement of a group (supplements.h), which directly follows the group's record. In place of an index it has
+ *   SUPPLEMENT_BITS and the node's number. Release 0.5.0 skips it as the annex of an unknown node. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
+enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29 };
 
 static void put_str(struct kap_buf *b, struct kap_str s)
 {
@@ -111,8 +115,8 @@ struct kap_saving {
     struct kap_buf node_records;
     /* At least one node has saved node-wide state. */
     bool has_node_state;
-    /* A reusable buffer for the blob of one node or group. */
-    struct kap_buf blob;
+    /* Reusable buffers for the blob of one node or group, and for the supplement of that group. */
+    struct kap_buf blob, supplement;
     /* The index of the node at which saving continues. */
     size_t node;
     /* The index in that node's `group_order` at which saving continues. */
@@ -126,20 +130,35 @@ static int64_t read_clock_ns(void)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
-/* Marks a group's state as saved, and appends its record unless the blob is empty. Starts a new piece when the current
+struct kap_buf *kap_saving_get_supplement(struct kap_node *n)
+{
+    return &n->instance->saving->supplement;
+}
+
+static void put_group_record(struct kap_buf *out, uint32_t number, uint32_t order, const struct kap_group *g,
+                             struct kap_str blob)
+{
+    kap_buf_addc(out, RECORD_GROUP);
+    kap_add_le32(out, number);
+    kap_add_le32(out, order);
+    put_group(out, g);
+    put_str(out, blob);
+}
+
+/* Marks a group's state as saved, and appends its records unless it has no data. Starts a new piece when the current
  * one is full. */
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
     gs->last_save = n->instance->save_count;
     kap_buf_reset(&sv->blob);
+    kap_buf_reset(&sv->supplement);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
-    if (sv->blob.n == 0)
+    if (sv->blob.n == 0 && sv->supplement.n == 0)
         return;
-    kap_buf_addc(&sv->out, RECORD_GROUP);
-    kap_add_le32(&sv->out, (uint32_t)n->gn->index);
-    kap_add_le32(&sv->out, gs->order_index);
-    put_group(&sv->out, gs->group);
-    put_str(&sv->out, kap_buf_str(&sv->blob));
+    const uint32_t number = (uint32_t)n->gn->index;
+    put_group_record(&sv->out, number, gs->order_index, gs->group, kap_buf_str(&sv->blob));
+    if (sv->supplement.n)
+        put_group_record(&sv->out, ROOT_NUMBER, SUPPLEMENT_BITS | number, gs->group, kap_buf_str(&sv->supplement));
     if (sv->out.n < PIECE_BYTES)
         return;
     KAP_GROW(sv->full_pieces, sv->cap, sv->n + 1);
@@ -191,11 +210,9 @@ static void save_annex(struct kap_saving *sv, const struct kap_node *n)
     kap_add_le64(&sv->blob, watch.measurements);
     for (uint32_t i = 0; i < n->norder; i++)
         kap_add_le32(&sv->blob, n->group_order[i] ? n->arrivals_s[n->group_order[i] - 1] : 0);
-    kap_buf_addc(&sv->node_records, RECORD_GROUP);
-    kap_add_le32(&sv->node_records, ROOT_NUMBER);
-    kap_add_le32(&sv->node_records, ANNEX_BIT | (n == s->tracker ? TRACKER_NUMBER : (uint32_t)n->gn->index));
-    put_group(&sv->node_records, &(struct kap_group){ .dims = &(struct kap_dims){ 0 }, .tags = kap_tags_empty });
-    put_str(&sv->node_records, kap_buf_str(&sv->blob));
+    const uint32_t number = n == s->tracker ? TRACKER_NUMBER : (uint32_t)n->gn->index;
+    const struct kap_group no_group = { .dims = &(struct kap_dims){ 0 }, .tags = kap_tags_empty };
+    put_group_record(&sv->node_records, ROOT_NUMBER, ANNEX_BIT | number, &no_group, kap_buf_str(&sv->blob));
 }
 
 /* Writes the annexes of the nodes that have groups, if the task has a use for them. */
@@ -311,6 +328,7 @@ void kap_instance_save_end(struct kap_instance *s)
     kap_buf_done(&s->saving->out);
     kap_buf_done(&s->saving->node_records);
     kap_buf_done(&s->saving->blob);
+    kap_buf_done(&s->saving->supplement);
     kap_free(s->saving);
     s->saving = NULL;
 }
@@ -492,6 +510,23 @@ static void read_annex(struct kap_instance *s, struct loading *l, uint32_t numbe
     kap_lifecycle_note_pause(s, (annex->saved_s + INT64_C(1)) * KAP_S);
 }
 
+/* Returns whether a G record of the root node, with this value in place of an index, is a supplement. */
+static bool is_supplement(uint32_t order)
+{
+    return (order & SUPPLEMENT_BITS) == SUPPLEMENT_BITS;
+}
+
+/* Gives a supplement the node and the index of the group's own record, which precedes it. Leaves the node NULL if that
+ * record was skipped. */
+static void assign_supplement(const struct loading *l, struct group_record *r)
+{
+    const uint32_t number = r->order ^ SUPPLEMENT_BITS;
+    if (l->n == 0 || number >= l->numbers || l->by_number[number] != l->v[l->n - 1].node)
+        return;
+    r->node = l->v[l->n - 1].node;
+    r->order = l->v[l->n - 1].order;
+}
+
 /* Validates a group record, and adds it to the list of those to load if its node was matched. */
 static enum kap_status read_group(struct kap_instance *s, struct loading *l, struct kap_reader *d,
                                   struct kap_error *err)
@@ -503,7 +538,9 @@ static enum kap_status read_group(struct kap_instance *s, struct loading *l, str
     const struct kap_str blob = skip_group(d);
     if ((number >= l->numbers && number != ROOT_NUMBER) || d->bad)
         return fail_truncated(err);
-    if (number == ROOT_NUMBER && r.order & ANNEX_BIT)
+    if (number == ROOT_NUMBER && is_supplement(r.order))
+        assign_supplement(l, &r);
+    else if (number == ROOT_NUMBER && r.order & ANNEX_BIT)
         read_annex(s, l, r.order ^ ANNEX_BIT, blob);
     else if (number == ROOT_NUMBER)
         r.node = s->tracker;
@@ -525,7 +562,9 @@ static int compare_group_records(const void *a, const void *b)
         return x->node < y->node ? -1 : 1;
     if (x->generation != y->generation)
         return x->generation < y->generation ? -1 : 1;
-    return x->order < y->order ? -1 : x->order > y->order;
+    if (x->order != y->order)
+        return x->order < y->order ? -1 : 1;
+    return x->rest.p < y->rest.p ? -1 : x->rest.p > y->rest.p; /* A supplement stays behind its group. */
 }
 
 void kap_instance_lose_past(struct kap_instance *s, const struct kap_lost_past *lost)
@@ -614,8 +653,10 @@ static bool next_record(struct kap_reader *d, struct record *ret)
     } else {
         const uint32_t order = kap_get_le32(d, "order");
         ret->blob = skip_group(d);
-        ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT;
-        if (ret->number == ROOT_NUMBER)
+        ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT && !is_supplement(order);
+        if (ret->number == ROOT_NUMBER && is_supplement(order))
+            ret->number = order ^ SUPPLEMENT_BITS;
+        else if (ret->number == ROOT_NUMBER)
             ret->number = ret->is_annex ? order ^ ANNEX_BIT : TRACKER_NUMBER;
     }
     ret->bytes = kap_strn(begin, (size_t)(d->in.p - begin));

@@ -7,13 +7,14 @@
 #include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/snapshot.h"
+#include "stream/runtime/supplements.h"
 
 #define SNAPSHOT_VERSION 2
 /* The older format, which members with earlier releases can read. It is used for a group that always has the same event
  * ID and whose latest event has the present level. It is also used for the node-wide data unless they include a
  * warm-up. */
 #define PLAIN_VERSION 1
-/* The data of a group with a held message: that message and its level, followed by the usual data. */
+/* The supplement of a group with a held message: that message and its level. The usual data may follow them. */
 #define HELD_VERSION 3
 
 /* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
@@ -59,12 +60,6 @@ static void save_other(void *ctx, const struct group *state)
 /* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. */
 static void save_group(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
-    const struct held_message *held = alert_find_held(s, kg);
-    if (held) {
-        struct kap_snap prefix = kap_snap_writer(out, HELD_VERSION);
-        kap_snap_batch(&prefix, &held->batch);
-        kap_snap_byte(&prefix, (uint8_t)held->level);
-    }
     if (g->kind == ALWAYS_OK && !g->has_other_ids)
         return;
     const enum kap_level level = alert_current_level(g);
@@ -84,6 +79,16 @@ static void save_group(const struct state *s, const struct group *g, const struc
     const int64_t times[] = { t->latest_ns, t->ok_ns[0], t->ok_ns[1], t->checked_ns, t->are_shared };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         kap_snap_i64(&w, times[i]);
+}
+
+/* A member of release 0.5.0 skips the message, and decides by the group's next one. */
+static void save_held(struct kap_node *n, const struct held_message *held)
+{
+    if (!held)
+        return;
+    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n), HELD_VERSION);
+    kap_snap_batch(&w, &held->batch);
+    kap_snap_byte(&w, (uint8_t)held->level);
 }
 
 /* Reads what save_state() wrote into an empty state. */
@@ -179,8 +184,10 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
 {
     const struct state *s = state;
     bool has_lambda_state = false;
-    if (g)
+    if (g) {
         save_group(s, gs, g, out);
+        save_held(n, alert_find_held(s, g));
+    }
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         has_lambda_state = has_lambda_state || s->compiled->level_states[l] || s->compiled->reset_states[l];
     /* The warm-up of a new task without data needs no checkpoint, as it begins again at the next start. */
