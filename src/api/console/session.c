@@ -1,7 +1,8 @@
 /* The routes for logging in to the console, and for the user's own account:
  *
  * - POST /login checks a name and a password, and sets a session cookie (config/definitions/sessions.h).
- * - POST /login/renew extends the session, which the console does while it is in use.
+ * - POST /login/renew extends the session if its user has chosen to stay signed in. The console does that while it is
+ *   in use.
  * - POST /logout ends the session.
  * - GET /me shows who is logged in, and with which permissions.
  * - POST /me/password changes the user's password.
@@ -107,14 +108,15 @@ static void set_cookie(const struct kap_api *api, struct kap_request *rq, const 
 }
 
 /* Begins a session for a user whose password was right, sets its cookie, and responds as GET /me does. */
-static void begin_session(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+static void begin_session(const struct kap_api *api, struct kap_request *rq, struct kap_str name, bool is_renewable)
 {
     const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
+    const struct kap_session_terms terms = { now_s + SESSION_LIFETIME_NS / KAP_S, is_renewable };
     char token[KAP_SESSION_TOKEN + 1];
     struct kap_error err;
     struct kap_user u;
     if (kap_users_get(api->users, name, kap_request_arena(rq), &u, &err) == KAP_OK &&
-        kap_session_begin(api->users, name, now_s, now_s + SESSION_LIFETIME_NS / KAP_S, token, &err) == KAP_OK) {
+        kap_session_begin(api->users, name, now_s, terms, token, &err) == KAP_OK) {
         set_cookie(api, rq, token, SESSION_LIFETIME_NS);
         kap_request_set_user(rq, u.name, u.admin,
                              &(struct kap_login){ .kind = KAP_LOGIN_SESSION, .permissions = u.permissions });
@@ -129,6 +131,8 @@ static void begin_session(const struct kap_api *api, struct kap_request *rq, str
 struct credentials {
     const struct kap_api *api;
     struct kap_str name, password, new_password;
+    /* The user has chosen to stay signed in. */
+    bool is_renewable;
 };
 
 /* Checks the password of a login and responds. Runs on a thread for password checks, and returns whether the password
@@ -138,7 +142,7 @@ static bool check_password(struct kap_request *rq)
     const struct credentials *t = kap_request_data(rq);
     const bool is_correct = kap_users_check_password(t->api->users, t->name, t->password);
     if (is_correct) {
-        begin_session(t->api, rq, t->name);
+        begin_session(t->api, rq, t->name, t->is_renewable);
     } else {
         kap_httpd_stats(kap_request_server(rq))->auth_failed++;
         kap_reply_error(rq, 401, "the name or the password is wrong");
@@ -160,7 +164,8 @@ static void login(void *ctx, struct kap_request *rq)
     const struct kap_str body = kap_request_body(rq);
     struct credentials *t = KAP_ARENA_NEW(arena, struct credentials);
     json_t *json = json_loadb(body.p, body.n, 0, NULL);
-    *t = (struct credentials){ ctx, copy_json_string(json, "name", arena), copy_json_string(json, "password", arena) };
+    *t = (struct credentials){ ctx, copy_json_string(json, "name", arena), copy_json_string(json, "password", arena),
+                               .is_renewable = json_is_true(json_object_get(json, "stay-signed-in")) };
     json_decref(json);
     if (!http || !http->auth_enabled) {
         reply_user_info(ctx, rq);
@@ -204,7 +209,7 @@ static void store_password(struct kap_request *rq, const struct credentials *t)
     if (st != KAP_OK)
         kap_reply_failure(rq, st, &err);
     else if (kap_request_get_login(rq)->kind == KAP_LOGIN_SESSION)
-        begin_session(t->api, rq, t->name);
+        begin_session(t->api, rq, t->name, false);
     else
         reply_user_info(t->api, rq);
 }
@@ -248,7 +253,8 @@ static void change_password(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_session[] = {
     { "POST", "/me/password", change_password, KAP_FOR_ACCOUNTS | KAP_ROUTE_INLINE | KAP_ROUTE_STRICT, 65536, NULL,
       "password current-password" },
-    { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL, "name password" },
+    { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL,
+      "name password stay-signed-in" },
     { "POST", "/login/renew", renew_login, KAP_FOR_ACCOUNTS | KAP_ROUTE_NO_AUDIT, 65536 },
     { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
     { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },

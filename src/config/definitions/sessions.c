@@ -109,19 +109,21 @@ static void begin_session(struct kap_users *u, struct entry *e)
 }
 
 static struct entry *allocate_session(struct kap_str token, struct kap_str name, const char *password_digest,
-                                      int64_t until_s)
+                                      struct kap_session_terms terms)
 {
     struct entry *e = KAP_NEW(struct entry);
     e->name = make_session_id(token);
     e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
     e->user = kap_strndup(name.p, name.n);
     e->password_digest = kap_strdup(password_digest);
-    e->until_s = until_s;
+    e->until_s = terms.until_s;
+    e->is_renewable = terms.is_renewable;
     return e;
 }
 
 /* Allocates a session for the user's current password. Returns NULL if there is no such user. */
-static struct entry *new_session(struct kap_users *u, struct kap_str name, int64_t until_s, struct kap_str token)
+static struct entry *new_session(struct kap_users *u, struct kap_str name, struct kap_session_terms terms,
+                                 struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
     kap_lock(&u->lock);
@@ -129,11 +131,12 @@ static struct entry *new_session(struct kap_users *u, struct kap_str name, int64
     if (user)
         users_hash_text(kap_str(user->hash), digest);
     kap_unlock(&u->lock);
-    return user ? allocate_session(token, name, digest, until_s) : NULL;
+    return user ? allocate_session(token, name, digest, terms) : NULL;
 }
 
-enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int64_t now_s, int64_t until_s,
-                                  char ret_token[KAP_SESSION_TOKEN + 1], struct kap_error *err)
+enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int64_t now_s,
+                                  struct kap_session_terms terms, char ret_token[KAP_SESSION_TOKEN + 1],
+                                  struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str *old;
@@ -141,7 +144,7 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
     for (size_t i = 0; i < nold; i++)
         end_session(u, old[i]);
     users_make_secret(ret_token);
-    struct entry *e = new_session(u, name, until_s, kap_str(ret_token));
+    struct entry *e = new_session(u, name, terms, kap_str(ret_token));
     if (!e)
         return kap_fail(err, KAP_ENOTFOUND, "no user exists");
     begin_session(u, e);
@@ -156,9 +159,10 @@ bool kap_session_extend(struct kap_users *u, struct kap_str token, int64_t now_s
     kap_lock(&u->change_lock);
     kap_lock(&u->lock);
     const struct entry *old = kap_map_get(u->entries, kap_str(id));
-    const bool is_due = old && old->user && is_session_valid(u, old, now_s) &&
+    const bool is_due = old && old->user && old->is_renewable && is_session_valid(u, old, now_s) &&
                         until_s - old->until_s >= MIN_EXTENSION_S;
-    struct entry *e = is_due ? allocate_session(token, kap_str(old->user), old->password_digest, until_s) : NULL;
+    const struct kap_session_terms terms = { until_s, .is_renewable = true };
+    struct entry *e = is_due ? allocate_session(token, kap_str(old->user), old->password_digest, terms) : NULL;
     kap_unlock(&u->lock);
     const bool is_extended = e && users_store(u, e, &err) == KAP_OK;
     kap_unlock(&u->change_lock);

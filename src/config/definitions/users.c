@@ -139,6 +139,7 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->acknowledged = (uint32_t)json_integer_value(json_object_get(json, "taken"));
     e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
     e->until_s = json_integer_value(json_object_get(json, "until"));
+    e->is_renewable = json_is_true(json_object_get(json, "renewable"));
     e->admin = json_is_true(json_object_get(json, "admin"));
     e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
                                             (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND));
@@ -182,6 +183,9 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
     if (e->user) {
         kap_json_member_cstr(&j, "user", e->user);
         kap_json_member_cstr(&j, "made-with", e->password_digest);
+    }
+    if (e->is_renewable) {
+        kap_json_member_bool(&j, "renewable", true);
     }
     if (e->link_key) {
         kap_json_member_cstr(&j, "key", e->link_key);

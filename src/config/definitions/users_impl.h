@@ -8,7 +8,7 @@
  *   _sub:TOKEN   a subscription token        db
  *   _tok:DIGEST  a named API token           token, token_use
  *   _ext:DIGEST  the extension of a token    until_s
- *   _ses:DIGEST  a login session             user, password_digest, until_s
+ *   _ses:DIGEST  a login session             user, password_digest, until_s, is_renewable
  *   _key:NUMBER  a key for action links      link_key, until_s
  *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
@@ -39,6 +39,8 @@ struct entry {
     int64_t until_s;
     /* The entry exists only in the memory of this member, and not in the store. */
     bool is_unstored;
+    /* The user has chosen to stay signed in, so the session may be extended. */
+    bool is_renewable;
     bool admin;
     /* Bits of enum kap_permissions. */
     unsigned permissions;

@@ -18,12 +18,13 @@ import { focusElement } from '../lib/viewport'
 export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
   const [name, setName] = useState('')
   const [password, setPassword] = useState('')
+  const [staysSignedIn, setStaysSignedIn] = useState(false)
   const [runAction, error] = useAction()
   const wasSignedIn = currentUser.value?.['signed-in']
   const mayRead = !wasSignedIn || currentUser.value?.['may-read']
   useTitle('Sign in')
   const signIn = async () => {
-    await request('POST', '/login', { name, password })
+    await request('POST', '/login', staysSignedIn ? { name, password, 'stay-signed-in': true } : { name, password })
     if (isFirstScreen) return location.reload() // A signed-in user gets a page that may also connect to the other members.
     await loadCurrentUser()
     loginRequired.set(false)
@@ -64,6 +65,10 @@ export function LoginForm({ isFirstScreen }: { isFirstScreen: boolean }) {
           value={password}
           onInput={(event) => setPassword(event.currentTarget.value)}
         />
+      </label>
+      <label class="stay-signed-in">
+        <input type="checkbox" checked={staysSignedIn} onChange={(event) => setStaysSignedIn(event.currentTarget.checked)} />
+        Stay signed in while the console is open, also beyond a week
       </label>
       <ErrorBanner error={error} />
       <div class="actions">

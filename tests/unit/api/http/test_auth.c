@@ -211,7 +211,7 @@ TEST_WITH(a_session_counts_beside_the_credentials_of_a_proxy, start, stop)
     char token[KAP_SESSION_TOKEN + 1], headers[512];
     struct kap_error err;
     const int64_t now_s = kap_clock_wall(&kap_clock_system) / KAP_S, began = kap_clock_system.mono_ns(NULL);
-    OK(kap_session_begin(users, KAP_STR("root"), now_s, now_s + 600, token, &err), &err);
+    OK(kap_session_begin(users, KAP_STR("root"), now_s, (struct kap_session_terms){ now_s + 600 }, token, &err), &err);
     snprintf(headers, sizeof headers, "Cookie: " KAP_SESSION_COOKIE "=%s\r\n%s", token, basic("proxy:secret"));
     for (int i = 0; i < 10; i++)
         CALLS(port, "POST", "/kapacitor/v1/tasks", headers, "x", 200, "worker x");
