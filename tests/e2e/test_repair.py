@@ -178,7 +178,7 @@ class Repair(unittest.TestCase):
         wait_for('the old one knows that it was removed',
                  lambda: 'uninitialized' in c.run('kapacitor-ctl member list').stdout)
         self.has_task(c, 'disabled')
-        a.types([in_text('kapacitor-ctl member add serverC')])
+        a.types([in_text('kapacitor member add serverC')])
         self.has_task(c)
         a.is_well()
 
