@@ -41,6 +41,7 @@ unit_tests = {
         'inhibitions',
         'list',
         'model',
+        'no_data',
         'packed_row',
         'posted',
         'topics',
