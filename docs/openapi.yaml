@@ -669,6 +669,57 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/versions/{folder}/{id}:
+    parameters:
+    - {name: folder, in: path, required: true, schema: {type: string, enum: [handlers, people, schedules]}}
+    - {name: id, in: path, required: true, schema: {type: string}, description: 'For a handler TOPIC/ID.'}
+    get:
+      operationId: showDefinitionVersion
+      tags: [tasks]
+      summary: Show the version of a handler, a person or a schedule, and its file. Request it before the definition that you want to change.
+      responses:
+        '200':
+          description: The version and the file.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [file]
+                properties:
+                  version: {type: string, description: 'For `if-version`. It is `none` if the definition does not exist, and absent for users without `api`.'}
+                  file: {type: string, description: 'The file from which it was applied or loaded, or an empty text.'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/definitions/files:
+    get:
+      operationId: listDefinitionFiles
+      tags: [tasks]
+      summary: List the files from which handlers, people and schedules come.
+      responses:
+        '200':
+          description: The files.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/DefinitionFiles'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    patch:
+      operationId: changeDefinitionFiles
+      tags: [tasks]
+      summary: Set the files of up to 1,000 definitions. An empty name removes the file, and unknown definitions are skipped.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/DefinitionFiles'}
+      responses:
+        '204': {description: They are stored.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
   /kapacitor/v1/definitions/check:
     get:
       operationId: listHints
@@ -1402,6 +1453,8 @@ paths:
       operationId: replaceHandler
       tags: [alerts]
       summary: Replace a handler.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       requestBody:
         required: true
         content:
@@ -1416,12 +1469,15 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '500': {$ref: '#/components/responses/Failed'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     patch:
       operationId: patchHandler
       tags: [alerts]
       summary: Change a handler by a JSON Patch (RFC 6902).
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       requestBody:
         required: true
         content:
@@ -1436,15 +1492,19 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '500': {$ref: '#/components/responses/Failed'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     delete:
       operationId: deleteHandler
       tags: [alerts]
       summary: Delete a handler.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       responses:
         '204': {description: The handler is deleted.}
         '500': {$ref: '#/components/responses/Failed'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/events:
@@ -2041,9 +2101,13 @@ paths:
     get:
       operationId: reportAlerts
       tags: [alerts]
-      summary: Report what happened lately, for who comes on duty.
+      summary: Report the incidents and pages of a range of up to 1,000 days.
       parameters:
-      - {name: last, in: query, schema: {type: string, default: 12h}, description: The time that the report covers, at most 7d.}
+      - {name: last, in: query, schema: {type: string, default: 12h}, description: The length of the range.}
+      - {name: from, in: query, schema: {type: string, format: date-time}, description: 'The beginning of the range, instead of `last`.'}
+      - {name: to, in: query, schema: {type: string, format: date-time}, description: 'Its end. Default: now.'}
+      - {name: filter, in: query, schema: {type: string}, description: 'As for the list of alerts. An incident is listed if one of its alerts matches, and only notifications of matching alerts count.'}
+      - {name: zone, in: query, schema: {type: string, default: UTC, maxLength: 64}, description: The time zone of days and nights.}
       - {name: limit, in: query, schema: {type: integer}, description: Between members.}
       responses:
         '200':
@@ -2052,8 +2116,32 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [from, to, open, ended, silences-ending]
+                required: [from, to, time, open, ended, days, receivers, silences-ending]
                 properties:
+                  time: {type: string, format: date-time, description: The present time.}
+                  known-since: {type: string, format: date-time, description: When the history begins.}
+                  is-incomplete: {type: boolean, description: 'The range has more than 20,000 alerts or 100,000 notifications, and the oldest are missing.'}
+                  days:
+                    type: array
+                    description: The pages of each day. These are messages about open alerts to contacts, phones and paging services.
+                    items:
+                      type: object
+                      required: [day, pages, at-night]
+                      properties:
+                        day: {type: string, format: date}
+                        pages: {type: integer}
+                        at-night: {type: integer, description: 'The pages from 22:00 to 07:00.'}
+                  receivers:
+                    type: array
+                    description: The same pages by receiver, the most first.
+                    items:
+                      type: object
+                      required: [name, is-person, pages, at-night]
+                      properties:
+                        name: {type: string, description: 'A person, or TOPIC/HANDLER.'}
+                        is-person: {type: boolean}
+                        pages: {type: integer}
+                        at-night: {type: integer}
                   from: {type: string, format: date-time}
                   to: {type: string, format: date-time}
                   open:
@@ -2254,7 +2342,9 @@ paths:
                               from: {type: string, format: date-time}
                               to: {type: string, format: date-time}
                               by: {type: string, description: The user who made it.}
+                              away: {type: string, description: A person whom the step `everybody` leaves out meanwhile.}
                         problems: {type: array, items: {type: string}, description: 'Of the next 30 days, such as a time without anybody.'}
+                        gaps: {type: integer, description: How many of the last problems are times without anybody.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/oncall/test/{person}:
@@ -2263,7 +2353,7 @@ paths:
     post:
       operationId: testPerson
       tags: [on call]
-      summary: Send a test message to each contact of a person.
+      summary: Send a test message to each contact of a person. With `respond_api`, users can test their own phones, mail, chats and push services.
       responses:
         '200':
           description: What became of each message.
@@ -2310,6 +2400,140 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/oncall/shift-changes:
+    post:
+      operationId: changeShifts
+      tags: [on call]
+      summary: Cover a shift or swap two, and tell the people concerned. `respond_api` is enough.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [schedule, overrides]
+              properties:
+                schedule: {type: string}
+                overrides:
+                  type: array
+                  description: All are stored, or none. Each lasts a year at most.
+                  minItems: 1
+                  maxItems: 2
+                  items:
+                    type: object
+                    required: [person, to]
+                    properties:
+                      person: {type: string}
+                      from: {type: string, description: 'Default: now.'}
+                      to: {type: string}
+                      away: {type: string, description: A person whom the step `everybody` leaves out meanwhile.}
+                by: {type: string, maxLength: 1024}
+                tell: {type: boolean, description: Send a message to up to 8 people who take over or are replaced.}
+      responses:
+        '200':
+          description: The change is stored.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ids, text]
+                properties:
+                  ids: {type: array, items: {type: string}, description: The IDs of the overrides.}
+                  text: {type: string, description: 'Who takes over from whom, and when.'}
+                  told:
+                    type: array
+                    items:
+                      type: object
+                      required: [person, contact]
+                      properties:
+                        person: {type: string}
+                        contact: {type: string, description: 'The contact that has accepted the message, or an empty text.'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/me/contacts:
+    get:
+      operationId: listOwnContacts
+      tags: [on call]
+      summary: List the contacts of the person who has the user's name.
+      responses:
+        '200':
+          description: 'The object is empty if there is no such person, for a token, and without `respond_api`.'
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  person: {type: string}
+                  version: {type: string}
+                  file: {type: string, description: 'The file from which the person comes, or an empty text.'}
+                  contacts:
+                    type: array
+                    items:
+                      type: object
+                      required: [kind, after]
+                      properties:
+                        kind: {type: string}
+                        after: {type: string}
+                        medium: {type: string, enum: [sms, call, mail], description: Absent if the user cannot change the contact.}
+                        to: {type: string}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    post:
+      operationId: addOwnContact
+      tags: [on call]
+      summary: Add a phone number or a mail address to one's own contacts. `respond_api` is enough.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/OwnContact'}
+      responses:
+        '204': {description: It is added.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /kapacitor/v1/me/contacts/{position}:
+    parameters:
+    - {name: position, in: path, required: true, schema: {type: integer, minimum: 1, maximum: 16}}
+    put:
+      operationId: changeOwnContact
+      tags: [on call]
+      summary: Change one's own phone number or mail address. The contact's other keys stay. `respond_api` is enough.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/OwnContact'}
+      responses:
+        '204': {description: It is changed.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+    delete:
+      operationId: deleteOwnContact
+      tags: [on call]
+      summary: Delete one's own phone number or mail address, unless it is the last contact. `respond_api` is enough.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
+      responses:
+        '204': {description: It is deleted.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
   /kapacitor/v1/oncall/overrides:
     post:
       operationId: defineOverride
@@ -2319,7 +2543,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {type: object, description: '`schedule`, `person`, `to`, and `from` unless it begins now.'}
+            schema: {type: object, description: '`schedule`, `person`, `to`, `from` unless it begins now, and optionally `away`.'}
       responses:
         '200':
           description: Its ID.
@@ -2348,6 +2572,8 @@ paths:
       operationId: defineOnCall
       tags: [on call]
       summary: Define a person or a schedule, or replace the one with the same ID.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       requestBody:
         required: true
         content:
@@ -2366,7 +2592,9 @@ paths:
                 properties:
                   id: {type: string}
                   problems: {type: array, items: {type: string}, description: 'Of a schedule: those of the next 30 days, such as a time without anybody.'}
+                  gaps: {type: integer, description: How many of the last problems are times without anybody.}
         '400': {$ref: '#/components/responses/BadRequest'}
+        '409': {$ref: '#/components/responses/Conflict'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/oncall/{kind}/{id}:
@@ -2393,6 +2621,7 @@ paths:
       tags: [on call]
       summary: Delete a definition.
       parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       - {name: force, in: query, schema: {type: boolean}, description: 'Delete a person even if a schedule or an override still names them. The header X-Kapacitor-Warning then lists these.'}
       responses:
         '204': {description: It is deleted.}
@@ -3938,6 +4167,11 @@ components:
         text/plain:
           schema: {type: string}
   parameters:
+    ifVersion:
+      name: if-version
+      in: query
+      description: 'The request fails with 409 unless the definition has this version, from /definitions/versions. `none` means that it must not exist.'
+      schema: {type: string, pattern: '^([0-9a-f]{16}|none)$'}
     answer:
       name: do
       in: query
@@ -4365,6 +4599,7 @@ components:
       type: object
       required: [errors]
       properties:
+        lacks-vars: {type: boolean, description: The only error is that vars have no value.}
         errors:
           type: array
           items: {$ref: '#/components/schemas/ScriptMistake'}
@@ -4597,10 +4832,25 @@ components:
         refresh: {type: boolean, description: 'Read the data from InfluxDB again, not from the cache.'}
         list: {type: boolean, description: List the notifications of the rule in the result.}
         curve: {description: 'true: the result has the values that the rule compares with its limits. The group of an alert: only its values.'}
+    DefinitionFiles:
+      type: object
+      description: The names of files by folder and by ID.
+      example: {people: {ann: people/ann.yaml}}
+      additionalProperties: {type: object, additionalProperties: {type: string, maxLength: 512}}
+
+    OwnContact:
+      type: object
+      required: [medium, to]
+      properties:
+        medium: {type: string, enum: [sms, call, mail]}
+        to: {type: string, description: 'A phone number of at most 64 bytes, or up to 8 mail addresses of 254 bytes with commas between them.'}
+        after: {type: string, maxLength: 32, description: 'The delay, such as 5m. Default: none.'}
+
     BacktestLine:
       type: object
       properties:
         error: {type: string}
+        cause: {type: string, enum: [no-points, fails-for-each-point], description: 'Accompanies the error if the range has no points, or if the rule cannot be evaluated.'}
         progress:
           type: object
           properties:

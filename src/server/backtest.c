@@ -41,6 +41,8 @@ struct backtest_process {
     struct kap_config *config;
     /* The client through which past data is read. */
     struct kap_influxdb *influxdb;
+    /* The cause of a failure in one word (struct kap_backtest), or NULL. */
+    const char *cause;
 };
 
 /* --- limits --- */
@@ -145,7 +147,8 @@ static enum kap_status run_backtest(struct backtest_process *w, struct kap_error
                               .zone = &kap_tz_local,
                               .now_ns = kap_clock_wall(&kap_clock_system),
                               .progress = show_progress,
-                              .ctx = &b };
+                              .ctx = &b,
+                              .ret_cause = &w->cause };
     (void)kap_size_parse(w->settings->cache_size, &cache_bytes);
     const char *folder = json_string_value(json_object_get(w->request, "folder"));
     b.cache_folder = cache_bytes ? folder : NULL;
@@ -185,7 +188,7 @@ int kap_daemon_backtest(void)
     set_limits();
     const enum kap_status st = prepare_and_run(&w, &err);
     if (st != KAP_OK)
-        print_line(json_pack("{s:s}", "error", err.msg));
+        print_line(json_pack("{s:s, s:s*}", "error", err.msg, "cause", w.cause));
     kap_influxdb_free(w.influxdb);
     kap_config_free(w.config);
     json_decref(w.request);

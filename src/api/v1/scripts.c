@@ -127,6 +127,18 @@ static void write_alerts(struct kap_json *j, struct kap_topics *topics, const st
     kap_json_array_end(j);
 }
 
+/* Returns whether a script that has failed with these options is valid apart from vars that have no value. */
+static bool lacks_only_vars(struct kap_tick_script *script, struct kap_tick_options opt)
+{
+    struct kap_graph *graph = NULL;
+    struct kap_error ignored;
+    opt.is_template = true;
+    opt.warn = NULL;
+    const bool is_valid = kap_tick_eval(script, &opt, &graph, NULL, NULL, &ignored) == KAP_OK;
+    kap_graph_unref(graph);
+    return is_valid;
+}
+
 /* Evaluates the script with the vars of the request, and writes "warnings" and, on success, "alerts". An error is
  * returned in `err` and `hint`, for the caller to write. */
 static enum kap_status evaluate_script(struct script_check *c, const struct kap_api *api,
@@ -147,6 +159,8 @@ static enum kap_status evaluate_script(struct script_check *c, const struct kap_
     kap_json_array_end(c->j);
     if (st == KAP_OK)
         write_alerts(c->j, api->topics, graph);
+    else if (!opt.is_template && lacks_only_vars(script, opt))
+        kap_json_member_bool(c->j, "lacks-vars", true);
     kap_graph_unref(graph);
     kap_tick_vars_done(&vars);
     return st;

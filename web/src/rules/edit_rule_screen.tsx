@@ -43,7 +43,7 @@ export function EditRuleScreen(source: RuleSource) {
 
   const currentCheck = checked?.script === rule?.script ? checked : undefined
   const scriptError = currentCheck?.errors[0]
-  const lacksVars = values.isFromTemplate && !!scriptError?.message.startsWith('missing value for var')
+  const lacksVars = values.isFromTemplate && !!currentCheck?.['lacks-vars']
   const needsDatabase = !id && currentCheck?.dbrps?.length === 0
   const database = enteredDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
   const dbrps = needsDatabase ? { dbrps: [parseDatabase(database)] } : {}

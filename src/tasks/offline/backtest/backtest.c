@@ -104,6 +104,8 @@ static enum kap_status check_evaluated(const struct kap_feed *f, struct kap_erro
     kap_rule_get_result(f->rules[0], &r);
     if (!r.failing_node || r.events)
         return KAP_OK;
+    if (f->b->ret_cause)
+        *f->b->ret_cause = "fails-for-each-point";
     return kap_fail(err, KAP_EINVAL, "%.*s: line %d: %s fails for each point%s%.*s", KAP_STR_ARG(f->b->scripts[0].name),
                     r.failing_node->line, r.failing_node->type->name, r.error.n ? ": " : "", KAP_STR_ARG(r.error));
 }

@@ -105,6 +105,9 @@ struct kap_backtest {
     /* Called now and then with the time that the data has reached and the number of points read. May be NULL. */
     void (*progress)(void *ctx, int64_t done_ns, uint64_t points);
     void *ctx;
+    /* If the backtest fails because the range has "no-points", or because a node "fails-for-each-point", this word is
+     * stored here. May be NULL. */
+    const char **ret_cause;
 };
 
 /* Runs a backtest. *ret gets the result in the format of `POST /backtests`; the caller owns it. An error in a script is

@@ -241,8 +241,11 @@ enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err)
 {
     KAP_TRY(feed_all(f, err));
     KAP_TRY(kap_feed_start_rules(f, f->b->from_ns, err));
-    if (f->points == 0 && !f->has_data)
+    if (f->points == 0 && !f->has_data) {
+        if (f->b->ret_cause)
+            *f->b->ret_cause = "no-points";
         return kap_fail(err, KAP_ENOTFOUND, "there are no points in that range: %s", kap_buf_str(&f->source).p);
+    }
     KAP_TRY(kap_feed_begin_range(f, err));
     for (size_t i = 0; i < f->n; i++)
         KAP_TRY(kap_rule_finish(f->rules[i], f->b->to_ns == NO_TIME ? f->last_ns : f->b->to_ns, err));

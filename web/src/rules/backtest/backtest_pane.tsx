@@ -11,7 +11,7 @@ import { BacktestAlertDialog } from './alert_dialog'
 import { AlertStrips } from './alert_strips'
 import { BacktestChart, type LimitControls } from './backtest_chart'
 import { formatRange, RangePicker, type TimeRange } from './range_picker'
-import type { Backtest, BacktestAlert, BacktestResult } from './use_backtest'
+import { type Backtest, type BacktestAlert, type BacktestResult, getFailureCause } from './use_backtest'
 
 /* Results are compared by their notifications, or by their alerts if no handler is notified. */
 const chooseMetric = ({ rules }: BacktestResult): 'notifications' | 'alerts' =>
@@ -165,8 +165,8 @@ export function BacktestPane({
   limits?: LimitControls
 }) {
   const [openedAlert, setOpenedAlert] = useState<BacktestAlert>()
-  const failsForEachPoint = backtest.error?.message.includes('fails for each point')
-  const isEmpty = backtest.error?.message.includes('no points')
+  const failsForEachPoint = getFailureCause(backtest.error) === 'fails-for-each-point'
+  const isEmpty = getFailureCause(backtest.error) === 'no-points'
   const result = failsForEachPoint || isEmpty ? undefined : backtest.result // An earlier result would hide these errors.
   const fallbackHeadline = failsForEachPoint
     ? 'The rule fails for each point'

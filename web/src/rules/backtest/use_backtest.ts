@@ -13,6 +13,19 @@ export type BacktestAlert = Item<BacktestResult['alerts']>
 type ResponseLine = Omit<Schemas['BacktestLine'], 'result'> & { result?: BacktestResult }
 export type BacktestRequest = Omit<Schemas['BacktestRequest'], 'from' | 'to'> & { script: string; values: string }
 
+/* An error that the server has reported while it ran the backtest. */
+class BacktestError extends ApiError {
+  constructor(
+    message: string,
+    readonly reason: ResponseLine['cause']
+  ) {
+    super(400, message)
+  }
+}
+
+export const getFailureCause = (error: ApiError | undefined): ResponseLine['cause'] =>
+  error instanceof BacktestError ? error.reason : undefined
+
 export interface BacktestState {
   result?: BacktestResult
   parameters?: BacktestRequest // These parameters and the range belong to `result`, and may be older than the form.
@@ -56,7 +69,7 @@ async function runBacktest(
     text = lines.pop() ?? ''
     for (const line of lines.filter(Boolean)) {
       const message: ResponseLine = JSON.parse(line)
-      if (message.error) throw new ApiError(400, message.error)
+      if (message.error) throw new BacktestError(message.error, message.cause)
       if (message.progress) onProgress(message.progress.done ?? 0)
       if (message.result) return message.result
     }
