@@ -70,6 +70,7 @@ sources += files(
     'time/gotime.c',
     'time/prom_duration.c',
     'time/steady_clock.c',
+    'time/printed_time.c',
     'time/time_input.c',
     'time/tz.c',
 )

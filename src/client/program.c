@@ -5,8 +5,7 @@
 #include "base/memory/mem.h"
 #include "base/text/text.h"
 #include "base/time/duration.h"
-#include "base/time/gotime.h"
-#include "base/time/time_input.h"
+#include "base/time/printed_time.h"
 
 #include <stdio.h>
 #include <termios.h>
@@ -109,20 +108,11 @@ bool kap_program_read_secret(const char *question, char *ret, size_t size)
 enum kap_status kap_program_parse_time(const char *flag, const char *text, int64_t now_ns, int64_t *ret,
                                        struct kap_error *err)
 {
-    /* Length of a time of day without a date, such as "14:30". */
-    enum { TIME_OF_DAY_LEN = 5 };
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
-    const size_t n = strlen(text);
-    if (n == TIME_OF_DAY_LEN)
-        kap_time_format(&whole, now_ns, KAP_STR("2006-01-02T"));
-    kap_buf_adds(&whole, text);
-    if (!kap_parse_typed_time(kap_buf_str(&whole), NULL, ret))
-        return kap_fail(err, KAP_EINVAL,
-                        "-%s: \"%s\" is no time: use 14:30, 2026-12-20, \"2026-12-20 14:30\" or 2026-12-20T14:30:00Z",
-                        flag, text);
-    if (n == TIME_OF_DAY_LEN && *ret > now_ns)
-        *ret -= 24 * KAP_HOUR;
-    return KAP_OK;
+    if (kap_parse_past_time(kap_str(text), NULL, now_ns, ret))
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL,
+                    "-%s: \"%s\" is no time: use 14:30, 2026-12-20, \"2026-12-20 14:30\" or 2026-12-20T14:30:00Z", flag,
+                    text);
 }
 
 enum kap_status kap_program_get_reported_status(void)

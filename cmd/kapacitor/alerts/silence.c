@@ -6,11 +6,12 @@
  * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
 #include "alerts/silences/matcher.h"
 #include "alerts/silences/time_window.h"
+#include "alerts/silences/time_window.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/clock.h"
 #include "base/time/duration.h"
-#include "base/time/time_input.h"
+#include "base/time/printed_time.h"
 #include "client/output/table.h"
 #include "commands.h"
 
@@ -67,9 +68,30 @@ static enum kap_status add_match(json_t *list, const char *text, struct kap_erro
     return KAP_OK;
 }
 
-/* Parses a window, such as "mon-fri 22:00-06:00", "22:00-06:00" or "sat,sun", and appends it to `list` as JSON. */
+/* Appends the windows of a text such as "fri 18:00 - mon 08:00" to `list`. Returns false if it is no such text. */
+static bool add_ranges(json_t *list, const char *text)
+{
+    struct kap_window ranges[KAP_WINDOWS_MAX];
+    json_auto_t *given = json_string(text);
+    size_t n;
+    if (kap_windows_read(given, KAP_TIMES_RANGES, ranges, &n, NULL) != KAP_OK)
+        return false;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_json_tree tree;
+        struct kap_json j;
+        kap_json_tree_init(&j, &tree);
+        kap_window_json(&ranges[i], &j);
+        json_array_append_new(list, kap_json_tree_done(&j));
+    }
+    return true;
+}
+
+/* Parses a window, such as "mon-fri 22:00-06:00", "22:00-06:00" or "sat,sun", and appends it to `list` as JSON. The
+ * server explains the mistakes in its days and times. */
 static enum kap_status add_window(json_t *list, const char *text, struct kap_error *err)
 {
+    if (add_ranges(list, text))
+        return KAP_OK;
     const char *blank = strrchr(text, ' '), *last = blank ? blank + 1 : text, *dash = strchr(last, '-');
     const bool has_times = *last >= '0' && *last <= '9';
     if ((has_times && !dash) || (blank && !has_times))
@@ -93,7 +115,7 @@ static enum kap_status set_start(json_t *body, struct kap_error *err)
     struct kap_tz *tz;
     int64_t starts_ns;
     KAP_TRY(kap_tz_new(kap_str(zone ? zone : ""), &tz, err));
-    const bool is_time = kap_parse_typed_time(kap_str(starts), tz, &starts_ns);
+    const bool is_time = kap_parse_printed_time(kap_str(starts), tz, kap_clock_wall(&kap_clock_system), &starts_ns);
     kap_tz_free(tz);
     if (!is_time)
         return kap_fail(err, KAP_EINVAL, "-starts must be like '2030-01-01 18:00' or 2030-01-01T18:00:00Z, not '%s'",

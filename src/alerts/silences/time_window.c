@@ -11,6 +11,7 @@
 #include <strings.h>
 
 enum { DAY_MINUTES = 1440, WEEK = 7, ALL_DAYS = 127 };
+enum { SPAN_WINDOWS = 3 }; /* A range over several days has its first day, its whole days, and its last day. */
 
 static const char *const day_names[WEEK] = { "sundays",   "mondays", "tuesdays", "wednesdays",
                                              "thursdays", "fridays", "saturdays" };
@@ -168,6 +169,33 @@ static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, s
     return take_dash(s) && take_time(s, &w->to_minute);
 }
 
+/* Takes a range that has a day at both ends, such as "fri 18:00 - mon 08:00". Stores the windows that it consists of,
+ * and returns their number, or 0 if the text does not begin with such a range. */
+static size_t take_span(struct kap_str *s, struct kap_window ret[SPAN_WINDOWS])
+{
+    struct kap_str rest = *s;
+    int first, last, from_minute, to_minute;
+    size_t n = 0;
+    if (!take_day(&rest, &first) || !take_time(&rest, &from_minute) || !take_dash(&rest) || !take_day(&rest, &last) ||
+        !take_time(&rest, &to_minute))
+        return 0;
+    *s = rest;
+    if (first == last && from_minute < to_minute) {
+        ret[n++] = (struct kap_window){ 1U << first, from_minute, to_minute };
+        return n;
+    }
+    unsigned whole_days = 0;
+    for (int d = (first + 1) % WEEK; d != last; d = (d + 1) % WEEK)
+        whole_days |= 1U << d;
+    if (from_minute < DAY_MINUTES)
+        ret[n++] = (struct kap_window){ 1U << first, from_minute, DAY_MINUTES };
+    if (whole_days)
+        ret[n++] = (struct kap_window){ whole_days, 0, DAY_MINUTES };
+    if (to_minute > 0)
+        ret[n++] = (struct kap_window){ 1U << last, 0, to_minute };
+    return n;
+}
+
 /* Fails with a message that quotes the text, and the `rest` of it that was not understood. */
 static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
 {
@@ -191,11 +219,19 @@ static enum kap_status read_text(const json_t *v, enum kap_times form, struct ka
     struct kap_str s = text;
     struct kap_window w = { .days = ALL_DAYS };
     for (bool is_first = true;; is_first = false) {
-        if (!take_window(&s, form, is_first, &w))
-            return fail_syntax(text, s, form, err);
-        if (*n == KAP_WINDOWS_MAX)
+        const struct kap_str begin = s;
+        struct kap_window found[SPAN_WINDOWS];
+        size_t nfound = form == KAP_TIMES_MOMENTS ? 0 : take_span(&s, found);
+        if (nfound)
+            w.days = 0; /* A time that follows it must name its days. */
+        else if (take_window(&s, form, is_first, &w) && w.days)
+            found[nfound++] = w;
+        else
+            return fail_syntax(text, w.days ? s : begin, form, err);
+        if (*n + nfound > KAP_WINDOWS_MAX)
             return kap_fail(err, KAP_ELIMIT, "must have at most %d times", KAP_WINDOWS_MAX);
-        ret[(*n)++] = w;
+        memcpy(&ret[*n], found, nfound * sizeof *found);
+        *n += nfound;
         if (is_at_end(s))
             return KAP_OK;
         /* Two times with only a space between them are refused, because they may be a range as well as a list. */

@@ -25,10 +25,17 @@ TEST(typed_forms)
         { KAP_TIMES_RANGES, "mon 08:00-12:00, 13:00-17:00", "mon 08:00-12:00|mon 13:00-17:00" },
         { KAP_TIMES_OPEN_RANGES, "mon 18:00", "mon 18:00-24:00" },
         { KAP_TIMES_MOMENTS, "mon 09:00, thu 14:00", "mon 09:00-24:00|thu 14:00-24:00" },
+        { KAP_TIMES_OPEN_RANGES, "mon 09:00 - fri 17:00", "mon 09:00-24:00|tue,wed,thu 00:00-24:00|fri 00:00-17:00" },
+        { KAP_TIMES_RANGES, "Sat 22:00 to Sun 6:00, wed 1:00-2:00", "sat 22:00-24:00|sun 00:00-06:00|wed 01:00-02:00" },
+        { KAP_TIMES_RANGES, "fri 24:00 - mon 00:00", "sat,sun 00:00-24:00" },
+        { KAP_TIMES_RANGES, "mon 08:00 - mon 18:00", "mon 08:00-18:00" },
         { KAP_TIMES_RANGES, "mon 18:00", NULL },
         { KAP_TIMES_OPEN_RANGES, "mon 09:00 17:00", NULL },
         { KAP_TIMES_OPEN_RANGES, "09:00, 17:00", NULL },
-        { KAP_TIMES_OPEN_RANGES, "mon 09:00 - fri 17:00", NULL },
+        { KAP_TIMES_RANGES, "fri,sat 18:00 - mon 08:00", NULL },
+        { KAP_TIMES_RANGES, "fri 18:00 - mon 08:00, 12:00-13:00", NULL },
+        { KAP_TIMES_RANGES, "fri 18:00 - mon", NULL },
+        { KAP_TIMES_MOMENTS, "fri 18:00 - mon 08:00", NULL },
         { KAP_TIMES_RANGES, "09:00-17:00 mon-fri", NULL },
         { KAP_TIMES_RANGES, "mon-wed-fri 09:00-17:00", NULL },
         { KAP_TIMES_RANGES, "mon-fri except wed 09:00-17:00", NULL },
@@ -164,6 +171,30 @@ static void check_foreign_character(struct kap_random *r)
 TEST(no_character_is_left_unread)
 {
     for_seeds(10000, check_foreign_character);
+}
+
+static void check_range_of_days(struct kap_random *r)
+{
+    enum { DAY = 1440, WEEK = 7 * DAY };
+    static const char *const days[] = { "thu", "fri", "sat", "sun", "mon", "tue", "wed" }; /* As from 1970-01-01. */
+    const int from = (int)kap_random_below(r, WEEK / 120) * 120, to = (int)kap_random_below(r, WEEK / 120) * 120;
+    KAP_AUTO_FREE char *text = kap_asprintf("%s %d:00 - %s %d:00", days[from / DAY], from % DAY / 60, days[to / DAY],
+                                            to % DAY / 60);
+    struct kap_window windows[KAP_WINDOWS_MAX];
+    size_t n = 0;
+    assert_int_equal(parse(kap_str(text), KAP_TIMES_RANGES, windows, &n, NULL), KAP_OK);
+    for (int minute = 0; minute < WEEK; minute += 60) {
+        bool is_within = false;
+        for (size_t i = 0; i < n; i++)
+            is_within |= kap_window_contains(&windows[i], NULL, minute * INT64_C(60000000000));
+        if (is_within != (from < to ? minute >= from && minute < to : minute >= from || minute < to))
+            fail_msg("\"%s\" is wrong at minute %d", text, minute);
+    }
+}
+
+TEST(a_range_over_several_days_has_exactly_its_hours)
+{
+    for_seeds(1000, check_range_of_days);
 }
 
 int main(void)
