@@ -186,16 +186,20 @@ enum { MAX_RESTORED_ALERTS = 20000 }; /* Maximum number of alerts that are resto
 /* Older records are not added to the incidents. */
 #define INCIDENT_AGE_NS (7 * 24 * KAP_HOUR)
 
-/* The state of adding records to the incidents. `n` counts the new alerts. */
+/* The state of adding records to the incidents. */
 struct incident_loader {
     struct kap_incidents *incidents;
+    /* Alerts that began at this time or later are left out. */
+    int64_t to_ns;
+    /* The number of new alerts, and the time of the record that was read last. */
     size_t n;
+    int64_t reached_ns;
 };
 
 static bool load_incident_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct incident_loader *r = ctx;
-    r->n += kap_incidents_note(r->incidents, &c->alert);
+    r->n += c->alert.open_ns < r->to_ns && kap_incidents_note(r->incidents, &c->alert);
     return r->n < MAX_RESTORED_ALERTS;
 }
 
@@ -206,22 +210,40 @@ static bool load_incident_record(void *ctx, int64_t at_ns, struct kap_str record
     static const struct kap_history_query all = { .to_ns = INT64_MAX };
     struct incident_loader *r = ctx;
     struct kap_snap in;
+    r->reached_ns = at_ns;
     if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK &&
         kap_snap_get_byte(&in) == LOCATED_ALERT) {
-        (void)kap_incidents_unpack(r->incidents, &in.in, 1);
+        if (at_ns < r->to_ns)
+            (void)kap_incidents_unpack(r->incidents, &in.in, 1);
         return true;
     }
     return kap_history_read_record(&(struct kap_history_reader){ &all, r, load_incident_change, NULL }, at_ns, record);
 }
 
+/* Adds the records since `from_ns` to the incidents of the loader, newest first. */
+static void read_incident_records(struct kap_history *h, int64_t from_ns, struct incident_loader *r)
+{
+    struct kap_journal *const journals[] = { h->journal, h->copied_locations };
+    if (h->journal)
+        kap_journal_read_newest(journals, h->copied_locations ? 2 : 1, from_ns, load_incident_record, r);
+}
+
 /* Rebuilds the incidents from the journals at startup. */
 static void restore_incidents(struct kap_history *h)
 {
-    struct incident_loader r = { .incidents = h->incidents };
-    struct kap_journal *const journals[] = { h->journal, h->copied_locations };
-    if (h->journal)
-        kap_journal_read_newest(journals, h->copied_locations ? 2 : 1, kap_clock_wall(h->clock) - INCIDENT_AGE_NS,
-                                load_incident_record, &r);
+    read_incident_records(h, kap_clock_wall(h->clock) - INCIDENT_AGE_NS,
+                          &(struct incident_loader){ h->incidents, INT64_MAX });
+}
+
+bool kap_history_load_incidents(struct kap_history *h, int64_t from_ns, int64_t to_ns, struct kap_incidents *incidents)
+{
+    /* The alerts just outside the range may belong to an incident within it. */
+    const int64_t margin_ns = KAP_HOUR;
+    struct incident_loader r = { incidents, KAP_MIN(to_ns, INT64_MAX - margin_ns) + margin_ns };
+    if (h->blocks)
+        kap_history_blocks_end_block(h->blocks);
+    read_incident_records(h, from_ns - margin_ns, &r);
+    return r.n < MAX_RESTORED_ALERTS || r.reached_ns < from_ns;
 }
 
 /* Adds a record that was copied from another member to the incidents. It has changes that this member missed, or the
@@ -230,7 +252,7 @@ static void on_copy_stored(void *ctx, int64_t at_ns, struct kap_str record)
 {
     const struct kap_history *h = ctx;
     if (at_ns >= kap_clock_wall(h->clock) - INCIDENT_AGE_NS)
-        (void)load_incident_record(&(struct incident_loader){ .incidents = h->incidents }, at_ns, record);
+        (void)load_incident_record(&(struct incident_loader){ h->incidents, INT64_MAX }, at_ns, record);
 }
 
 /* Selects the LOCATED_ALERT records of the main journal for copying to other members. */

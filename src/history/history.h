@@ -70,6 +70,10 @@ void kap_history_report_definition(struct kap_history *h, bool is_silence, bool 
  * it. */
 void kap_history_set_locator_engine(struct kap_history *h, struct kap_engine *engine);
 struct kap_incidents *kap_history_incidents(struct kap_history *h);
+/* Adds the alerts that were open in a range of time to `incidents`, from the journals. This reaches further back than
+ * the history's own incidents, which cover a week. Returns false if there are too many, so that the oldest are
+ * missing. */
+bool kap_history_load_incidents(struct kap_history *h, int64_t from_ns, int64_t to_ns, struct kap_incidents *incidents);
 
 /* Fills the elements of `sets` for the kinds of records that the history stores, so that members can copy them to each
  * other. Leaves the others unchanged. */

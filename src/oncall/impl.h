@@ -53,6 +53,8 @@ struct override {
     /* `schedule` is the ID of the schedule, and `by` names who created the override. */
     struct kap_str id, schedule, by;
     struct kap_duty duty;
+    /* A person whom the step "everybody" leaves out while the override lasts, or "". */
+    struct kap_str away;
     /* Creation time in milliseconds since 1970. It is 0 if unknown, so that the override counts as the oldest. */
     int64_t created_ms;
 };

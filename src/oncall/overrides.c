@@ -11,7 +11,7 @@
  * is stored under the key "made", but only if the override overlaps another. */
 #include "oncall/impl.h"
 
-#include "base/time/time_input.h"
+#include "base/time/printed_time.h"
 #include "oncall/read.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -66,7 +66,7 @@ static enum kap_status read_creation_time(const json_t *json, struct override *v
 
 enum kap_status oncall_override_read(const json_t *json, struct override **ret, struct kap_error *err)
 {
-    static const char *const known[] = { "id", "schedule", "person", "from", "to", "by", "made", NULL };
+    static const char *const known[] = { "id", "schedule", "person", "from", "to", "by", "made", "away", NULL };
     struct kap_arena *arena = kap_arena_new_small();
     struct override *v = KAP_ARENA_NEW(arena, struct override);
     v->arena = arena;
@@ -85,6 +85,9 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
         st = kap_fail(err, KAP_EINVAL, "\"to\" must be later than \"from\"");
     if (st == KAP_OK)
         st = read_creation_time(json, v, err);
+    v->away = KAP_STR("");
+    if (st == KAP_OK && json_object_get(json, "away"))
+        st = kap_on_call_read_id(json_object_get(json, "away"), arena, &v->away, err);
     v->by = kap_arena_str(arena, kap_on_call_get_text(json_object_get(json, "by")));
     if (st != KAP_OK) {
         kap_arena_free(arena);
@@ -141,12 +144,12 @@ static void set_id(json_t *json, int64_t created_ms)
         json_sprintf("%08" PRIx64 "-%04" PRIx64 "-7%s", created_ms >> 16, created_ms & 0xffff, random + VERSION + 1));
 }
 
-/* Rewrites a time like "2027-01-04 18:00" or "2027-01-04" in RFC 3339 format. It is interpreted in `tz`, the schedule's
- * zone. */
-static void complete_time(const struct kap_tz *tz, json_t *json, const char *key)
+/* Rewrites a time like "2027-01-04 18:00" or "Mon 4 Jan 18:00 CET" in RFC 3339 format. It is interpreted in `tz`, the
+ * schedule's zone. */
+static void complete_time(const struct kap_tz *tz, int64_t now_ns, json_t *json, const char *key)
 {
     int64_t time_ns;
-    if (kap_parse_typed_time(kap_on_call_get_text(json_object_get(json, key)), tz, &time_ns))
+    if (kap_parse_printed_time(kap_on_call_get_text(json_object_get(json, key)), tz, now_ns, &time_ns))
         kap_json_set_time(json, key, time_ns);
 }
 
@@ -182,8 +185,8 @@ static enum kap_status complete_override(const struct kap_oncall *o, json_t *jso
     struct override *v;
     if (!from || json_is_null(from) || (json_is_string(from) && json_string_length(from) == 0))
         kap_json_set_time(json, "from", now_ns);
-    complete_time(p ? p->schedule->tz : NULL, json, "from");
-    complete_time(p ? p->schedule->tz : NULL, json, "to");
+    complete_time(p ? p->schedule->tz : NULL, now_ns, json, "from");
+    complete_time(p ? p->schedule->tz : NULL, now_ns, json, "to");
     json_object_del(json, "made");
     if (!has_own_id)
         set_id(json, now_ns / KAP_MS);
@@ -193,6 +196,10 @@ static enum kap_status complete_override(const struct kap_oncall *o, json_t *jso
         st = kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(v->schedule));
     else if (!oncall_find_person(o, v->duty.person))
         st = kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->duty.person));
+    else if (v->away.n && !oncall_find_person(o, v->away))
+        st = kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->away));
+    else if (oncall_find_person(o, v->away) == oncall_find_person(o, v->duty.person))
+        st = kap_fail(err, KAP_EINVAL, "override: %.*s cannot both take over and be away", KAP_STR_ARG(v->away));
     else if (v->duty.to_ns <= now_ns)
         st = kap_fail(err, KAP_EINVAL, "override: its end, %s, is in the past", kap_json_get_cstr(json, "to"));
     else

@@ -8,6 +8,7 @@
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
 #include "config/definitions/definitions.h"
+#include "config/definitions/files.h"
 
 #include <strings.h>
 
@@ -22,7 +23,7 @@ static void normalize_object_keys(json_t *object)
     static const char *const keys[] = { "id",   "person",   "contacts",   "kind",   "options", "schedule",
                                         "zone", "calendar", "rotations",  "people", "change",  "every",
                                         "from", "hours",    "steps",      "notify", "after",   "to",
-                                        "by",   "names",    "user-agent", "repeat" };
+                                        "by",   "names",    "user-agent", "repeat", "away" };
     if (json_is_object(object))
         kap_json_name_members(object, keys, KAP_COUNT(keys));
 }
@@ -101,11 +102,32 @@ static bool is_string_key(const char *key)
     return found;
 }
 
+static bool is_string_or_phone_key(const char *key)
+{
+    return is_string_key(key) || kap_is_phone_key(key);
+}
+
+/* Parses the text of a file, in which phone numbers need no quotes. */
+static enum kap_status read_yaml(struct kap_str text, json_t **ret, struct kap_error *err)
+{
+    bool has_numeric_phone = false;
+    KAP_TRY(kap_yaml_read(text, is_string_key, ret, err));
+    kap_on_call_normalize_keys(*ret);
+    const json_t *contacts = json_object_get(*ret, "contacts");
+    for (size_t i = 0; i < json_array_size(contacts); i++)
+        has_numeric_phone |= kap_has_numeric_phone(json_array_get(contacts, i));
+    if (!has_numeric_phone)
+        return KAP_OK;
+    json_decref(*ret);
+    KAP_TRY(kap_yaml_read(text, is_string_or_phone_key, ret, err));
+    kap_on_call_normalize_keys(*ret);
+    return KAP_OK;
+}
+
 enum kap_status kap_on_call_read_file(struct kap_str text, struct kap_str name, json_t **ret, struct kap_error *err)
 {
     static const char *const names[] = { "id", "person", "schedule" };
-    KAP_TRY(kap_yaml_read(text, is_string_key, ret, err));
-    kap_on_call_normalize_keys(*ret);
+    KAP_TRY(read_yaml(text, ret, err));
     enum kap_status st = json_is_object(*ret)
                              ? KAP_OK
                              : kap_fail(err, KAP_EINVAL, "must hold an object, with lines like \"zone: UTC\"");

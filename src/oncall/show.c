@@ -44,6 +44,8 @@ struct problem_writer {
     struct kap_map *seen;
     /* Number of problems found, including those beyond MAX_PROBLEMS, which are not written. */
     size_t n;
+    /* How many of them are times when nobody is on call. */
+    size_t ngaps;
 };
 
 static void add_problem(struct problem_writer *p, struct kap_str text)
@@ -65,6 +67,7 @@ static void report_if_gap(void *ctx, const struct kap_shift *shift)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (shift->n)
         return;
+    p->ngaps += p->n < MAX_PROBLEMS;
     kap_buf_adds(&b, "nobody is on call from ");
     append_local_time(&b, p->plan->schedule, shift->from_ns);
     kap_buf_adds(&b, " to ");
@@ -106,11 +109,12 @@ static void add_calendar_problems(struct problem_writer *p, int64_t now_ns)
             add_problem(p, roster->problems[i].text);
 }
 
-/* Writes the key "problems" with the messages for one schedule. */
+/* Writes the key "problems" with the messages for one schedule, and in "gaps" how many at its end are about times when
+ * nobody is on call. */
 static void write_problems(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
                            int64_t now_ns, struct kap_json *j)
 {
-    struct problem_writer p = { o, plan, j, kap_map_new(), 0 };
+    struct problem_writer p = { o, plan, j, kap_map_new(), 0, 0 };
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_json_member_array(j, "problems");
     for (size_t i = 0; i < json_array_size(plan->problems); i++)
@@ -129,6 +133,7 @@ static void write_problems(const struct kap_oncall *o, const struct plan *plan, 
     kap_schedule_each_shift(plan->schedule, oncall_get_calendar_duties(plan), overrides, now_ns, now_ns + GAP_CHECK_NS,
                             report_if_gap, &p);
     kap_json_array_end(j);
+    kap_json_member_u64(j, "gaps", p.ngaps);
     kap_map_free(p.seen);
 }
 
@@ -160,6 +165,8 @@ static void write_overrides(const struct kap_oncall *o, struct kap_str schedule,
         kap_json_member_time(j, "from", v->duty.from_ns);
         kap_json_member_time(j, "to", v->duty.to_ns);
         kap_json_member_str(j, "by", v->by);
+        if (v->away.n)
+            kap_json_member_str(j, "away", v->away);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -255,7 +262,23 @@ static void collect_oncall_handler(void *ctx, struct kap_str topic, struct kap_s
     all->v[all->n++][1] = kap_arena_str(all->arena, id);
 }
 
-char *kap_oncall_list_handlers(struct kap_oncall *o, struct kap_str schedule)
+/* Appends the other schedules whose steps name `schedule` to a list with commas. */
+static void add_dependent_schedules(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *text)
+{
+    void *v;
+    kap_lock(&o->lock);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);) {
+        const struct kap_schedule *s = ((const struct plan *)v)->schedule;
+        bool is_named = false;
+        for (size_t k = 0; k < s->nsteps; k++)
+            is_named |= s->steps[k].who == KAP_STEP_SCHEDULE && kap_str_eq(s->steps[k].schedule, schedule);
+        if (is_named && !kap_str_eq(s->id, schedule))
+            kap_buf_addf(text, "%sschedule %.*s", text->n ? ", " : "", KAP_STR_ARG(s->id));
+    }
+    kap_unlock(&o->lock);
+}
+
+char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -268,6 +291,7 @@ char *kap_oncall_list_handlers(struct kap_oncall *o, struct kap_str schedule)
                          KAP_STR_ARG(all.v[i][0]));
         kap_handler_unref(h);
     }
+    add_dependent_schedules(o, schedule, &text);
     return text.n ? kap_strdup(text.p) : NULL;
 }
 

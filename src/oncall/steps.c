@@ -121,6 +121,53 @@ static void add_shift_people(struct step_builder *a, const struct plan *p, bool 
     each_person_in((struct kap_people){ people, n }, add_person, a);
 }
 
+/* The state while the step "everybody" is resolved. */
+struct everybody {
+    struct step_builder *builder;
+    /* The IDs of the people who are left out. */
+    struct kap_map *away;
+};
+
+static void add_unless_away(void *ctx, struct kap_str name)
+{
+    const struct everybody *e = ctx;
+    const struct person *p = oncall_find_person(e->builder->o, name);
+    if (p && !kap_map_get(e->away, p->id))
+        add_person(e->builder, name);
+}
+
+/* Adds all people of the plan, except those who are away according to one of its overrides. Somebody who is on call
+ * anyway, because of a newer override, is not away. */
+static void add_everybody(struct step_builder *a, const struct plan *p, int64_t now_ns)
+{
+    struct everybody e = { a, kap_map_new() };
+    struct kap_str on_call[KAP_ON_CALL_PEOPLE];
+    void *value;
+    for (size_t i = 0; kap_map_next(a->o->overrides, &i, NULL, &value);) {
+        const struct override *v = value;
+        if (v->away.n == 0 || v->duty.to_ns <= now_ns || !kap_str_eq(v->schedule, p->schedule->id))
+            continue;
+        struct person *person = oncall_find_person(a->o, v->away);
+        const bool has_begun = v->duty.from_ns <= now_ns;
+        a->steps->until_ns = KAP_MIN(a->steps->until_ns, has_begun ? v->duty.to_ns : v->duty.from_ns);
+        if (person && has_begun)
+            kap_map_put(e.away, person->id, person);
+    }
+    if (kap_map_len(e.away)) {
+        const struct kap_duties calendar = oncall_get_calendar_duties(p);
+        const struct kap_duties overrides = oncall_list_overrides(a->o, p->schedule->id, a->steps->arena);
+        a->steps->until_ns = KAP_MIN(a->steps->until_ns,
+                                     kap_schedule_next_change(p->schedule, calendar, overrides, now_ns));
+        for (size_t i = kap_schedule_at(p->schedule, calendar, overrides, now_ns, on_call); i-- > 0;) {
+            const struct person *person = oncall_find_person(a->o, on_call[i]);
+            if (person)
+                kap_map_del(e.away, person->id);
+        }
+    }
+    oncall_each_person(p, add_unless_away, &e);
+    kap_map_free(e.away);
+}
+
 static void add_step(struct step_builder *a, const struct plan *p, const struct kap_step *step, int64_t now_ns)
 {
     if (step->who == KAP_STEP_SCHEDULE)
@@ -129,7 +176,7 @@ static void add_step(struct step_builder *a, const struct plan *p, const struct 
     if (step->who == KAP_STEP_PEOPLE)
         each_person_in(step->people, add_person, a);
     else if (step->who == KAP_STEP_EVERYBODY)
-        oncall_each_person(p, add_person, a);
+        add_everybody(a, p, now_ns);
     else if (p)
         add_shift_people(a, p, step->who == KAP_STEP_NEXT, now_ns);
 }

@@ -2,6 +2,7 @@
  * added here. */
 #include "server/routes.h"
 
+#include "api/v1/edits.h"
 #include "api/v1/resource.h"
 #include "api/v1/accounts/users.h"
 #include "api/v1/validation.h"
@@ -45,10 +46,14 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_tasks,
                                             kap_routes_templates,
                                             kap_routes_topics,
+                                            kap_routes_edits,
                                             kap_routes_alert_events,
                                             kap_routes_alert_acknowledge,
                                             kap_routes_incidents,
                                             kap_routes_oncall,
+                                            kap_routes_own_contacts,
+                                            kap_routes_shift_changes,
+                                            kap_routes_report,
                                             kap_routes_alert_explain,
                                             kap_routes_inhibitions,
                                             kap_routes_alert_retire,

@@ -1,7 +1,8 @@
 /* The command `kapacitor oncall`, which acts on the on-call definitions that all members of a cluster share. `list`
- * shows who is on call, `check` checks the schedules for problems, and `test` tests a person's contacts. `override`
- * adds an override, and `remove` removes a person, a schedule or an override. An "override" puts another person on call
- * in a schedule for a limited time.
+ * shows who is on call, `people` lists the people, `check` checks the schedules for problems, and `test` tests a
+ * person's contacts. `override` adds an override, and `remove` removes a person, a schedule or an override. An
+ * "override" puts another person on call in a schedule for a limited time. Times are printed in the zone of their
+ * schedule, in which `override` also reads them.
  *
  * Each subcommand calls the API below /oncall, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
@@ -9,6 +10,7 @@
 #include "base/time/clock.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
+#include "base/time/printed_time.h"
 #include "client/output/table.h"
 #include "commands.h"
 #include "definitions/findings.h"
@@ -16,13 +18,16 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* The values of -from and -to. Each is NULL if the flag is not given. */
-static const char *from, *to;
-static bool is_forced;
+/* The values of -from, -to and -away. Each is NULL if the flag is not given. */
+static const char *from, *to, *away;
+static bool is_forced, tells;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
       "When it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
     { KAP_FLAG_STRING, "to", &to, "When it ends." },
+    { KAP_FLAG_STRING, "away", &away,
+      "A person whom the step `everybody` leaves out meanwhile, as during an illness." },
+    { KAP_FLAG_BOOL, "tell", &tells, "Send a message to the person, and to those who are replaced." },
     { KAP_FLAG_BOOL, "force", &is_forced, "Delete a person even if a schedule or an override names them." },
     KAP_JSON_FLAG,
     { 0 },
@@ -37,25 +42,31 @@ static void add_names(const json_t *people, struct kap_buf *out)
         kap_buf_adds(out, "nobody");
 }
 
-/* Appends an RFC 3339 time in the user's time zone. Appends nothing if the text is not a time. */
-static void add_time(const char *text, struct kap_buf *out)
+/* Appends an RFC 3339 time in the zone of the schedule, or in UTC if this machine does not know that zone. Appends
+ * nothing if the text is not a time. */
+static void add_time(const json_t *schedule, struct kap_str text, const char *layout, struct kap_buf *out)
 {
+    struct kap_tz *zone;
+    struct kap_error ignored;
     int64_t time_ns;
-    if (kap_time_parse_rfc3339(kap_str(text), &time_ns, NULL) == KAP_OK)
-        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
+    if (kap_time_parse_rfc3339(text, &time_ns, NULL) != KAP_OK)
+        return;
+    if (kap_tz_new(kap_json_get_str(schedule, "zone"), &zone, &ignored) != KAP_OK)
+        zone = NULL;
+    kap_format_zoned_time(out, time_ns, zone, kap_str(layout));
+    kap_tz_free(zone);
 }
 
 /* Appends " from TIME to TIME" for an override. The years are included, because a wrong one is easily overlooked. */
-static void add_range(const json_t *override, struct kap_buf *out)
+static void add_range(const json_t *schedule, const json_t *override, struct kap_buf *out)
 {
     static const char *const ends[] = { "from", "to" };
     for (size_t i = 0; i < KAP_COUNT(ends); i++) {
-        int64_t time_ns;
-        if (kap_time_parse_rfc3339(kap_json_get_str(override, ends[i]), &time_ns, NULL) != KAP_OK)
-            continue;
         kap_buf_addf(out, " %s ", ends[i]);
-        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 2006 15:04 MST"));
+        add_time(schedule, kap_json_get_str(override, ends[i]), "Mon 2 Jan 2006 15:04 MST", out);
     }
+    if (kap_json_get_str(override, "away").n)
+        kap_buf_addf(out, ", while %s is away", kap_json_get_cstr(override, "away"));
 }
 
 static void add_overrides(const json_t *schedule, struct kap_buf *out)
@@ -66,7 +77,7 @@ static void add_overrides(const json_t *schedule, struct kap_buf *out)
     {
         kap_buf_addf(out, "Override %s: %s for %s", kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "person"),
                      kap_json_get_cstr(schedule, "id"));
-        add_range(v, out);
+        add_range(schedule, v, out);
         kap_buf_addc(out, '\n');
     }
 }
@@ -94,7 +105,7 @@ static int list_schedules(struct kap_client *c)
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
         KAP_AUTO_FREE char *problems = kap_asprintf("%zu", json_array_size(json_object_get(s, "problems")));
         add_names(json_object_get(s, "on-call"), &now);
-        add_time(kap_json_get_cstr(s, "until"), &until);
+        add_time(s, kap_json_get_str(s, "until"), "Mon 2 Jan 15:04 MST", &until);
         add_names(json_object_get(s, "next"), &next);
         const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
         kap_text_table_add_row(t, cells);
@@ -108,6 +119,39 @@ static int list_schedules(struct kap_client *c)
     fflush(stdout);
     fputs(kap_buf_str(&overrides).p, stderr);
     return code;
+}
+
+static int compare_people(const void *left, const void *right)
+{
+    return strcmp(kap_json_get_cstr(*(json_t *const *)left, "id"), kap_json_get_cstr(*(json_t *const *)right, "id"));
+}
+
+/* Prints each person with the IDs of the contacts. */
+static int list_people(struct kap_client *c)
+{
+    static const struct kap_text_column columns[] = { { "Person", 0, false, false }, { "Contacts", 0, false, false } };
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    json_auto_t *response = NULL;
+    struct kap_error err;
+    if (kap_client_call_json(c, "GET", "/oncall", NULL, &response, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    json_t *people = json_object_get(response, "people");
+    if (kap_command_json)
+        return kap_command_print_json(json_pack("{s:O?}", "people", people));
+    const size_t n = json_array_size(people);
+    KAP_AUTO_FREE json_t **sorted = KAP_ARRAY(json_t *, n + 1);
+    for (size_t i = 0; i < n; i++)
+        sorted[i] = json_array_get(people, i);
+    qsort(sorted, n, sizeof *sorted, compare_people);
+    struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
+    for (size_t i = 0; i < n; i++) {
+        KAP_AUTO_BUF struct kap_buf contacts = { 0 };
+        add_names(json_object_get(sorted[i], "contacts"), &contacts);
+        kap_text_table_add_row(t, (const char *const[]){ kap_json_get_cstr(sorted[i], "id"), contacts.p });
+    }
+    kap_text_table_print(t, &out);
+    kap_text_table_free(t);
+    return kap_command_print(&out);
 }
 
 /* Appends a text "ID: PROBLEM", preceded by `prefix`, to the array `out` for each problem of the people or schedules in
@@ -182,30 +226,65 @@ static int check_schedules(struct kap_client *c)
     return has_problems ? KAP_EXIT_FAILED : 0;
 }
 
-/* Creates an override, and prints its time range as the server has stored it. */
+/* Stores the override of the flags. With -tell it is sent as a change of shifts, which servers up to 0.5.0 lack. The
+ * response has the ID under "id" in both cases. */
+static enum kap_status send_override(struct kap_client *c, const char *schedule, const char *person, json_t **ret,
+                                     struct kap_error *err)
+{
+    json_auto_t *override = json_pack("{s:s, s:s, s:s*, s:s*}", "person", person, "to", to, "from", from, "away", away);
+    if (!tells) {
+        json_object_set_new(override, "schedule", json_string(schedule));
+        return kap_client_call_json(c, "POST", "/oncall/overrides", override, ret, err);
+    }
+    json_auto_t *change = json_pack("{s:s, s:[O], s:b}", "schedule", schedule, "overrides", override, "tell", true);
+    KAP_TRY(kap_client_call_json(c, "POST", "/oncall/shift-changes", change, ret, err));
+    json_object_set(*ret, "id", json_array_get(json_object_get(*ret, "ids"), 0));
+    return KAP_OK;
+}
+
+/* Appends the time range of an override as the server has stored it, or nothing if that cannot be fetched. */
+static void add_stored_range(struct kap_client *c, const char *schedule_id, const char *id, struct kap_buf *out)
+{
+    json_auto_t *overview = NULL;
+    const json_t *schedule, *override;
+    struct kap_error ignored;
+    size_t i, k;
+    (void)kap_client_call_json(c, "GET", "/oncall", NULL, &overview, &ignored);
+    json_array_foreach(json_object_get(overview, "schedules"), i, schedule)
+    {
+        if (!kap_str_is(kap_json_get_str(schedule, "id"), schedule_id))
+            continue;
+        json_array_foreach(json_object_get(schedule, "overrides"), k, override)
+        {
+            if (kap_str_is(kap_json_get_str(override, "id"), id))
+                add_range(schedule, override, out);
+        }
+    }
+}
+
+/* Creates an override, and prints its time range and who was told. */
 static int put_override(struct kap_client *c, const char *schedule, const char *person)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    json_t *response, *body;
+    json_t *response, *told;
+    size_t i;
     if (!to)
         return kap_command_usage_error("Must say with -to when the override ends");
-    body = json_pack("{s:s, s:s, s:s}", "schedule", schedule, "person", person, "to", to);
-    if (from)
-        json_object_set_new(body, "from", json_string(from));
-    const enum kap_status st = kap_client_call_json(c, "POST", "/oncall/overrides", body, &response, &err);
-    json_decref(body);
-    if (st != KAP_OK)
+    if (send_override(c, schedule, person, &response, &err) != KAP_OK)
         return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(response);
-    KAP_AUTO_FREE char *path = kap_asprintf("/oncall/overrides/%s", kap_json_get_cstr(response, "id"));
-    json_t *stored = NULL;
     kap_buf_addf(&out, "%s is on call for %s", person, schedule);
-    if (kap_client_call_json(c, "GET", path, NULL, &stored, &err) == KAP_OK)
-        add_range(stored, &out);
+    add_stored_range(c, schedule, kap_json_get_cstr(response, "id"), &out);
     kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(response, "id"));
-    json_decref(stored);
+    json_array_foreach(json_object_get(response, "told"), i, told)
+    {
+        if (kap_json_get_str(told, "contact").n)
+            kap_buf_addf(&out, "%s: sent\n", kap_json_get_cstr(told, "contact"));
+        else
+            fprintf(stderr, "warning: %s could not be told\n", kap_json_get_cstr(told, "person"));
+    }
     json_decref(response);
     return kap_command_print(&out);
 }
@@ -313,6 +392,8 @@ static int run_oncall(struct kap_client *c, const struct kap_command *self, char
         return kap_command_usage_error(err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
         return list_schedules(c);
+    if (n == 1 && strcmp(args[0], "people") == 0)
+        return list_people(c);
     if (n == 1 && strcmp(args[0], "check") == 0)
         return check_schedules(c);
     if (n == 2 && strcmp(args[0], "test") == 0)

@@ -3,8 +3,8 @@
  * ends them. `retire` is in retire.c. `why` explains who was notified of an alert, and `route` who would
  * be. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
  *
- * Each subcommand calls the API below /alerts, and its function returns the exit code. The subcommands `report` and
- * `incidents` are in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
+ * Each subcommand calls the API below /alerts, and its function returns the exit code. `report` is in report.c, and
+ * `incidents` in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
 #include "alerts/alert_names.h"
 #include "base/time/clock.h"
 #include "base/time/gotime.h"
@@ -13,16 +13,19 @@
 #include "client/names.h"
 #include "client/output/table.h"
 #include "alerts/incidents.h"
+#include "alerts/report.h"
 #include "alerts/retire.h"
 #include "alerts/state/lifecycle/succession.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
 static const char *by, *to, *ack_duration, *note, *state, *at, *last;
+static const char *report_from, *report_zone;
 static bool no_data, dry_run;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "by", &by, "Who does it. ack needs it without authentication." },
-    { KAP_FLAG_STRING, "to", &to, "Hands the alerts over to this person, who is notified." },
+    { KAP_FLAG_STRING, "to", &to,
+      "With ack: hands the alerts over to this person, who is notified. With report: the end. Default: now." },
     { KAP_FLAG_STRING, "for", &ack_duration,
       "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
       "not bring the host back. Default: 10m." },
@@ -33,6 +36,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "at", &at, "The state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
       "Also list the incidents that have ended in this time. Default for a report: 12h." },
+    { KAP_FLAG_STRING, "from", &report_from, "The beginning, such as 'mon 09:00' or 2027-01-04, instead of -last." },
+    { KAP_FLAG_STRING, "zone", &report_zone, "The time zone of times, days and nights: Europe/Berlin. Default: UTC." },
     { KAP_FLAG_BOOL, "no-data", &no_data, "Selects all alerts whose data have stopped. The arguments are a filter." },
     { KAP_FLAG_BOOL, "dry-run", &dry_run, "Only shows what would be retired." },
     KAP_JSON_FLAG,
@@ -328,6 +333,16 @@ static int revoke_action_links(struct kap_client *c)
                : kap_program_report_error(&err);
 }
 
+static int print_report(struct kap_client *c, char **words, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf filter = { 0 };
+    write_filter(words, n, &filter);
+    for (size_t i = 0; i < n; i++)
+        warn_of_unknown_level(words[i]);
+    return kap_alerts_print_report(
+        c, &(struct kap_report_flags){ last, report_from, to, report_zone, filter.n ? filter.p : NULL });
+}
+
 static int run_alerts(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -355,8 +370,8 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return show_route(c, args[1], args + 2, n - 2);
     if (n == 1 && strcmp(args[0], "end-links") == 0)
         return revoke_action_links(c);
-    if (n == 1 && strcmp(args[0], "report") == 0)
-        return kap_alerts_print_report(c, last);
+    if (n > 0 && strcmp(args[0], "report") == 0)
+        return print_report(c, args + 1, n - 1);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_list_incidents(c, last, true);
     return kap_command_report_mismatch();

@@ -435,8 +435,7 @@ static void apply_silences(struct kap_client *c, const struct definitions *wante
     }
 }
 
-/* Returns true if a failure was already reported for a definition of this kind and ID. */
-static bool has_failed(const struct apply_run *r, const struct definition *d)
+bool apply_has_failed(const struct apply_run *r, const struct definition *d)
 {
     for (size_t i = 0; i < json_array_size(r->errors); i++) {
         const json_t *error = json_array_get(r->errors, i);
@@ -473,7 +472,8 @@ static const struct definition *find_template_user(const struct definitions *wan
         const struct definition *file = &wanted->v[i];
         if (file->kind != DEFINITION_TASK)
             continue;
-        const struct definition *kept = has_failed(r, file) ? definitions_find(current, file->kind, file->id) : NULL;
+        const struct definition *kept = apply_has_failed(r, file) ? definitions_find(current, file->kind, file->id)
+                                                                  : NULL;
         if (kap_str_is(kap_json_get_str(file->body, "template-id"), template_id) ||
             (kept && kap_str_is(kap_json_get_str(kept->body, "template-id"), template_id)))
             return file;
@@ -503,7 +503,7 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
                           bool prune, struct apply_run *r)
 {
     struct kap_error err;
-    if (definitions_find(wanted, d->kind, d->id) || has_failed(r, d))
+    if (definitions_find(wanted, d->kind, d->id) || apply_has_failed(r, d))
         return;
     /* A rule file has an error, and may be the one that defines this task. */
     if (rules_is_generated_task(d) && rules_have_error(wanted))
@@ -800,6 +800,7 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
                           options.prune && safe && !has_blocked_successor(&wanted, &current, &current.v[i]), &r);
     apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, options.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_PERSON, options.prune && safe, &r);
+    apply_record_sources(c, &wanted, &r);
     definitions_done(&wanted);
     definitions_done(&current);
     return finish_run(&r);

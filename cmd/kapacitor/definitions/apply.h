@@ -43,6 +43,12 @@ void apply_report(struct apply_run *r, enum apply_change change, const char *kin
 /* Counts a failure of the definition with this kind and ID, adds it to the JSON report, and prints it to standard
  * error. `path` is the definition's file, or NULL. */
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
+struct definition;
+struct definitions;
+/* Returns true if a failure was already reported for a definition of this kind and ID. */
+bool apply_has_failed(const struct apply_run *r, const struct definition *d);
+/* Stores on the server from which files the applied definitions of `wanted` come (apply_sources.c). */
+void apply_record_sources(struct kap_client *c, const struct definitions *wanted, const struct apply_run *r);
 
 /* Adds and updates the configuration, users, people and schedules from these files, and records the results in `r`.
  * Removes none of them.

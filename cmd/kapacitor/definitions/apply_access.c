@@ -446,14 +446,50 @@ static void add_preview(struct kap_client *c, const json_t *schedule, struct kap
     json_decref(preview);
 }
 
+/* Appends a line for each contact of a person that differs. If the file has a reference to a secret, the lines have no
+ * values, because the server may have that secret in any of its contacts. */
+static void describe_contacts(const json_t *unresolved, const json_t *wanted, const json_t *current,
+                              struct kap_buf *diff)
+{
+    for (size_t i = 0; i < KAP_MAX(json_array_size(wanted), json_array_size(current)); i++) {
+        const json_t *after = json_array_get(wanted, i), *before = json_array_get(current, i);
+        if (json_equal(after, before))
+            continue;
+        kap_buf_addf(diff, "      contact %zu: ", i + 1);
+        if (kap_has_references(unresolved))
+            kap_buf_adds(diff, "(secret)");
+        else
+            secrets_describe_contact_change(after, before, diff);
+        kap_buf_addc(diff, '\n');
+    }
+}
+
+/* Appends the differences between the file's and the server's version of a person or a schedule. */
+static void describe_on_call(const json_t *unresolved, json_t *wanted, json_t *current, struct kap_buf *diff)
+{
+    const char *key;
+    json_t *v;
+    json_object_foreach(wanted, key, v)
+    {
+        if (strcmp(key, "contacts") == 0 && json_is_array(v))
+            describe_contacts(json_object_get(unresolved, key), v, json_object_get(current, key), diff);
+        else
+            (void)describe_difference(unresolved, key, v, json_object_get(current, key), diff);
+    }
+    json_object_foreach(current, key, v)
+    {
+        if (!json_object_get(wanted, key))
+            (void)describe_difference(unresolved, key, NULL, v, diff);
+    }
+}
+
 /* Creates or replaces a person or a schedule if its file differs from the server's. `folder` is "people" or
  * "schedules". */
 static enum kap_status apply_on_call(struct kap_client *c, const char *folder, const struct definition_source *f,
                                      struct apply_run *r, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 }, collection = { 0 }, item = { 0 }, diff = { 0 };
-    json_t *wanted, *current = NULL, *response = NULL, *v;
-    const char *key;
+    json_t *wanted, *current = NULL, *response = NULL;
     kap_buf_addf(&collection, "/oncall/%s", folder);
     kap_buf_addf(&item, "%s/", collection.p);
     kap_client_escape(&item, f->id);
@@ -464,11 +500,10 @@ static enum kap_status apply_on_call(struct kap_client *c, const char *folder, c
                              ? kap_client_call_json(c, "GET", item.p, NULL, &current, err)
                              : KAP_EINVAL;
     const bool is_new = st == KAP_ENOTFOUND;
-    bool changes = is_new;
+    const bool changes = !json_equal(wanted, current);
     if (is_new || st == KAP_OK) {
-        json_object_foreach(wanted, key, v)
-            changes |= !is_new && describe_difference(unresolved, key, v, json_object_get(current, key), &diff);
-        json_object_foreach(current, key, v) changes |= !json_object_get(wanted, key);
+        if (!is_new)
+            describe_on_call(unresolved, wanted, current, &diff);
         if (changes && !is_new && strcmp(folder, "schedules") == 0)
             add_preview(c, wanted, &diff);
         st = changes && !r->is_plan ? kap_client_call_json(c, "POST", collection.p, wanted, &response, err) : KAP_OK;
@@ -481,10 +516,9 @@ static enum kap_status apply_on_call(struct kap_client *c, const char *folder, c
     json_decref(current);
     KAP_TRY(st);
     r->unchanged += !changes;
-    /* The differences of a person are not shown, because the options of contacts may be secrets. */
     if (changes)
         apply_report(r, is_new ? APPLY_ADDED : APPLY_CHANGED, strcmp(folder, "people") == 0 ? "person" : "schedule",
-                     f->id, diff.n && strcmp(folder, "people") != 0 ? diff.p : "");
+                     f->id, kap_buf_str(&diff).p);
     return KAP_OK;
 }
 

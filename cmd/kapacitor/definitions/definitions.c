@@ -502,8 +502,9 @@ static void format_duration_field(json_t *object, const char *key)
     json_object_set_new(object, key, json_string(text.p));
 }
 
-static void format_group_times(const json_t *handler)
+static void format_durations(json_t *handler)
 {
+    format_duration_field(handler, "repeat");
     format_duration_field(json_object_get(handler, "group"), "wait");
     format_duration_field(json_object_get(handler, "group"), "interval");
 }
@@ -526,7 +527,7 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
         st = kap_client_call_json(c, "GET", path.p, NULL, &handlers, err);
         const json_t *defined = json_object_get(handlers, "handlers");
         for (size_t k = 0; k < json_array_size(defined); k++)
-            format_group_times(json_array_get(defined, k));
+            format_durations(json_array_get(defined, k));
         add_listed(all, DEFINITION_HANDLER, defined, topic, handler_keys);
         json_decref(handlers);
     }
@@ -706,8 +707,7 @@ static json_t *normalise_handler(const json_t *body)
     kap_json_tree_init(&j, &tree);
     kap_handler_spec_json(&spec, &j);
     json_t *normal = kap_json_tree_done(&j);
-    format_duration_field(normal, "repeat");
-    format_group_times(normal);
+    format_durations(normal);
     kap_handler_spec_done(&spec);
     return normal;
 }

@@ -199,18 +199,33 @@ bool secrets_compare_definitions(const struct definition *wanted, const struct d
     return false;
 }
 
-void secrets_describe_change(const char *key, const json_t *wanted, const json_t *current, struct kap_buf *out)
+/* Appends "CURRENT -> WANTED" for the member `key` of both versions, and releases them. With `is_item` that member is a
+ * list, of which only the first item is shown. */
+static void describe_member(json_t *real[2], const char *key, bool is_item, struct kap_buf *out)
 {
-    json_t *real[2] = { json_object(), json_object() }, *shown[2];
-    json_object_set_new(real[CURRENT], key, json_deep_copy(current));
-    json_object_set_new(real[WANTED], key, json_deep_copy(wanted));
+    json_t *shown[2];
     hide_versions(DEFINITION_PERSON, real, NULL, shown);
     for (int side = CURRENT; side <= WANTED; side++) {
-        KAP_AUTO_FREE char *text = json_dumps(json_object_get(shown[side], key),
+        const json_t *member = json_object_get(shown[side], key);
+        KAP_AUTO_FREE char *text = json_dumps(is_item ? json_array_get(member, 0) : member,
                                               JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
         kap_buf_adds(out, side == WANTED ? " -> " : "");
         kap_audit_hide_urls(kap_str(text ? text : "(none)"), out);
         json_decref(real[side]);
         json_decref(shown[side]);
     }
+}
+
+void secrets_describe_change(const char *key, const json_t *wanted, const json_t *current, struct kap_buf *out)
+{
+    json_t *real[2] = { json_pack("{s:o*}", key, json_deep_copy(current)),
+                        json_pack("{s:o*}", key, json_deep_copy(wanted)) };
+    describe_member(real, key, false, out);
+}
+
+void secrets_describe_contact_change(const json_t *wanted, const json_t *current, struct kap_buf *out)
+{
+    json_t *real[2] = { json_pack("{s:[o*]}", "contacts", json_deep_copy(current)),
+                        json_pack("{s:[o*]}", "contacts", json_deep_copy(wanted)) };
+    describe_member(real, "contacts", true, out);
 }

@@ -25,6 +25,8 @@ bool secrets_compare_definitions(const struct definition *wanted, const struct d
 /* Appends "CURRENT -> WANTED" for the member `key` of a person, a schedule, a user or a configuration section. The
  * secret options of contacts, the URL of a calendar and the keys in other URLs are hidden. Either value may be NULL. */
 void secrets_describe_change(const char *key, const json_t *wanted, const json_t *current, struct kap_buf *out);
+/* Does the same for two versions of one contact of a person. */
+void secrets_describe_contact_change(const json_t *wanted, const json_t *current, struct kap_buf *out);
 /* Returns a new copy of the body in which a fixed text, the "mask", replaces each secret: the options that handlers and
  * nodes declare secret, and the URL of a calendar. */
 json_t *secrets_mask_values(const struct definition *d);

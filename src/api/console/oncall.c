@@ -11,6 +11,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/phone/twilio.h"
 #include "api/v1/accounts/access.h"
+#include "api/v1/edits.h"
 #include "api/v1/validation.h"
 #include "base/daemon/author.h"
 #include "oncall/read.h"
@@ -22,6 +23,7 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "api/console/handlers/handler_test.h"
+#include "api/console/own_contacts.h"
 #include "api/console/routes.h"
 
 /* The path segment of each kind of definition, indexed by enum kap_oncall_kind. */
@@ -140,6 +142,12 @@ static void show_resource(void *ctx, struct kap_request *rq)
     }
 }
 
+/* Begins a change under the request's `if-version` (edits.h). Overrides have no version that users know. */
+static bool begin_edit(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, struct kap_str id)
+{
+    return kind == KAP_ONCALL_OVERRIDE || kap_edit_begin(api, rq, kind_paths[kind], id);
+}
+
 /* Stores a definition, and responds with its ID. The response also has the findings of validation for a person or a
  * schedule, and the problems of a schedule. */
 static void store_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
@@ -154,7 +162,12 @@ static void store_definition(const struct kap_api *api, struct kap_request *rq, 
         kap_reply_error(rq, 400, "\"by\" is too long: at most %d bytes", KAP_AUTHOR_BYTES);
         return;
     }
-    if (kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err) != KAP_OK) {
+    const json_t *name = json_object_get(json, kind == KAP_ONCALL_PERSON ? "person" : "schedule");
+    if (!begin_edit(api, rq, kind, kap_json_text(name ? name : json_object_get(json, "id"))))
+        return;
+    const enum kap_status st = kap_oncall_put(api->oncall, kind, json, kap_api_get_access(api, rq), &id, &err);
+    kap_edit_end();
+    if (st != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
@@ -194,9 +207,13 @@ static void delete_definition(const struct kap_api *api, struct kap_request *rq,
         return;
     }
     KAP_AUTO_FREE char *references = kind == KAP_ONCALL_PERSON     ? kap_oncall_list_references(api->oncall, id, true)
-                                     : kind == KAP_ONCALL_SCHEDULE ? kap_oncall_list_handlers(api->oncall, id)
+                                     : kind == KAP_ONCALL_SCHEDULE ? kap_oncall_list_dependents(api->oncall, id)
                                                                    : NULL;
-    if (kap_oncall_drop(api->oncall, kind, id, &err) != KAP_OK) {
+    if (!begin_edit(api, rq, kind, id))
+        return;
+    const enum kap_status st = kap_oncall_drop(api->oncall, kind, id, &err);
+    kap_edit_end();
+    if (st != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
@@ -296,6 +313,13 @@ static void write_expected_receipts(const struct kap_api *api, const struct kap_
     kap_json_member_bool(j, "asks-key", kap_handler_makes_calls(h));
 }
 
+/* Returns whether users without the permission `api` may test the contact if it is their own. These are the kinds that
+ * write to a person, as opposed to those that run a program, write a file, call a URL or open an incident. */
+static bool is_personal(const struct kap_handler *h)
+{
+    return h->type->deliver == KAP_DELIVER_NEWEST && !h->type->uses_host;
+}
+
 /* Handles POST /oncall/test/PERSON, and responds with the result for each contact. A contact is a handler without a
  * topic. */
 static void test_contacts(void *ctx, struct kap_request *rq)
@@ -303,7 +327,12 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct kap_str person = kap_request_tail(rq);
     struct contact_ids t = { .arena = kap_request_arena(rq) };
+    const bool is_responder = kap_request_is_reader(rq);
     struct kap_json j;
+    if (is_responder && !kap_str_eq(person, kap_api_find_own_person(api, rq))) {
+        kap_reply_error(rq, 403, "without the permission api, users may only test their own contacts");
+        return;
+    }
     if (!kap_oncall_each_contact(api->oncall, person, note_contact, &t)) {
         kap_reply_error(rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(person));
         return;
@@ -314,6 +343,10 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     for (size_t i = 0; i < t.n; i++) {
         struct kap_error err = { 0 };
         struct kap_handler *h = kap_topics_find_handler(api->topics, KAP_STR(""), t.ids[i]);
+        if (h && is_responder && !is_personal(h)) {
+            kap_handler_unref(h);
+            continue;
+        }
         const int64_t time_ns = kap_clock_wall(api->clock);
         const bool sent = h && kap_handler_send_test_at(api, h, time_ns, &err) == KAP_SENT;
         kap_json_object(&j);
@@ -333,10 +366,10 @@ static void test_contacts(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_oncall[] = {
     { "GET", "/oncall", show_overview, KAP_FOR_API, 0 },
     { "GET", "/oncall/", show_resource, KAP_FOR_API, 0, "from to" },
-    { "POST", "/oncall/test/", test_contacts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/test/", test_contacts, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { "POST", "/oncall/preview", preview_schedule, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT, 0 },
-    { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force" },
+    { "POST", "/oncall/", handle_define, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
+    { "DELETE", "/oncall/", handle_delete, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "force if-version" },
     { "POST", "/oncall/overrides", define_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { "DELETE", "/oncall/overrides/", delete_override, KAP_FOR_API | KAP_FOR_RESPONDERS | KAP_ROUTE_WAITS, 0 },
     { 0 },

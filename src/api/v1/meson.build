@@ -3,6 +3,7 @@ sources += files(
     'config.c',
     'data.c',
     'dead_letters.c',
+    'edits.c',
     'logs.c',
     'patch.c',
     'path_segments.c',

@@ -5,6 +5,7 @@
 
 #include "alerts/state/topics/topics.h"
 #include "api/v1/accounts/access.h"
+#include "api/v1/edits.h"
 #include "api/v1/patch.h"
 #include "api/v1/path_segments.h"
 #include "api/v1/validation.h"
@@ -139,6 +140,24 @@ static void show_target(void *ctx, struct kap_request *rq)
 
 /* --- Handlers --- */
 
+/* Calls change() for the handler that the path names, under the condition of the request's `if-version`. */
+static void edit_handler(const struct kap_api *api, struct kap_request *rq, const struct target *t,
+                         void (*change)(const struct kap_api *api, struct kap_request *rq, const struct target *t))
+{
+    KAP_AUTO_FREE char *key = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(t->topic), KAP_STR_ARG(t->id));
+    if (!kap_edit_begin(api, rq, "handlers", kap_str(key)))
+        return;
+    change(api, rq, t);
+    kap_edit_end();
+}
+
+/* Returns whether a change has failed because of `if-version`. Other failures get status 500, as in Kapacitor 1.5.7. */
+static bool is_conflict(const struct kap_request *rq, const struct kap_error *err)
+{
+    return err->status == KAP_ESTATE && strcmp(kap_request_method(rq), "POST") != 0 &&
+           kap_request_has_query(rq, "if-version");
+}
+
 /* Responds with a handler that has just been stored, and adds the findings of its validation as warning headers. */
 static void reply_with_spec(const struct kap_api *api, struct kap_request *rq, const struct kap_handler_spec *spec)
 {
@@ -215,6 +234,8 @@ static void store_spec(const struct kap_api *api, struct kap_request *rq, struct
     }
     if (kap_topic_handlers_put(api->handlers, spec, old_id, &err) == KAP_OK)
         reply_with_spec(api, rq, spec);
+    else if (is_conflict(rq, &err))
+        kap_reply_failure(rq, err.status, &err);
     else
         kap_reply_error(rq, 500, "failed to %s handler: %s", old_id ? "update" : "create", err.msg);
     kap_handler_spec_done(spec);
@@ -246,15 +267,20 @@ static bool find_spec(const struct kap_api *api, struct kap_request *rq, const s
     return false;
 }
 
+static void replace_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t)
+{
+    struct kap_handler_spec old, spec;
+    if (!find_spec(api, rq, t, &old))
+        return;
+    if (read_spec(rq, t->topic, "failed to unmarshal JSON", &spec))
+        store_spec(api, rq, &spec, old.id);
+    kap_handler_spec_done(&old);
+}
+
 static void replace_handler(void *ctx, struct kap_request *rq)
 {
     const struct target t = read_target(ctx, rq);
-    struct kap_handler_spec old, spec;
-    if (!find_spec(ctx, rq, &t, &old))
-        return;
-    if (read_spec(rq, t.topic, "failed to unmarshal JSON", &spec))
-        store_spec(ctx, rq, &spec, old.id);
-    kap_handler_spec_done(&old);
+    edit_handler(ctx, rq, &t, replace_spec);
 }
 
 /* Parses the body as a JSON Patch, which the caller owns. Responds with 400 and returns NULL if it is not a JSON
@@ -318,15 +344,31 @@ static bool read_patched_spec(struct kap_request *rq, const struct kap_handler_s
     return st == KAP_OK;
 }
 
+static void patch_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t)
+{
+    struct kap_handler_spec old, spec;
+    if (!find_spec(api, rq, t, &old))
+        return;
+    if (read_patched_spec(rq, &old, &spec))
+        store_spec(api, rq, &spec, old.id);
+    kap_handler_spec_done(&old);
+}
+
 static void patch_handler(void *ctx, struct kap_request *rq)
 {
     const struct target t = read_target(ctx, rq);
-    struct kap_handler_spec old, spec;
-    if (!find_spec(ctx, rq, &t, &old))
-        return;
-    if (read_patched_spec(rq, &old, &spec))
-        store_spec(ctx, rq, &spec, old.id);
-    kap_handler_spec_done(&old);
+    edit_handler(ctx, rq, &t, patch_spec);
+}
+
+static void delete_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t)
+{
+    struct kap_error err;
+    if (kap_topic_handlers_drop(api->handlers, t->topic, t->id, &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else if (is_conflict(rq, &err))
+        kap_reply_failure(rq, err.status, &err);
+    else
+        kap_reply_error(rq, 500, "failed to delete handler: %s", err.msg);
 }
 
 /* Asks the leader of the cluster to delete the topic. Responds with 204 once that is done, or with 202 if it takes too
@@ -344,7 +386,6 @@ static void delete_target(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     const struct target t = read_target(ctx, rq);
-    struct kap_error err;
     /* For the path of one event, Kapacitor 1.5.7 deletes the whole topic with all its other open alerts. Refuse that
      * instead. */
     if (t.what != ONE_HANDLER && t.id.n) {
@@ -353,18 +394,16 @@ static void delete_target(void *ctx, struct kap_request *rq)
     }
     if (t.what != ONE_HANDLER)
         delete_topic(api, t.topic, rq);
-    else if (kap_topic_handlers_drop(api->handlers, t.topic, t.id, &err) != KAP_OK)
-        kap_reply_error(rq, 500, "failed to delete handler: %s", err.msg);
     else
-        kap_reply(rq, 204);
+        edit_handler(api, rq, &t, delete_spec);
 }
 
 const struct kap_route kap_routes_topics[] = {
     { "GET", "/alerts/topics", list_topics, KAP_FOR_API, 0, "pattern min-level" },
     { "GET", "/alerts/topics/", show_target, KAP_FOR_API, 0, "pattern min-level details" },
     { "POST", "/alerts/topics/", create_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "PUT", "/alerts/topics/", replace_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "PATCH", "/alerts/topics/", patch_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
-    { "DELETE", "/alerts/topics/", delete_target, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "PUT", "/alerts/topics/", replace_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
+    { "PATCH", "/alerts/topics/", patch_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
+    { "DELETE", "/alerts/topics/", delete_target, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
     { 0 },
 };

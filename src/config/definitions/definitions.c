@@ -10,6 +10,8 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/threads/lock.h"
+#include "config/definitions/sources.h"
+#include "config/definitions/versions.h"
 
 #include <stdatomic.h>
 
@@ -215,19 +217,23 @@ static enum kap_status parse_and_store(struct kap_definitions *d, enum kap_defin
 }
 
 /* Stores a definition, or deletes it if `json` is NULL, and notifies the observer. Deleting a missing definition does
- * nothing. */
+ * nothing. Fails if the thread's condition (versions.h) is not met. */
 static enum kap_status change_definition(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                                          const struct kap_str *json, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf before = { 0 };
-    enum kap_status st = KAP_OK;
     kap_lock(&d->kinds[kind].change_lock);
-    if (kap_definitions_get(d, kind, id, &before, NULL) != KAP_ENOTFOUND || json) {
+    const bool exists = kap_definitions_get(d, kind, id, &before, NULL) != KAP_ENOTFOUND;
+    enum kap_status st = kap_version_check_condition(kind, id, kap_buf_str(&before), err);
+    if (st == KAP_OK && (exists || json)) {
         st = json ? parse_and_store(d, kind, id, *json, err) : d->store.drop(d->store.ctx, kind, id, err);
         if (st == KAP_OK && d->observer)
             d->observer(d->observer_ctx, kind, id, kap_buf_str(&before), json ? *json : KAP_STR(""));
     }
     kap_unlock(&d->kinds[kind].change_lock);
+    /* A new definition may find the source of an earlier one, which a member of an earlier release has deleted. */
+    if (st == KAP_OK && exists == (json == NULL))
+        kap_source_forget(d, kind, id);
     return st;
 }
 

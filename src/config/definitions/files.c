@@ -31,6 +31,28 @@ static bool is_string_key(const char *key)
     return false;
 }
 
+bool kap_is_phone_key(const char *key)
+{
+    return strcasecmp(key, "to") == 0 || strcasecmp(key, "sender") == 0;
+}
+
+static bool is_string_or_phone_key(const char *key)
+{
+    return is_string_key(key) || kap_is_phone_key(key);
+}
+
+bool kap_has_numeric_phone(const json_t *handler)
+{
+    const char *kind = json_string_value(json_object_get(handler, "kind"));
+    json_t *options = json_object_get(handler, "options");
+    if (!kind || strcmp(kind, kap_handler_twilio.kind) != 0)
+        return false;
+    for (void *it = json_object_iter(options); it; it = json_object_iter_next(options, it))
+        if (kap_is_phone_key(json_object_iter_key(it)) && json_is_number(json_object_iter_value(it)))
+            return true;
+    return false;
+}
+
 enum kap_status kap_fail_not_an_object(struct kap_str text, struct kap_error *err)
 {
     enum { SHOWN = 30 };
@@ -116,10 +138,11 @@ static size_t line_at(struct kap_str text, size_t at)
 /* --- Parsing objects --- */
 
 /* Parses one document, which must be an object, and normalises the case of its known keys. */
-static enum kap_status read_object(struct kap_str text, json_t **ret, struct kap_error *err)
+static enum kap_status read_object(struct kap_str text, kap_yaml_is_text_fn is_text, json_t **ret,
+                                   struct kap_error *err)
 {
     json_t *tree = NULL;
-    KAP_TRY(kap_yaml_read(text, is_string_key, &tree, err));
+    KAP_TRY(kap_yaml_read(text, is_text, &tree, err));
     if (!json_is_object(tree)) {
         json_decref(tree);
         return kap_fail_not_an_object(text, err);
@@ -138,7 +161,7 @@ enum kap_status kap_single_file_read(struct kap_str text, const char *what, json
     if (next_document(text, 0, &first) && next_document(text, first.to, &second))
         return kap_fail(err, KAP_EINVAL, "line %zu: another document begins, but a file holds one %s",
                         line_at(text, second.from), what);
-    return read_object(text, ret, err);
+    return read_object(text, is_string_key, ret, err);
 }
 
 static const struct kap_handler_type *find_handler_type(const char *kind)
@@ -176,6 +199,15 @@ static void convert_durations(json_t *tree)
     }
 }
 
+static enum kap_status read_handler(struct kap_str text, json_t **ret, struct kap_error *err)
+{
+    KAP_TRY(read_object(text, is_string_key, ret, err));
+    if (!kap_has_numeric_phone(*ret))
+        return KAP_OK;
+    json_decref(*ret);
+    return read_object(text, is_string_or_phone_key, ret, err);
+}
+
 enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf one = { 0 };
@@ -183,9 +215,9 @@ enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct 
     enum kap_status st = KAP_OK;
     json_t *list = json_array(), *tree;
     if (!next_document(text, 0, &d))
-        st = read_object(text, &tree, err); /* The file has no content, so this call fails with a suitable message. */
+        st = read_handler(text, &tree, err); /* The file has no content, so this call fails with a suitable message. */
     for (bool more = d.has_content; more && st == KAP_OK; more = next_document(text, d.to, &d)) {
-        st = read_object(get_document_text(text, &d, &one), &tree, err);
+        st = read_handler(get_document_text(text, &d, &one), &tree, err);
         if (st == KAP_OK) {
             convert_durations(tree);
             json_array_append_new(list, tree);

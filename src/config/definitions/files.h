@@ -17,6 +17,11 @@ enum kap_status kap_single_file_read(struct kap_str text, const char *what, json
 /* Parses a file of topic handlers into an array with one object for each YAML document; documents are separated by
  * "---". Durations in the options, such as "30s", are converted to nanoseconds. */
 enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct kap_error *err);
+/* Returns whether a handler or a contact has a phone number that was read as a number, as YAML does with +12025550123.
+ * The file must then be read again, with strings for the keys that kap_is_phone_key() accepts. Other kinds of handlers
+ * may pass a number under such a key on to their service, so that is not done at once. */
+bool kap_has_numeric_phone(const json_t *handler);
+bool kap_is_phone_key(const char *key);
 /* Returns KAP_EINVAL with a message that explains that `text` is not an object, and quotes its beginning. */
 enum kap_status kap_fail_not_an_object(struct kap_str text, struct kap_error *err);
 

@@ -217,6 +217,11 @@ void kap_topic_handlers_free(struct kap_topic_handlers *h)
     kap_free(h);
 }
 
+struct kap_definitions *kap_topic_handlers_get_registry(const struct kap_topic_handlers *h)
+{
+    return h->definitions;
+}
+
 static enum kap_status drop_handler(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                     struct kap_error *err)
 {

@@ -17,6 +17,8 @@ struct kap_topic_handlers;
 enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, struct kap_topics *topics,
                                        struct kap_topic_handlers **ret, struct kap_error *err);
 void kap_topic_handlers_free(struct kap_topic_handlers *h); /* Accepts NULL. */
+/* Returns the registry in which the handlers and all other definitions are stored. */
+struct kap_definitions *kap_topic_handlers_get_registry(const struct kap_topic_handlers *h);
 /* Validates and stores a handler, and puts it into effect. `old_id` is the ID of the handler that it replaces or
  * renames, or NULL for a new one. Returns KAP_EEXIST if a new ID is in use. Error messages are those that Kapacitor
  * 1.5.7 has after "failed to create handler: ". */

@@ -11,6 +11,8 @@ sources += files(
     'sessions.c',
     'silence_files.c',
     'silences.c',
+    'sources.c',
     'tokens.c',
     'users.c',
+    'versions.c',
 )

@@ -8,7 +8,9 @@
 #include "base/system/files.h"
 #include "base/text/text.h"
 #include "config/definitions/files.h"
+#include "config/definitions/sources.h"
 #include "storage/damage.h"
+#include "tasks/load_directory/files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -83,6 +85,18 @@ static int compare_names(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
+/* Records that the definitions of a loaded file come from it, if the folder is one whose sources are kept. */
+static void record_sources(const struct load *l, const struct folder *folder, const struct kap_definition_file *f)
+{
+    const struct kap_tracked_folder *tracked = kap_tracked_folder_find(kap_str(folder->spec->name));
+    if (!tracked)
+        return;
+    KAP_AUTO_FREE char *file = kap_task_file_shorten_path(f->path);
+    /* A failure only costs a notice in the console, and the next load tries again. */
+    for (void *it = json_object_iter(f->ids); it; it = json_object_iter_next(f->ids, it))
+        (void)kap_source_set(l->opt->definitions, tracked, kap_str(json_object_iter_key(it)), kap_str(file), NULL);
+}
+
 /* Reads one file, passes it to take(), and counts and logs the result. */
 static void load_file(struct load *l, const char *dir, const struct folder *folder, const char *name,
                       kap_definition_load_fn take)
@@ -91,12 +105,13 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     bool changed = false;
+    json_auto_t *ids = json_object();
     enum kap_status st = read_file(path, &text, &err);
     const struct kap_definition_file f = { .path = path,
                                            .name = kap_strn(name, (size_t)(strrchr(name, '.') - name)),
                                            .text = kap_buf_str(&text),
                                            .keeps_disabled = l->opt->keeps_disabled,
-                                           .ids = json_object_get(l->new_manifest, folder->spec->name) };
+                                           .ids = ids };
     if (st == KAP_OK)
         st = take(folder->ctx, &f, &changed, &err);
     /* Another member has just created the definition from the same file, so retry as an update. */
@@ -107,9 +122,12 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
     /* A mistake in a file must delete nothing. If the IDs are in the text of a bad file, they are unknown, so all
      * earlier definitions of the folder stay. */
     if (!folder->spec->text_has_ids)
-        add_to_manifest(l, folder, f.name);
+        json_object_setn_new(ids, f.name.p, f.name.n, json_true());
     else if (st != KAP_OK)
-        json_object_update_missing(f.ids, json_object_get(l->old_manifest, folder->spec->name));
+        json_object_update_missing(ids, json_object_get(l->old_manifest, folder->spec->name));
+    json_object_update(json_object_get(l->new_manifest, folder->spec->name), ids);
+    if (st == KAP_OK)
+        record_sources(l, folder, &f);
     if (st != KAP_OK) {
         l->counts.failed++;
         kap_log(KAP_LOG_ERROR, "load", "cannot load file", kap_kv_s("file", path), kap_kv_s("err", err.msg));

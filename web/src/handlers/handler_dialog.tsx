@@ -1,12 +1,12 @@
 /* The dialog in which a handler is created, changed, tested and deleted. */
 
 import { useState } from 'preact/hooks'
-import { deleteResource, request } from '../api/client'
+import { ignoreNotFound, request } from '../api/client'
 import type { Handler, Responses, Schemas } from '../api/types'
 import { useAction } from '../api/use_action'
 import { useResponse } from '../api/use_response'
 import { Button } from '../components/button'
-import { FormDialog, TextField, useFetchOnce } from '../components/form'
+import { FormDialog, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
 import { assertValid, useWarnings, Warnings } from '../components/validation'
@@ -19,6 +19,7 @@ import { findUnusedName, type Options } from './options'
 import { getProductName } from './products'
 import { getTaskOfTopic, type ReceiverId } from './receivers'
 import { changeReceiversAndCleanUp } from './service_settings'
+import { SourceNotice, useStoredDefinition } from './stored_definition'
 
 /* Returns the handlers of named topics, without those that scripts define. Returns undefined while they load. */
 export const useTopicHandlers = (): Handler[] | undefined =>
@@ -50,7 +51,8 @@ export function HandlerDialog({
   const [enteredNames, setEnteredNames] = useState<Partial<ReceiverId>>({})
   const [runAction, error] = useAction()
   const task = existing && getTaskOfTopic(existing.topic)
-  const storedHandler = useFetchOnce<Schemas['Handler']>(existing && !task ? getHandlerPath(existing) : '')
+  const storedId = existing && !task ? `${existing.topic}/${existing.handler}` : ''
+  const storedHandler = useStoredDefinition<Schemas['Handler']>('handlers', storedId, existing ? getHandlerPath(existing) : '')
   const destination = useDestination(
     useHandlerKinds(),
     existing?.kind ?? WEBHOOK,
@@ -86,13 +88,14 @@ export function HandlerDialog({
   const saveHandler = async (options: Options) => {
     // A patch keeps the keys for which the form has no field.
     const patch = Object.entries({ options, ...changes }).map(([name, value]) => ({ op: 'add', path: `/${name}`, value: value ?? null }))
-    if (savedHandler) return task || request('PATCH', getHandlerPath(savedHandler), patch)
+    if (savedHandler) return task || storedHandler.change('PATCH', getHandlerPath(savedHandler), patch)
     await request('POST', buildPath('alerts', 'topics', topic, 'handlers'), { id: handler, kind, ...changes, options })
     onCreated?.(topic)
     return setCreated({ topic, handler })
   }
   const save = async ({ shouldSendTest }: { shouldSendTest: boolean }) => {
     if (!task) await assertValid(buildProposal())
+    await storedHandler.assertUnchanged()
     await destination.save(handler, saveHandler)
     if (shouldSendTest) await sendTest({ topic, handler })
     showMessage(`${handler} is saved${shouldSendTest ? ', and accepted a test message' : ''}.`)
@@ -100,7 +103,7 @@ export function HandlerDialog({
   }
   const remove = async () => {
     if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
-    await changeReceiversAndCleanUp(() => deleteResource(getHandlerPath({ topic, handler })))
+    await changeReceiversAndCleanUp(() => storedHandler.change('DELETE', getHandlerPath({ topic, handler })).catch(ignoreNotFound))
     showMessage(`${handler} is deleted.`)
     onClose()
   }
@@ -131,6 +134,7 @@ export function HandlerDialog({
         </>
       }
     >
+      <SourceNotice folder="handlers" id={storedId} />
       {savedHandler ? (
         <p class="muted">
           {getProductName(kind)}, {task ? <a href={buildPath('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}

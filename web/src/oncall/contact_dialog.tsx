@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import { request } from '../api/client'
-import type { OnCallOverview } from '../api/types'
+import type { OnCallOverview, Person } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FormDialog, TextField, useFetchOnce } from '../components/form'
@@ -14,6 +14,7 @@ import { useDestination } from '../handlers/destination'
 import { useHandlerKinds } from '../handlers/option_fields'
 import type { Options } from '../handlers/options'
 import { changeReceiversAndCleanUp } from '../handlers/service_settings'
+import { fetchVersion, NO_VERSION, requestIfVersion, SourceNotice } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
 
 type Contact = Options & { kind: string; options?: Options }
@@ -23,14 +24,23 @@ interface PersonDefinition {
   contacts: Contact[]
 }
 
+interface LoadedPerson {
+  definition: PersonDefinition
+  version: string | undefined
+}
+
 export interface ContactRef {
   person: string
   index: number
   id: string // An example is "ann/ntfy".
 }
 
+/* Returns the ID of the person with this name. Schedules ignore the case of names, so "Ann" finds "ann". */
+const findPerson = (people: Person[], name: string): string | undefined =>
+  (people.find(({ id }) => id === name) ?? people.find(({ id }) => id.toLowerCase() === name.toLowerCase()))?.id
+
 /* Without `existing`, the dialog creates a contact. */
-export function ContactDialog({ existing, onClose }: { existing: ContactRef | undefined; onClose: () => void }) {
+export function ContactDialog({ existing, people, onClose }: { existing: ContactRef | undefined; people: Person[]; onClose: () => void }) {
   const kinds = useHandlerKinds()?.filter((kind) => kind.testable)
   const [person, setPerson] = useState(existing?.person ?? '')
   const [runAction, error] = useAction()
@@ -44,27 +54,24 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
   )
   const { fields, changes } = useConditions(savedContact ?? {}, 'contact')
 
-  /* Loads the current definition of the person. Schedules ignore the case of names, so "Ann" finds "ann". */
-  const loadPerson = async (): Promise<PersonDefinition> => {
-    const { people } = await request<OnCallOverview>('GET', '/oncall')
-    const existingPerson =
-      people.find((candidate) => candidate.id === person) ?? people.find((candidate) => candidate.id.toLowerCase() === person.toLowerCase())
-    const latestPerson = existingPerson
-      ? await request<PersonDefinition>('GET', buildPath('oncall', 'people', existingPerson.id))
-      : { id: person, contacts: [] }
-    if (existing && JSON.stringify(latestPerson.contacts[existing.index]) !== JSON.stringify(savedContact))
+  /* Loads the current definition of the person, and the version that it has. A change of another contact is no conflict. */
+  const loadPerson = async (): Promise<LoadedPerson> => {
+    const id = findPerson((await request<OnCallOverview>('GET', '/oncall')).people, person)
+    const version = id ? await fetchVersion('people', id) : NO_VERSION
+    const definition = id ? await request<PersonDefinition>('GET', buildPath('oncall', 'people', id)) : { id: person, contacts: [] }
+    if (existing && JSON.stringify(definition.contacts[existing.index]) !== JSON.stringify(savedContact))
       throw new Error(`Somebody else has changed ${existing.id}. Open it again.`)
-    return latestPerson
+    return { definition, version }
   }
   // Saves the person with the edited contact replaced or added. Without a contact, it removes the edited one.
-  const putContact = (definition: PersonDefinition, ...contact: Contact[]) =>
-    request('POST', '/oncall/people', {
+  const putContact = ({ definition, version }: LoadedPerson, ...contact: Contact[]) =>
+    requestIfVersion(person, version, 'POST', '/oncall/people', {
       ...definition,
       contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
     })
   const save = async () => {
     const latestPerson = await loadPerson()
-    const id = latestPerson.id ?? person
+    const id = latestPerson.definition.id ?? person
     const contact = { ...savedContact, kind: destination.kind?.kind ?? '', ...changes }
     await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
     await destination.save(person, (options) => putContact(latestPerson, { ...contact, options }))
@@ -97,6 +104,7 @@ export function ContactDialog({ existing, onClose }: { existing: ContactRef | un
         </div>
       }
     >
+      <SourceNotice folder="people" id={findPerson(people, person) ?? ''} />
       {!existing && (
         <TextField
           name="id"

@@ -1,7 +1,7 @@
 /* The screen "On call": each schedule with its shifts, overrides and escalation steps, followed by the people. */
 
 import { useRef, useState } from 'preact/hooks'
-import { deleteResource, request } from '../api/client'
+import { deleteResource } from '../api/client'
 import { mayChange, mayRespond } from '../api/session'
 import type { OnCallOverview, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
@@ -14,14 +14,14 @@ import { Hints } from '../components/hints'
 import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
-import { showMessage } from '../components/toast'
 import { formatDuration, formatList, now, pluralize } from '../lib/format'
 import { buildPath } from '../lib/router'
 import { PeopleSection } from './people'
 import { ScheduleDialog } from './schedule_dialog'
 import { STEP_NAMES } from './schedule_draft'
 import { formatPeople, ShiftCalendar } from './shift_calendar'
-import { createTimeZone, formatWallTime, type TimeZone } from './time_zone'
+import { changeShifts } from './shift_dialog'
+import { createTimeZone, formatWallTime, fromInputValue, type TimeZone } from './time_zone'
 
 function formatHeadline({ schedules }: OnCallOverview): string {
   const [first] = schedules
@@ -34,17 +34,11 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
   const [runAction, error] = useAction()
   const save = async () => {
     const formData = new FormData(form.current as HTMLFormElement)
-    const time = (name: string) =>
-      formData.get(name) ? { [name]: new Date(zone.toInstant(Date.parse(`${formData.get(name)}Z`))).toISOString() } : {}
+    const readTime = (name: string) => fromInputValue(zone, String(formData.get(name)))
     const person = String(formData.get('person'))
-    const { id } = await request<{ id: string }>('POST', '/oncall/overrides', {
-      schedule: schedule.id,
-      person,
-      ...time('from'),
-      ...time('to')
-    })
+    const override = { person, from: formData.get('from') ? readTime('from') : undefined, to: readTime('to') }
+    await changeShifts(schedule.id, [override], formData.has('tells'), `${person} takes over.`)
     form.current?.reset()
-    showMessage(`${person} takes over.`, () => deleteResource(`/oncall${buildPath('overrides', id)}`))
   }
   return (
     <form
@@ -81,6 +75,9 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
         <button class="button primary" type="submit">
           Take over
         </button>
+        <label>
+          <input type="checkbox" name="tells" /> Tell both people
+        </label>
       </div>
     </form>
   )
@@ -94,9 +91,9 @@ function describeStep({ notify, names: scheduleNames, people = [] }: Schedule['s
 
 /* Lists only the first gap in the coverage. A schedule for office hours has many, and the calendar shows them all. */
 function listProblems(schedule: Schedule): string[] {
-  const isGap = (text: string) => text.startsWith('nobody is on call from')
-  const [first, ...laterGaps] = schedule.problems.filter(isGap)
-  return [...schedule.problems.filter((text) => !isGap(text)), ...(first ? [first + (laterGaps.length ? ', and at later times' : '')] : [])]
+  const { problems, gaps = 0 } = schedule
+  const gapsBegin = problems.length - gaps
+  return problems.slice(0, gapsBegin + 1).map((text, i) => (i === gapsBegin && gaps > 1 ? `${text}, and at later times` : text))
 }
 
 function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {
@@ -134,6 +131,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
                 <span>
                   {override.person} {Date.parse(override.from) > now() && `from ${formatInZone(override.from)}`} until{' '}
                   {formatInZone(override.to)}
+                  {override.away && `, while ${override.away} is away`}
                   {override.by && `, set by ${override.by}`}{' '}
                   {mayRespond() && (
                     <Button
@@ -152,7 +150,7 @@ function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people
               <span>{text}</span>
             </p>
           ))}
-          <ShiftCalendar schedule={schedule.id} zone={zone} />
+          <ShiftCalendar schedule={schedule.id} zone={zone} people={people} />
         </div>
         <div class="pane">
           <div class="section">

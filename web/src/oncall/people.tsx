@@ -5,6 +5,7 @@ import { deleteResource, request } from '../api/client'
 import { mayChange } from '../api/session'
 import type { Person, Receiver, Responses } from '../api/types'
 import { useAction } from '../api/use_action'
+import { useResponse } from '../api/use_response'
 import { Avatar } from '../components/avatar'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
@@ -16,9 +17,21 @@ import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { buildPath } from '../lib/router'
 import { ContactDialog, type ContactRef } from './contact_dialog'
+import { MEDIUM_NAMES, OWN_CONTACTS_PATH, OwnContactDialog, type OwnContacts } from './own_contact_dialog'
 import { TestReceipts } from './test_receipts'
 
-function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Receiver[]; onEdit: (contact: ContactRef) => void }) {
+/* `own` is set if the person is the user, who may change only phone numbers and addresses. onEdit() gets no contact for a new one. */
+function PersonItem({
+  person,
+  contacts,
+  own,
+  onEdit
+}: {
+  person: Person
+  contacts: Receiver[]
+  own: OwnContacts | undefined
+  onEdit: (contact?: ContactRef) => void
+}) {
   const [testResults, setTestResults] = useState<Responses['testPerson']['contacts']>()
   const [runAction, error] = useAction()
   const testContacts = async () =>
@@ -38,10 +51,13 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
         {person.contacts.map((id, index) => {
           const result = testResults?.find((t) => t.contact === id)
           const receiver = contacts.find((receiver) => receiver.handler === id)
-          const name = id.slice(person.id.length + 1).replace(/^\w+/, (word) => (word === receiver?.kind ? getProductName(word) : word))
+          const { medium, to = receiver?.to?.join(', ') } = own?.contacts?.[index] ?? {}
+          const name = medium
+            ? MEDIUM_NAMES[medium]
+            : id.slice(person.id.length + 1).replace(/^\w+/, (word) => (word === receiver?.kind ? getProductName(word) : word))
           return (
             <p key={id} class={result?.success === false ? 'error-text' : ''}>
-              {mayChange() ? (
+              {mayChange() || medium ? (
                 <button
                   type="button"
                   class="link-button"
@@ -54,11 +70,14 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
                 name
               )}
               {result && `: ${result.success ? 'accepted the test message' : result.message}`}{' '}
-              {receiver && <span class="muted">{[receiver.to?.join(', '), describeConditions(receiver)].filter(Boolean).join('; ')}</span>}
+              {receiver && <span class="muted">{[to, describeConditions(receiver)].filter(Boolean).join('; ')}</span>}
               {result?.receipts && <TestReceipts key={result.receipts} event={result.receipts} expectsKeyPress={!!result['asks-key']} />}
             </p>
           )
         })}
+        {own && testResults && testResults.length < person.contacts.length && (
+          <p class="muted">Testing programs, webhooks and paging services needs the permission api.</p>
+        )}
         {person.problems?.map((text) => (
           <p key={text} class="error-text">
             {text}
@@ -72,21 +91,35 @@ function PersonItem({ person, contacts, onEdit }: { person: Person; contacts: Re
           <Button label={`Delete ${person.id}…`} onClick={() => runAction(remove)} />
         </span>
       )}
+      {own && (
+        <span class="group">
+          <Button label="Test my contacts" onClick={() => runAction(testContacts)} />
+          <Button label="New contact…" onClick={() => onEdit()} />
+        </span>
+      )}
     </li>
   )
 }
 
 export function PeopleSection({ people }: { people: Person[] }) {
-  const [dialog, setDialog] = useState<{ contact?: ContactRef }>()
+  const [dialog, setDialog] = useState<{ contact?: ContactRef | undefined; own?: OwnContacts | undefined }>()
+  const ownContacts = useResponse<OwnContacts>(mayChange() ? '' : OWN_CONTACTS_PATH, '', 10_000).value
+  const getOwn = ({ id }: Person) => (id === ownContacts?.person ? ownContacts : undefined)
   const contacts = useReceivers().filter((receiver) => !receiver.topic)
   return (
     <section class="card" aria-label="People">
       <Section title="People" count={people.length} />
       <ul>
         {people
-          .toSorted((a, b) => a.id.localeCompare(b.id))
+          .toSorted((a, b) => Number(!getOwn(a)) - Number(!getOwn(b)) || a.id.localeCompare(b.id))
           .map((person) => (
-            <PersonItem key={person.id} person={person} contacts={contacts} onEdit={(contact) => setDialog({ contact })} />
+            <PersonItem
+              key={person.id}
+              person={person}
+              contacts={contacts}
+              own={getOwn(person)}
+              onEdit={(contact) => setDialog({ contact, own: getOwn(person) })}
+            />
           ))}
       </ul>
       {mayChange() && (
@@ -94,7 +127,8 @@ export function PeopleSection({ people }: { people: Person[] }) {
           <Button primary={!people.length} label="New person or contact…" onClick={() => setDialog({})} />
         </div>
       )}
-      {dialog && <ContactDialog existing={dialog.contact} onClose={() => setDialog(undefined)} />}
+      {dialog?.own && <OwnContactDialog own={dialog.own} index={dialog.contact?.index} onClose={() => setDialog(undefined)} />}
+      {dialog && !dialog.own && <ContactDialog existing={dialog.contact} people={people} onClose={() => setDialog(undefined)} />}
     </section>
   )
 }

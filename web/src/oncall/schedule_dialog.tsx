@@ -7,13 +7,14 @@ import type { OnCallOverview, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FieldError, getFieldName } from '../components/field_errors'
-import { type Choice, FormDialog, SelectField, TextField, useFetchOnce } from '../components/form'
+import { type Choice, FormDialog, SelectField, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
 import { assertValid } from '../components/validation'
 import { Collapsible } from '../handlers/option_fields'
 import { joinTexts, type Options } from '../handlers/options'
 import { getReceiverName, loadReceivers } from '../handlers/receivers'
+import { NO_VERSION, requestIfVersion, SourceNotice, useStoredDefinition } from '../handlers/stored_definition'
 import { formatList, formatShortList, now } from '../lib/format'
 import { buildPath } from '../lib/router'
 import { describeHandover, fetchPreview, HandoverPreview } from './handover_preview'
@@ -86,7 +87,12 @@ const RotationFields = (props: RowProps) => (
         help="The number of handovers that a person stays on call."
         placeholder="1"
       />
-      <TextField {...getFieldProps(props, 'hours')} label="Hours" help="Such as mon-fri 08:00-18:00" placeholder="always" />
+      <TextField
+        {...getFieldProps(props, 'hours')}
+        label="Hours"
+        help="Such as mon-fri 08:00-18:00, or fri 18:00 - mon 08:00"
+        placeholder="always"
+      />
     </div>
     {props.position > 1 && <p class="muted">In its hours, it replaces the rotations above.</p>}
   </>
@@ -120,7 +126,11 @@ function StepFields({ otherSchedules, ...props }: RowProps & { otherSchedules: s
 }
 
 /* Deletes a schedule and its overrides after a confirmation. Returns false if the user cancels. */
-async function deleteSchedule({ id, overrides }: Schedule, overview: OnCallOverview): Promise<boolean> {
+async function deleteSchedule(
+  { id, overrides }: Schedule,
+  overview: OnCallOverview,
+  sendDeletion: () => Promise<unknown>
+): Promise<boolean> {
   const dependents = [
     ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
     ...overview.schedules
@@ -129,7 +139,7 @@ async function deleteSchedule({ id, overrides }: Schedule, overview: OnCallOverv
   ]
   const effect = dependents.length ? `Then ${formatShortList(dependents)} will notify nobody.` : 'No handler or running task uses it.'
   if (!(await confirmAction(`Delete ${id}`, `${effect} Its people stay.`))) return false
-  await deleteResource(buildPath('oncall', 'schedules', id))
+  await sendDeletion()
   for (const override of overrides) await deleteResource(buildPath('oncall', 'overrides', override.id))
   return true
 }
@@ -144,7 +154,8 @@ export function ScheduleDialog({
   overview: OnCallOverview
   onClose: () => void
 }) {
-  const stored = useFetchOnce<ScheduleDraft>(existing ? buildPath('oncall', 'schedules', existing.id) : '')
+  const storedPath = buildPath('oncall', 'schedules', existing?.id ?? '')
+  const stored = useStoredDefinition<ScheduleDraft>('schedules', existing?.id ?? '', storedPath)
   const [editedValues, setEditedValues] = useState<ScheduleDraft>({})
   const [runAction, error] = useAction()
   const people = overview.people.map((person) => person.id)
@@ -168,7 +179,8 @@ export function ScheduleDialog({
   const isReady = !existing || !!stored.value
 
   const save = async () => {
-    // The page's lists may be some seconds old, and the server would replace a schedule of the same name.
+    await stored.assertUnchanged()
+    // The page's lists may be some seconds old.
     const latest = await request<OnCallOverview>('GET', '/oncall')
     if (!existing && latest.schedules.some((schedule) => schedule.id === id))
       throw new FieldError('id', `There is a schedule ${id} already.`)
@@ -182,12 +194,13 @@ export function ScheduleDialog({
     }
     await assertValid({ schedules: { [id]: serializeSchedule(draft) } })
     const effect = existing ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
-    await request('POST', '/oncall/schedules', serializeSchedule(draft))
+    if (existing) await stored.change('POST', '/oncall/schedules', serializeSchedule(draft))
+    else await requestIfVersion(id, NO_VERSION, 'POST', '/oncall/schedules', serializeSchedule(draft))
     showMessage(`${id} is saved. ${effect}`.trim())
     onClose()
   }
   const remove = async (schedule: Schedule) => {
-    if (!(await deleteSchedule(schedule, overview))) return
+    if (!(await deleteSchedule(schedule, overview, () => stored.change('DELETE', storedPath)))) return
     showMessage(`${id} is deleted.`)
     onClose()
   }
@@ -209,6 +222,7 @@ export function ScheduleDialog({
         </div>
       }
     >
+      <SourceNotice folder="schedules" id={existing?.id ?? ''} />
       <div class="field-row">
         {!existing && <TextField {...getFieldProps(scheduleFields, 'id')} label="Name" required />}
         <TextField {...getFieldProps(scheduleFields, 'zone')} label="Time zone" placeholder="UTC" />

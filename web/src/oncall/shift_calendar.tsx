@@ -1,15 +1,17 @@
-/* A calendar of a schedule's shifts, with one horizontal strip for each week. */
+/* A calendar of a schedule's shifts, with one horizontal strip for each week. A click on a shift covers or swaps it. */
 
 import { useState } from 'preact/hooks'
 import { API_PATH } from '../api/client'
-import type { Responses } from '../api/types'
+import { mayRespond } from '../api/session'
+import type { Responses, Shift } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { Avatar, getPersonColour } from '../components/avatar'
 import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
 import { formatList, now } from '../lib/format'
 import { buildPath } from '../lib/router'
-import { clipShiftsToWeek, formatWallDay, formatWallTime, getStartOfWeek, type TimeZone, WEEK } from './time_zone'
+import { ShiftDialog } from './shift_dialog'
+import { clipShiftsToWeek, formatWallDay, formatWallTime, getStartOfWeek, type ShiftPart, type TimeZone, WEEK } from './time_zone'
 
 const WEEKS_PER_PAGE = 5
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
@@ -17,8 +19,30 @@ const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
 export const formatPeople = (people: string[]): string => formatList(people) || 'Nobody'
 const toPercentOfWeek = (ms: number): string => `${(100 * ms) / WEEK}%`
 
-export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: TimeZone }) {
+/* The name and the times of a shift. With `onClick` it is a button. */
+function ShiftLabel({ part: { people, from, to }, onClick }: { part: ShiftPart; onClick: (() => void) | undefined }) {
+  const label = (
+    <>
+      <span class={people.length ? 'shift' : 'visually-hidden'} data-initial={[...people.join()][0]}>
+        {formatPeople(people)}
+      </span>
+      <span class="visually-hidden">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
+    </>
+  )
+  return onClick ? (
+    <button type="button" aria-haspopup="dialog" onClick={onClick}>
+      {label}
+    </button>
+  ) : (
+    label
+  )
+}
+
+/* `people` has the IDs of all people. */
+export function ShiftCalendar({ schedule, zone, people }: { schedule: string; zone: TimeZone; people: string[] }) {
   const [page, setPage] = useState(0)
+  const [clicked, setClicked] = useState<Shift>()
+  const isChangeable = mayRespond() && people.length > 0
   const wallTimeNow = zone.toWallTime(now())
   const firstMonday = getStartOfWeek(wallTimeNow) + page * WEEKS_PER_PAGE * WEEK
   const toIsoTime = (wall: number) => new Date(zone.toInstant(wall)).toISOString()
@@ -37,17 +61,25 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
         {Array.from({ length: WEEKS_PER_PAGE }, (_, i) => firstMonday + i * WEEK).map((monday) => [
           <time key={monday}>{formatWallDay(monday)}</time>,
           <ol key={-monday} aria-label={`Week of ${formatWallDay(monday)}`}>
-            {clipShiftsToWeek(value?.shifts ?? [], zone, monday).map(({ people, from, to }) => (
+            {clipShiftsToWeek(value?.shifts ?? [], zone, monday).map((part) => (
               <li
-                key={from}
-                class={!people.length ? 'gap' : from <= wallTimeNow && wallTimeNow < to ? 'active' : ''}
-                style={{ left: toPercentOfWeek(from - monday), width: toPercentOfWeek(to - from), ...getPersonColour(people.join()) }}
-                title={`${formatPeople(people)}: ${formatWallTime(from)} to ${formatWallTime(to)}`}
+                key={part.from}
+                class={!part.people.length ? 'gap' : part.from <= wallTimeNow && wallTimeNow < part.to ? 'active' : ''}
+                style={{
+                  left: toPercentOfWeek(part.from - monday),
+                  width: toPercentOfWeek(part.to - part.from),
+                  ...getPersonColour(part.people.join())
+                }}
+                title={`${formatPeople(part.people)}: ${formatWallTime(part.from)} to ${formatWallTime(part.to)}`}
               >
-                <span class={people.length ? 'shift' : 'visually-hidden'} data-initial={[...people.join()][0]}>
-                  {formatPeople(people)}
-                </span>
-                <span class="visually-hidden">{`: ${formatWallTime(from)} to ${formatWallTime(to)}`}</span>
+                <ShiftLabel
+                  part={part}
+                  onClick={
+                    isChangeable && part.to > wallTimeNow
+                      ? () => setClicked({ ...part, from: toIsoTime(part.from), to: toIsoTime(part.to) })
+                      : undefined
+                  }
+                />
               </li>
             ))}
             {getStartOfWeek(wallTimeNow) === monday && (
@@ -57,15 +89,18 @@ export function ShiftCalendar({ schedule, zone }: { schedule: string; zone: Time
         ])}
       </div>
       <p class="actions">
-        {[...new Set(value?.shifts.map((shift) => shift.people.join()))].filter(Boolean).map((people) => (
-          <span key={people}>
-            <Avatar name={people} />
-            {formatPeople(people.split(','))}
+        {[...new Set(value?.shifts.map((shift) => shift.people.join()))].filter(Boolean).map((names) => (
+          <span key={names}>
+            <Avatar name={names} />
+            {formatPeople(names.split(','))}
           </span>
         ))}
       </p>
+      {page < 0 && <p class="muted">Past shifts are shown as today’s rotations would have had them.</p>}
+      {page >= 0 && isChangeable && <p class="muted">Click a shift to cover or swap it.</p>}
+      {clicked && <ShiftDialog schedule={schedule} zone={zone} clicked={clicked} people={people} onClose={() => setClicked(undefined)} />}
       <div class="actions">
-        <Button label="Earlier" disabled={!page} onClick={() => setPage(page - 1)} />
+        <Button label="Earlier" onClick={() => setPage(page - 1)} />
         <Button label="Later" onClick={() => setPage(page + 1)} />
         <a class="button" href={`${API_PATH}/oncall${buildPath('schedules', `${schedule}.ics`)}`}>
           iCal feed

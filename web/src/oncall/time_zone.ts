@@ -42,6 +42,11 @@ export const formatWallDay = (wallTime: number): string => toUtcString(wallTime)
 export const formatWallTime = (wallTime: number): string =>
   `${toUtcString(wallTime).slice(0, 3)} ${formatWallDay(wallTime)} ${toUtcString(wallTime).slice(17, 22)}`
 
+/* These two convert between an instant and the value of an input of the type datetime-local. */
+export const toInputValue = (zone: TimeZone, time: string | number): string =>
+  new Date(zone.toWallTime(+new Date(time))).toISOString().slice(0, 16)
+export const fromInputValue = (zone: TimeZone, value: string): string => new Date(zone.toInstant(Date.parse(`${value}Z`))).toISOString()
+
 /* Returns the preceding Monday at 00:00. The offset is needed because 1 January 1970 was a Thursday. */
 export const getStartOfWeek = (wallTime: number): number => Math.floor((wallTime + 3 * DAY) / WEEK) * WEEK - 3 * DAY
 

@@ -2,16 +2,10 @@
 
 import type { Responses } from '../api/types'
 import { useResponse } from '../api/use_response'
-import { Warning } from '../components/validation'
+import { FileWarning } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
 
 export function FileNotice({ id }: { id: string }) {
   const file = useResponse<Responses['listVersions']>(id && `${buildPath('tasks', id)}/versions`).value?.file
-  return file ? (
-    <Warning>
-      <span>
-        This task comes from the file <b>{file}</b>. The next apply or reload undoes changes made here: change the file, too.
-      </span>
-    </Warning>
-  ) : null
+  return <FileWarning noun="task" file={file} />
 }

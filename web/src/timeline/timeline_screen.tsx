@@ -1,5 +1,6 @@
-/* The screen "Timeline": the incidents of the last hours or days, for the handover of a shift. It can be copied as text. */
+/* The screen "Timeline": the incidents and pages of a range of time, for the handover or the review of a shift. It can be copied as text. */
 
+import { useState } from 'preact/hooks'
 import { quoteNote } from '../alerts/history_texts'
 import type { Incident, IncidentReport } from '../api/types'
 import { useResponse } from '../api/use_response'
@@ -11,16 +12,36 @@ import { EmptyState } from '../components/empty_state'
 import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
+import { Warning } from '../components/validation'
 import { copyToClipboard } from '../lib/clipboard'
-import { formatDuration, formatTime, pluralize } from '../lib/format'
-import { navigate, route, withQuery } from '../lib/router'
+import { DAY, formatDuration, formatTime, now, pluralize } from '../lib/format'
+import { useDebounced } from '../lib/use_debounced'
+import { createTimeZone, formatWallTime, getBrowserZone } from '../oncall/time_zone'
+import { describePages, PageCounts } from './page_counts'
+import { ReportRange, useReportSelection } from './report_range'
 
-const PERIODS = ['12h', '24h', '3d', '7d']
+const ROWS_AT_ONCE = 200
+const browserZone = createTimeZone(getBrowserZone())
+
+/* The server keeps the details of incidents for a week. */
+const isRecent = (time: string | number): boolean => now() - +new Date(time) < 7 * DAY
+/* Unlike formatTime(), it keeps the time of day of an old date. */
+const formatMoment = (time: string | number): string =>
+  now() - +new Date(time) < 6 * DAY ? formatTime(time) : formatWallTime(browserZone.toWallTime(+new Date(time)))
+
+const IncidentLink = ({ incident, name }: { incident: Incident; name: string }) =>
+  !incident.ended || isRecent(incident.ended) ? (
+    <a class="item-name" href={`/?fold=${incident.id}`}>
+      <bdi>{name}</bdi>
+    </a>
+  ) : (
+    <bdi class="item-name">{name}</bdi>
+  )
 
 const formatName = (incident: Incident): string =>
   (replaceMemberAddresses(incident.title) || incident.name) + (incident.times > 1 ? ` (${incident.times} times)` : '')
 const formatPeriod = (incident: Incident): string =>
-  incident.ended ? `${formatTime(incident.begun)}–${formatTime(incident.ended)}` : `since ${formatTime(incident.begun)}`
+  incident.ended ? `${formatMoment(incident.begun)}–${formatMoment(incident.ended)}` : `since ${formatMoment(incident.begun)}`
 
 /* An open incident has its present level, as in the list of alerts. One that has ended has its highest level. */
 const getLevel = (incident: Incident) => (incident.open && incident['open-level']) || incident.level
@@ -50,6 +71,9 @@ const formatReport = (report: IncidentReport): string =>
       ([heading, all]) =>
         `${heading}\n${all.map((incident) => `  ${getLevel(incident)}  ${formatName(incident)}  ${formatPeriod(incident)}  ${describeResponders(incident)}; ${describeSent(incident)}`).join('\n')}`
     )
+    .concat(
+      report.receivers?.length ? ['Pages', ...report.receivers.map((receiver) => `  ${receiver.name}  ${describePages(receiver)}`)] : []
+    )
     .join('\n') || 'No alerts'
 
 /* Returns the start of the time axis of all bars: the start of the earliest incident, limited to the period of the report. */
@@ -65,7 +89,7 @@ const findAxisStart = (report: IncidentReport): number =>
 /* Draws the time for which the incident was open, on an axis from `from` to the end of the report. */
 function PeriodBar({ incident, report, from }: { incident: Incident; report: IncidentReport; from: number }) {
   const to = Date.parse(report.to)
-  const x = (time: string) => (200 * Math.max(0, Date.parse(time) - from)) / (to - from)
+  const x = (time: string) => (200 * Math.max(0, Math.min(to, Date.parse(time)) - from)) / (to - from)
   const width = Math.max(3, x(incident.ended ?? report.to) - x(incident.begun))
   return (
     <svg class="bars wide" viewBox="0 0 200 10" preserveAspectRatio="none" height="10" aria-hidden="true">
@@ -83,7 +107,7 @@ const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; rep
         <th>Time</th>
         <th>
           <span class="space-between">
-            <span>{formatTime(from)}</span> now
+            <span>{formatMoment(from)}</span> {!report.time || report.to === report.time ? 'now' : formatMoment(report.to)}
           </span>
         </th>
         <th>Acknowledged by</th>
@@ -94,10 +118,7 @@ const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; rep
       {incidents.map((incident) => (
         <tr key={incident.id}>
           <td>
-            <LevelIcon level={getLevel(incident)} />{' '}
-            <a class="item-name" href={`/?fold=${incident.id}`}>
-              <bdi>{formatName(incident)}</bdi>
-            </a>
+            <LevelIcon level={getLevel(incident)} /> <IncidentLink incident={incident} name={formatName(incident)} />
           </td>
           <td class="muted">{formatPeriod(incident)}</td>
           <td class="desktop-only">
@@ -119,6 +140,21 @@ const IncidentTable = ({ incidents, report, from }: { incidents: Incident[]; rep
   </table>
 )
 
+function IncidentSection({ title, incidents, report }: { title: string; incidents: Incident[]; report: IncidentReport }) {
+  const [rows, setRows] = useState(ROWS_AT_ONCE)
+  if (!incidents.length) return null
+  return (
+    <Section title={title} count={incidents.length}>
+      <IncidentTable incidents={incidents.slice(0, rows)} report={report} from={findAxisStart(report)} />
+      {incidents.length > rows && (
+        <p class="padded">
+          <Button label="Show more" onClick={() => setRows(rows + ROWS_AT_ONCE)} />
+        </p>
+      )}
+    </Section>
+  )
+}
+
 function formatHeadline(report: IncidentReport): string {
   const ended = `${report.ended.length ? pluralize(report.ended.length, 'incident') : 'none'} ended`
   if (!report.open.length) return report.ended.length ? `Nothing is open, ${ended}` : 'No alerts'
@@ -136,7 +172,7 @@ function NoisiestIncidents({ report }: { report: IncidentReport }) {
       {all.slice(0, 3).map((incident, index) => (
         <span key={incident.id}>
           {index > 0 && ', '}
-          <a href={`/?fold=${incident.id}`}>{incident.name}</a> ({incident.messages})
+          <IncidentLink incident={incident} name={incident.name} /> ({incident.messages})
         </span>
       ))}
       .{' '}
@@ -145,46 +181,46 @@ function NoisiestIncidents({ report }: { report: IncidentReport }) {
 }
 
 export function TimelineScreen() {
-  const last = route.use().query.get('last') ?? '12h'
-  const response = useResponse<IncidentReport>(`/alerts/report?${new URLSearchParams({ last })}`, 'alerts silences deliveries', 30_000)
+  const { last, from, to, filter: typedFilter } = useReportSelection()
+  const filter = useDebounced(typedFilter)
+  const parameters = Object.entries({ last, from, to, filter, zone: browserZone.name }).filter(([, value]) => value)
+  const endsNow = !from && !to
+  // A long or past range costs the server more, and new alerts hardly change it.
+  const isLive = endsNow && last !== '30d'
+  const response = useResponse<IncidentReport>(
+    `/alerts/report?${new URLSearchParams(parameters)}`,
+    isLive ? 'alerts silences deliveries' : '',
+    isLive ? 30_000 : 300_000
+  )
   const report = response.value
+  const period = endsNow ? `the last ${last}` : 'this range'
+  const knownSince = report?.['known-since']
   useTitle('Timeline')
   return (
     <main>
       <ResponseStatus response={response} />
       <div class="screen-header">
         <h1>{report ? formatHeadline(report) : 'Timeline'}</h1>
-        <span class="segments">
-          {PERIODS.map((period) => (
-            <Button
-              key={period}
-              label={period}
-              pressed={period === last}
-              onClick={() => navigate(withQuery({ last: period }), { replace: true })}
-            />
-          ))}
-        </span>
         {report && <Button shortcut="y" label="Copy as text" onClick={() => copyToClipboard(formatReport(report), 'The report')} />}
       </div>
+      <ReportRange />
       {report && (
         <>
+          {report['is-incomplete'] && <Warning>This range has too many alerts, so the oldest are missing. Choose a shorter one.</Warning>}
           {!report.open.length && !report.ended.length && (
-            <EmptyState icon="Timeline">No incident was open in the last {last}. Choose a longer period to see earlier ones.</EmptyState>
+            <EmptyState icon="Timeline">
+              No {filter && 'matching '}incident was open in {period}. Choose a longer period to see earlier ones.
+            </EmptyState>
           )}
-          {report.open.length > 0 && (
-            <Section title="Open" count={report.open.length}>
-              <IncidentTable incidents={report.open} report={report} from={findAxisStart(report)} />
-            </Section>
-          )}
-          {report.ended.length > 0 && (
-            <Section title="Ended" count={report.ended.length}>
-              <IncidentTable incidents={report.ended} report={report} from={findAxisStart(report)} />
-            </Section>
-          )}
+          <PageCounts report={report} />
+          <IncidentSection title="Open" incidents={report.open} report={report} />
+          <IncidentSection title="Ended" incidents={report.ended} report={report} />
           <p class="padded muted">
-            In the last {last}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
+            In {period}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
             {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
-            {pluralize(report['silences-ending'], 'silence')} end{report['silences-ending'] === 1 ? 's' : ''} in the next {last}.
+            {endsNow &&
+              `${pluralize(report['silences-ending'], 'silence')} end${report['silences-ending'] === 1 ? 's' : ''} in the next ${last}. `}
+            {knownSince && Date.parse(knownSince) > Date.parse(report.from) && `The history begins at ${formatMoment(knownSince)}.`}
           </p>
         </>
       )}

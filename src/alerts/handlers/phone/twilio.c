@@ -132,8 +132,8 @@ static struct kap_str normalize_number(struct kap_str text, struct kap_arena *ar
     return kap_str(kap_arena_printf(arena, "+%s", all.p + prefix));
 }
 
-/* Explains the usual mistakes with phone numbers in a file. YAML reads +12025550123 as an integer, which no longer
- * shows whether it had a country code. Returns KAP_ENOTFOUND for all other options, which `props` then reads. */
+/* Explains the usual mistakes with phone numbers in a definition. A JSON number does not show
+ * whether it has a country code. Returns KAP_ENOTFOUND for all other options, which `props` then reads. */
 static enum kap_status refuse_miswritten_number(void *options, struct kap_arena *arena, const char *key,
                                                 const json_t *value, struct kap_error *err)
 {

@@ -48,7 +48,8 @@ static enum kap_verdict send_event(const struct kap_api *api, const struct kap_h
     struct kap_handler_env env;
     kap_topics_get_env(api->topics, h->type, &env);
     env.links.is_summary = true; /* Leaves out the links to the alert, since there is none. */
-    if (kap_is_contact(h->id) && kap_handler_uses_phone(h)) /* This asks for the receipt and the key. */
+    /* This makes a test ask for the receipt and the key. */
+    if (kap_is_contact(h->id) && kap_handler_uses_phone(h) && kap_str_is(ev->topic, "test"))
         env.links.handler = h->id;
     struct kap_event *sent = kap_handler_apply_texts(h, kap_event_ref(ev), &ev, 1, &env);
     const enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, sent, err);
@@ -71,6 +72,19 @@ enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struc
         ev->level = KAP_LEVEL_OK;
         verdict = send_event(api, h, ev, err);
     }
+    kap_event_unref(ev);
+    return verdict;
+}
+
+enum kap_verdict kap_handler_send_notice(const struct kap_api *api, const struct kap_handler *h, struct kap_str text,
+                                         struct kap_error *err)
+{
+    struct kap_event *ev = make_test_event(h, kap_clock_wall(api->clock));
+    ev->topic = KAP_STR("oncall");
+    ev->id = KAP_STR("shift-change");
+    ev->message = ev->details = kap_arena_str(ev->arena, text);
+    ev->level = KAP_LEVEL_INFO;
+    const enum kap_verdict verdict = send_event(api, h, ev, err);
     kap_event_unref(ev);
     return verdict;
 }

@@ -1,5 +1,6 @@
 /* Sends a test message through a handler, so that a user can check its settings before a real alert depends on them.
- * The routes that test a handler (handler_test.c) and a person's contacts (oncall.c) use it.
+ * The routes that test a handler (handler_test.c) and a person's contacts (oncall.c) use it. The
+ * notice of a changed shift (shift_changes.c) is sent in the same way.
  *
  * Threads: use it only on HTTP threads that may block, because the message is sent on the caller's thread. */
 #ifndef KAP_API_CONSOLE_HANDLER_TEST_H
@@ -14,5 +15,9 @@ enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct k
 /* Does the same with this time in the event, by which the receipts of a call or an SMS can be found. */
 enum kap_verdict kap_handler_send_test_at(const struct kap_api *api, const struct kap_handler *h, int64_t time_ns,
                                           struct kap_error *err);
+/* Makes one attempt to send a plain text that is about no alert, as an INFO event with the topic "oncall" and the ID
+ * "shift-change". */
+enum kap_verdict kap_handler_send_notice(const struct kap_api *api, const struct kap_handler *h, struct kap_str text,
+                                         struct kap_error *err);
 
 #endif

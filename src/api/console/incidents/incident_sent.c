@@ -11,7 +11,8 @@
 #include "alerts/incidents/incidents.h"
 #include "history/history.h"
 
-enum { DELIVERIES_MAX = 100000 }; /* At most this many of the latest deliveries are read. */
+/* The most deliveries that are read, beginning with the latest, and the most entries of all members together. */
+enum { DELIVERIES_MAX = 100000, SENT_MAX = 100000 };
 
 /* One delivery from the history: an event that was sent to a handler, or given up. */
 struct notification {
@@ -29,6 +30,7 @@ struct notification {
 /* The deliveries that have been read, newest first. */
 struct notification_list {
     struct kap_arena *arena;
+    const struct past_filter *filter;
     struct notification *v;
     size_t n, cap;
 };
@@ -37,6 +39,8 @@ static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct notification_list *r = ctx;
     if (d->attempts == 0 && d->sent) /* A receipt counts only if it reports a failure. */
+        return true;
+    if (!past_filter_matches(r->filter, kap_sym(d->topic), d->event, d->time_ns))
         return true;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
@@ -125,17 +129,17 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
     kap_json_object_end(j);
 }
 
-json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns,
-                                struct kap_str incident_id)
+json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *rq, const struct sent_query *query)
 {
-    struct kap_history_query q = { .from_ns = from_ns,
-                                   .to_ns = INT64_MAX,
+    const struct kap_str incident_id = query->incident_id;
+    struct kap_history_query q = { .from_ns = query->from_ns,
+                                   .to_ns = query->to_ns,
                                    .event = KAP_STR(""),
                                    .topic = KAP_STR(""),
                                    .task = KAP_STR(""),
                                    .handler = KAP_STR("") };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct notification_list r = { .arena = arena };
+    struct notification_list r = { .arena = arena, .filter = query->filter };
     struct kap_map *all = kap_map_new();
     struct kap_json_tree tree;
     struct kap_json j;
@@ -158,5 +162,41 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     kap_json_array_end(&j);
     kap_map_free(all);
     kap_free(r.v);
-    return kap_json_tree_done(&j);
+    json_t *sent = kap_json_tree_done(&j);
+    if (r.n == DELIVERIES_MAX && incident_id.n == 0)
+        json_array_append_new(sent, json_pack("{s:b}", "is-incomplete", true));
+    return sent;
+}
+
+void kap_incident_reply_sent(struct kap_request *rq, json_t *sent)
+{
+    json_auto_t *response = json_pack("{s:o}", "sent", sent);
+    kap_reply_tree(rq, response);
+}
+
+void kap_incident_gather_sent(const struct kap_api *api, struct kap_request *rq, const struct sent_query *query,
+                              json_t *sent, json_t *response)
+{
+    const struct kap_merged_list merge = {
+        .list_key = "sent", .time_key = "last", .limit = SENT_MAX, .may_be_unknown = query->incident_id.n > 0
+    };
+    json_object_set_new(response, "total", json_integer((json_int_t)json_array_size(sent)));
+    json_object_set_new(response, "sent", sent);
+    kap_merged_list_merge_page(api, rq, &merge, response);
+    json_object_del(response, "total");
+}
+
+static void add_number(json_t *object, const char *key, json_int_t n)
+{
+    json_object_set_new(object, key, json_integer(kap_json_get_int(object, key) + n));
+}
+
+void kap_incident_add_sent(json_t *totals, const json_t *entry)
+{
+    const struct kap_str receiver = kap_json_get_str(entry, "to");
+    if (kap_str_is(receiver, "people"))
+        add_number(totals, "messages", kap_json_get_int(entry, "messages"));
+    if (kap_str_is(receiver, "on-call"))
+        add_number(totals, "pages", kap_json_get_int(entry, "messages"));
+    add_number(totals, "failed", kap_json_get_int(entry, "failed"));
 }
