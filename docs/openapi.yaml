@@ -863,12 +863,12 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/definitions/versions/{folder}/{id}:
     parameters:
-    - {name: folder, in: path, required: true, schema: {type: string, enum: [handlers, people, schedules]}}
+    - {name: folder, in: path, required: true, schema: {type: string, enum: [handlers, heartbeats, people, schedules]}}
     - {name: id, in: path, required: true, schema: {type: string}, description: 'For a handler TOPIC/ID.'}
     get:
       operationId: showDefinitionVersion
       tags: [tasks]
-      summary: Show the version of a handler, a person or a schedule, and its file. Request it before the definition that you want to change.
+      summary: Show the version of a handler, a heartbeat, a person or a schedule, and its file. Request it before the definition that you want to change.
       responses:
         '200':
           description: The version and the file.
@@ -888,7 +888,7 @@ paths:
     get:
       operationId: listDefinitionFiles
       tags: [tasks]
-      summary: List the files from which handlers, people and schedules come.
+      summary: List the files from which handlers, heartbeats, people and schedules come.
       responses:
         '200':
           description: The files.
@@ -2435,6 +2435,8 @@ paths:
       operationId: putHeartbeat
       tags: [alerts]
       summary: Declare or change a heartbeat. A change keeps the time of its last ping.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       requestBody:
         required: true
         content:
@@ -2454,6 +2456,8 @@ paths:
       operationId: deleteHeartbeat
       tags: [alerts]
       summary: Delete a heartbeat, and end its alert.
+      parameters:
+      - {$ref: '#/components/parameters/ifVersion'}
       responses:
         '204': {description: It does not exist any more.}
         '404': {$ref: '#/components/responses/NotFound'}

@@ -45,8 +45,8 @@ enum kap_status kap_oncall_check_person(const json_t *json, void (*fn)(void *ctx
 /* Returns a list such as "schedule db, override 7" of the overrides that have not ended and name the person `id`, and
  * of the schedules that do if `with_schedules` is set. Returns NULL if there are none. The caller frees the result. */
 char *kap_oncall_list_references(struct kap_oncall *o, struct kap_str id, bool with_schedules);
-/* Returns a text that lists the handlers that send to the schedule, and the other schedules whose steps name it.
- * Returns NULL if there are none. The caller frees the result. */
+/* Returns a text that lists the handlers and heartbeats that send to the schedule, and the other schedules whose steps
+ * name it. Returns NULL if there are none. The caller frees the result. */
 char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule);
 /* Returns KAP_ESTATE if a schedule or an override still names the person `id`. */
 enum kap_status kap_oncall_check_removal(struct kap_oncall *o, struct kap_str id, struct kap_error *err);

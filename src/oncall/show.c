@@ -13,6 +13,8 @@
  * that looks them up takes the lock itself. */
 #include "oncall/impl.h"
 
+#include "alerts/state/lifecycle/heartbeats.h"
+#include "alerts/state/topics/routing.h"
 #include "oncall/calendars/feed.h"
 #include "oncall/read.h"
 #include "base/time/duration.h"
@@ -278,6 +280,19 @@ static void add_dependent_schedules(struct kap_oncall *o, struct kap_str schedul
     kap_unlock(&o->lock);
 }
 
+/* A search for the heartbeats that page a schedule directly. */
+struct heartbeat_search {
+    struct kap_str schedule;
+    struct kap_buf *text;
+};
+
+static void add_dependent_heartbeat(void *ctx, struct kap_str name, struct kap_str topic)
+{
+    const struct heartbeat_search *search = ctx;
+    if (kap_str_eq(kap_topic_get_schedule(topic), search->schedule))
+        kap_buf_addf(search->text, "%sheartbeat %.*s", search->text->n ? ", " : "", KAP_STR_ARG(name));
+}
+
 char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -291,6 +306,7 @@ char *kap_oncall_list_dependents(struct kap_oncall *o, struct kap_str schedule)
                          KAP_STR_ARG(all.v[i][0]));
         kap_handler_unref(h);
     }
+    kap_topics_each_heartbeat(o->opts.topics, add_dependent_heartbeat, &(struct heartbeat_search){ schedule, &text });
     add_dependent_schedules(o, schedule, &text);
     return text.n ? kap_strdup(text.p) : NULL;
 }

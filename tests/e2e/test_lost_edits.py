@@ -20,9 +20,11 @@ FILES = {
     'people/ann.yaml': 'contacts:\n- {kind: smtp, options: {to: [ann@example.org]}}\n- {kind: ntfy, options: {topic: first-secret}}\n',
     'schedules/db.yaml': 'rotations: [{people: [ann]}]\n',
     'handlers/ops.yaml': '{topic: ops, id: page, kind: oncall, repeat: 4h, options: {schedule: db}}\n',
+    'heartbeats/backup.yaml': '{interval: 25h, topic: "schedule:db"}\n',
 }
-SOURCES = {'handlers': {'ops/page': 'handlers/ops.yaml'}, 'people': {'ann': 'people/ann.yaml'}, 'schedules': {'db': 'schedules/db.yaml'}}
-NO_SOURCES = {'handlers': {}, 'people': {}, 'schedules': {}}
+SOURCES = {'handlers': {'ops/page': 'handlers/ops.yaml'}, 'heartbeats': {'backup': 'heartbeats/backup.yaml'},
+           'people': {'ann': 'people/ann.yaml'}, 'schedules': {'db': 'schedules/db.yaml'}}
+NO_SOURCES = {'handlers': {}, 'heartbeats': {}, 'people': {}, 'schedules': {}}
 
 
 def write_files(folder, files):
@@ -77,6 +79,14 @@ class Edits(unittest.TestCase):
         self.assertEqual((status, json.loads(text)['error']), (409, 'schedule/db was deleted meanwhile'))
         self.server.post('/oncall/schedules?if-version=none', changes[2][4](1))
 
+    def test_a_heartbeat_is_changed_only_from_its_present_version(self):
+        self.start()
+        self.run_client('apply', self.folder)
+        path = f'{API}/alerts/heartbeats/backup?if-version={self.get_version("heartbeats/backup")}'
+        self.assertEqual([self.server.request('PUT', path, {'interval': interval, 'topic': 'ops'})[0] for interval in ('1h', '2h')], [200, 409])
+        self.assertEqual(self.server.request('DELETE', path)[0], 409)
+        self.assertEqual(self.server.get('/alerts/heartbeats/backup')['interval'], '1h')
+
     def test_all_members_know_the_files_until_a_definition_is_deleted(self):
         self.start(('serverA', 'serverB'))
         self.cluster.join()
@@ -96,7 +106,7 @@ class Edits(unittest.TestCase):
         self.run_client('oncall', 'delete', 'schedule', 'db')
         self.server.post('/oncall/schedules', schedule)
         self.assertEqual(self.server.request('PATCH', API + '/definitions/files', {'people': {'ann': '', 'nobody': 'x.yaml'}})[0], 204)
-        self.assertEqual(self.server.get('/definitions/files'), NO_SOURCES | {'handlers': SOURCES['handlers']})
+        self.assertEqual(self.server.get('/definitions/files'), SOURCES | {'people': {}, 'schedules': {}})
         for invalid in [], {'tasks': {}}, {'people': []}, {'people': {'ann': 1}}, {'people': {'ann': 'x' * 513}}, {'people': {f'p{i}': '' for i in range(1001)}}:
             self.assertEqual(self.server.request('PATCH', API + '/definitions/files', invalid)[0], 400)
 
@@ -134,7 +144,7 @@ class Edits(unittest.TestCase):
         self.server.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': 'dbrp "d"."r"\nstream|from()|alert().crit(lambda: TRUE).onCall(\'db\')'})
         wait_for('the task runs', self.server.running)
         warning = self.run_client('oncall', 'delete', 'schedule', 'db')
-        for user in 'Warning: nobody is notified in place of db', 'handler page of topic ops', 'main:cpu:', 'schedule web':
+        for user in 'Warning: nobody is notified in place of db', 'handler page of topic ops', 'main:cpu:', 'schedule web', 'heartbeat backup':
             self.assertIn(user, warning)
         self.assertEqual(self.run_client('oncall', 'delete', 'schedule', 'web'), '')
 

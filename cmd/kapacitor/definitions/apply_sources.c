@@ -1,5 +1,5 @@
-/* The last step of `kapacitor apply`: it tells the server from which file each handler, person and schedule comes, so
- * that the console can warn those who change one. apply.h declares the exported function. */
+/* The last step of `kapacitor apply`: it tells the server from which file each handler, heartbeat, person and
+ * schedule comes, so that the console can warn those who change one. apply.h declares the exported function. */
 #include "definitions/apply.h"
 
 #include "base/encoding/json_member.h"

@@ -3,6 +3,7 @@
 #include "config/definitions/heartbeats.h"
 
 #include "api/console/routes.h"
+#include "api/v1/edits.h"
 #include "api/v1/senders.h"
 #include "api/v1/validation.h"
 #include "base/encoding/json_member.h"
@@ -98,12 +99,19 @@ static void put_heartbeat(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_error err;
     bool has_changed;
-    if (kap_api_check_senders_ready(api, &err) == KAP_OK &&
-        kap_stored_heartbeats_put(api->heartbeats, kap_request_tail(rq), kap_request_body(rq), &has_changed, &err) ==
-            KAP_OK)
+    if (kap_api_check_senders_ready(api, &err) != KAP_OK) {
+        kap_reply_error(rq, 503, "%s", err.msg);
+        return;
+    }
+    if (!kap_edit_begin(api, rq, "heartbeats", kap_request_tail(rq)))
+        return;
+    const enum kap_status status = kap_stored_heartbeats_put(api->heartbeats, kap_request_tail(rq),
+                                                             kap_request_body(rq), &has_changed, &err);
+    kap_edit_end();
+    if (status == KAP_OK)
         show_heartbeat(ctx, rq);
     else
-        kap_reply_error(rq, err.status == KAP_ESTATE ? 503 : kap_api_http_status(err.status), "%s", err.msg);
+        kap_reply_failure(rq, status, &err);
 }
 
 static void delete_heartbeat(void *ctx, struct kap_request *rq)
@@ -111,10 +119,12 @@ static void delete_heartbeat(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
     struct kap_error err;
-    if (!find_stored(api, rq, &stored))
+    if (!find_stored(api, rq, &stored) || !kap_edit_begin(api, rq, "heartbeats", kap_request_tail(rq)))
         return;
-    if (kap_definitions_drop(api->heartbeats->definitions, KAP_DEFINITION_HEARTBEAT, kap_request_tail(rq), &err) ==
-        KAP_OK)
+    const enum kap_status status = kap_definitions_drop(api->heartbeats->definitions, KAP_DEFINITION_HEARTBEAT,
+                                                        kap_request_tail(rq), &err);
+    kap_edit_end();
+    if (status == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_failure(rq, err.status, &err);
@@ -136,8 +146,8 @@ static void ping_heartbeat(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_heartbeats[] = {
     { "GET", "/alerts/heartbeats", list_heartbeats, KAP_FOR_API, 0 },
     { "GET", "/alerts/heartbeats/", show_heartbeat, KAP_FOR_API, 0 },
-    { "PUT", "/alerts/heartbeats/", put_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, DEFINITION_BYTES_MAX },
-    { "DELETE", "/alerts/heartbeats/", delete_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "PUT", "/alerts/heartbeats/", put_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, DEFINITION_BYTES_MAX, "if-version" },
+    { "DELETE", "/alerts/heartbeats/", delete_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
     { "GET", "/alerts/ping/", ping_heartbeat, PING_FLAGS, 0 },
     { "POST", "/alerts/ping/", ping_heartbeat, PING_FLAGS, PING_BYTES_MAX },
     { 0 },

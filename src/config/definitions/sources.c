@@ -8,6 +8,7 @@
 
 const struct kap_tracked_folder kap_tracked_folders[] = {
     { "handlers", KAP_DEFINITION_HANDLER, "" },
+    { "heartbeats", KAP_DEFINITION_HEARTBEAT, "" },
     { "people", KAP_DEFINITION_ON_CALL, "person/" },
     { "schedules", KAP_DEFINITION_ON_CALL, "schedule/" },
     { 0 },

@@ -1,4 +1,4 @@
-/* Keeps edits of handlers, people and schedules from being lost: to somebody else's change, or to the next `kapacitor apply`. */
+/* Keeps edits of definitions from being lost: to somebody else's change, or to the next `kapacitor apply`. */
 
 import { useRef } from 'preact/hooks'
 import { ApiError, request } from '../api/client'
@@ -8,7 +8,7 @@ import { useFetchOnce } from '../components/form'
 import { Warning } from '../components/validation'
 import { buildPath } from '../lib/router'
 
-const NOUNS = { handlers: 'handler', people: 'person', schedules: 'schedule' }
+const NOUNS = { handlers: 'handler', heartbeats: 'heartbeat', people: 'person', schedules: 'schedule' }
 type Folder = keyof typeof NOUNS
 type DefinitionVersion = Responses['showDefinitionVersion']
 

@@ -2,15 +2,16 @@
 
 import { useState } from 'preact/hooks'
 import { LEVEL_CHOICES, parseLabels, usePagedTopics } from '../alerts/actions/alert_fields'
-import { API_URL, deleteResource, request } from '../api/client'
+import { API_URL } from '../api/client'
 import { currentUser } from '../api/session'
 import type { Heartbeat } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FieldError } from '../components/field_errors'
-import { FormDialog, SelectField, TextField, useFetchOnce } from '../components/form'
+import { FormDialog, SelectField, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
+import { NO_VERSION, requestIfVersion, SourceNotice, useStoredDefinition } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
 
 /* The texts in the form's fields. */
@@ -37,7 +38,7 @@ function formatPingCommand(name: string): string {
 
 export function HeartbeatDialog(props: { editedName: string | undefined; usedNames: string[]; onClose: () => void }) {
   const { editedName, usedNames, onClose } = props
-  const stored = useFetchOnce<Heartbeat>(editedName ? getHeartbeatPath(editedName) : '')
+  const stored = useStoredDefinition<Heartbeat>('heartbeats', editedName ?? '', getHeartbeatPath(editedName ?? ''))
   const topics = usePagedTopics()
   const [edits, setEdits] = useState<Partial<Draft>>({})
   const [runAction, error] = useAction()
@@ -52,13 +53,15 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
     const id = draft.id.trim()
     if (!editedName && usedNames.includes(id)) throw new FieldError('id', 'A heartbeat with this name exists already.')
     const match = draft.match.trim() ? [draft.match] : []
-    await request('PUT', getHeartbeatPath(id), { ...draft, id, labels: parseLabels(draft.labels), match })
+    const body = { ...draft, id, labels: parseLabels(draft.labels), match }
+    if (editedName) await stored.change('PUT', getHeartbeatPath(id), body)
+    else await requestIfVersion(id, NO_VERSION, 'PUT', getHeartbeatPath(id), body)
     showMessage(`The heartbeat ${id} was saved.`)
     onClose()
   }
   const remove = async (name: string) => {
     if (!(await confirmAction(`Delete ${name}`, 'Nobody is alerted any more when its pings stop.'))) return
-    await deleteResource(getHeartbeatPath(name))
+    await stored.change('DELETE', getHeartbeatPath(name))
     onClose()
   }
   const hasUnlistedTopic = !topics?.some(([topic]) => topic === draft.topic)
@@ -79,6 +82,7 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
         </div>
       }
     >
+      <SourceNotice folder="heartbeats" id={editedName ?? ''} />
       <div class="field-row">
         {!editedName && <TextField {...getFieldProps('id')} label="Name" placeholder="backup" required />}
         <TextField {...getFieldProps('interval')} label="Alert after" help="The time without a ping: 25h for a nightly job." required />

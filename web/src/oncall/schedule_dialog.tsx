@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { deleteResource, request } from '../api/client'
-import type { OnCallOverview, Schedule } from '../api/types'
+import type { OnCallOverview, Responses, Schedule } from '../api/types'
 import { useAction } from '../api/use_action'
 import { Button } from '../components/button'
 import { FieldError, getFieldName } from '../components/field_errors'
@@ -131,8 +131,10 @@ async function deleteSchedule(
   overview: OnCallOverview,
   sendDeletion: () => Promise<unknown>
 ): Promise<boolean> {
+  const { heartbeats } = await request<Responses['listHeartbeats']>('GET', '/alerts/heartbeats')
   const dependents = [
     ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
+    ...heartbeats.filter(({ topic }) => topic === `schedule:${id}`).map((heartbeat) => `the heartbeat ${heartbeat.id}`),
     ...overview.schedules
       .filter((schedule) => schedule.steps.some((t) => t.notify === 'schedule' && t.names.includes(id)))
       .map((schedule) => `a step of ${schedule.id}`)

@@ -48,6 +48,17 @@ void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct
     kap_alert_table_wake_driver(ts);
 }
 
+void kap_topics_each_heartbeat(struct kap_topics *ts, void (*fn)(void *ctx, struct kap_str name, struct kap_str topic),
+                               void *ctx)
+{
+    struct kap_str name;
+    void *rule;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; ts->table.heartbeats && kap_map_next(ts->table.heartbeats, &i, &name, &rule);)
+        fn(ctx, name, ((const struct kap_heartbeat_rule *)rule)->topic);
+    kap_unlock(&ts->lock);
+}
+
 size_t kap_topics_count_heartbeats(struct kap_topics *ts)
 {
     size_t count = 0;

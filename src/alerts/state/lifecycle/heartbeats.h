@@ -40,6 +40,9 @@ void kap_heartbeat_rule_free(struct kap_heartbeat_rule *rule); /* Accepts NULL. 
 /* Adds or replaces a heartbeat, and takes ownership of `rule`. NULL deletes the heartbeat, which ends its alert. */
 void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule);
 size_t kap_topics_count_heartbeats(struct kap_topics *ts);
+/* Calls `fn` with the name and the topic of each heartbeat, in no particular order. It runs with the lock held. */
+void kap_topics_each_heartbeat(struct kap_topics *ts, void (*fn)(void *ctx, struct kap_str name, struct kap_str topic),
+                               void *ctx);
 
 struct kap_heartbeat_status {
     /* The time of the last ping, or 0 if none has come. */
