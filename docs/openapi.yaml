@@ -4823,6 +4823,7 @@ components:
       properties:
         result: {type: string}
         message: {type: string, description: The reason of a refusal.}
+        warning: {type: string, description: It names a responder that is unknown.}
         took: {type: number}
         requestId: {type: string}
     Inhibition:

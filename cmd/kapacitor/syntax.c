@@ -25,7 +25,7 @@ static const struct kap_syntax responding[] = {
     { "alert escalate", "Notify the next people now.", "ALERT...", "disk/db-07", "alerts escalate", "", "<alerts>",
       ALERT_NAMES },
     { "alert raise", "Page a topic or a schedule by hand.", "TOPIC|SCHEDULE MESSAGE [TAG=VALUE...]",
-      "db 'The shop cannot write orders'", "alerts raise", "by level details json", "<topics> level=",
+      "db 'The shop cannot write orders'", "alerts raise", "by level details json", "<paged> level=",
       "The alert stays open until somebody runs 'alert end'. If a topic and a schedule have the same name, "
       "schedule:NAME "
       "means the schedule. The exit code is 3 if nobody is notified." },

@@ -28,6 +28,8 @@ static const struct source {
     { "<tokens>", "/tokens", "tokens", "name" },
     { "<people>", "/oncall", "people", "id" },
     { "<schedules>", "/oncall", "schedules", "id" },
+    { "<paged>", "/alerts/topics", "topics", "id" },
+    { "<paged>", "/oncall", "schedules", "id" },
     { "<on-call>", "/oncall", "people", "id" },
     { "<on-call>", "/oncall", "schedules", "id" },
     { "<members>", "/cluster", "members", "rpc-address" },
@@ -110,6 +112,10 @@ bool kap_names_suggest(struct kap_client *c, struct kap_str kind, const char *to
         topic = named_topic = kap_asprintf("%.*s", (int)(slash - name), name);
         kind = KAP_STR("<handlers>");
         name = slash + 1;
+    }
+    if (kap_str_is(kind, "<paged>") && kap_str_has_prefix(kap_str(name), KAP_STR("schedule:"))) {
+        kind = KAP_STR("<schedules>");
+        name = strchr(name, ':') + 1;
     }
     json_t *names = kap_names_fetch(c, kind, topic);
     const char *meant = json_object_get(names, name) ? NULL : kap_names_find_closest(names, name);

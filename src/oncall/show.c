@@ -257,7 +257,7 @@ struct handlers {
 static void collect_oncall_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
 {
     struct handlers *all = ctx;
-    if (strcmp(kind, "oncall") != 0)
+    if (strcmp(kind, "oncall") != 0 || kap_topic_get_schedule(topic).n) /* No user has defined the latter. */
         return;
     all->v = KAP_ARENA_GROW(all->arena, all->v, all->n);
     all->v[all->n][0] = kap_arena_str(all->arena, topic);
@@ -286,7 +286,7 @@ struct heartbeat_search {
     struct kap_buf *text;
 };
 
-static void add_dependent_heartbeat(void *ctx, struct kap_str name, struct kap_str topic)
+static void add_dependent_heartbeat(void *ctx, struct kap_str name, struct kap_str topic, bool is_unheard)
 {
     const struct heartbeat_search *search = ctx;
     if (kap_str_eq(kap_topic_get_schedule(topic), search->schedule))

@@ -87,6 +87,28 @@ class Heartbeats(unittest.TestCase):
         self.expect_levels('CRITICAL', 'OK')
         self.assertEqual([topic['id'] for topic in member.get('/alerts/topics')['topics']], ['db'])
 
+    def test_a_name_without_handlers_means_the_schedule_and_is_a_problem_until_that_exists(self):
+        server, = self.start(('a',))
+        server.client('kapacitor', 'apply', write_files(self.site, heartbeats__backup='{interval: 1s, topic: web}'))
+        wait_for('the problem', lambda: 'heartbeat backup is overdue, but its topic web has no handler' in str(server.get('/cluster/status')))
+        write_files(self.site, people__ann=f'contacts: [{{kind: post, options: {{url: "{self.sink.url}"}}}}]', schedules__web='rotations: [{people: ann}]')
+        self.assertNotIn('warning', server.client('kapacitor', 'apply', self.site)[1])
+        self.expect_levels('CRITICAL')
+        wait_for('no problem', lambda: 'NobodyReached' not in str(server.get('/cluster/status')['problem-list']))
+        server.client('kapacitor', 'heartbeat', 'ping', 'backup')
+        wait_for('the recovery', lambda: [delivery.event['level'] for delivery in self.sink.all()][:2] == ['CRITICAL', 'OK'])
+
+    def test_a_pager_without_tasks_sends_its_own_heartbeat_but_not_with_a_task_that_gets_no_data(self):
+        outside = Sink()
+        self.addCleanup(outside.close)
+        server, = self.start(('a',), f'[heartbeat]\n url = "{outside.url}"\n method = "POST"\n body = "{{}}"\n interval = "1s"\n')
+        wait_for('it is withheld', lambda: 'its tasks process no data' in server.log.read_text())
+        self.assertEqual(outside.all(), [])
+        self.declare(server, '1h')
+        wait_for('it is sent', outside.all)
+        server.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': 'dbrp "d"."r"\nstream|from()|alert().crit(lambda: TRUE)'})
+        wait_for('it is withheld again', lambda: server.log.read_text().count('its tasks process no data') == 2)
+
     def test_files_are_checked_applied_exported_loaded_and_pruned(self):
         member, = self.start(('a',))
         write_files(self.site, heartbeats__backup='\ufeffInterval: 1500m\r\ntopic: db\r\nlabels: {team: db}\r\nmatch: job = backup\r\n')

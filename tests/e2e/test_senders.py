@@ -4,6 +4,7 @@
 usage: test_senders.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import base64
+import base64
 import json
 import pathlib
 import re
@@ -16,6 +17,7 @@ import urllib.request
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Member, Sink, wait_equal, wait_for, wait_one_view  # noqa: E402
 from prometheus_site import Alertmanager  # noqa: E402
+from twilio_service import Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
@@ -73,11 +75,13 @@ class ByHand(Site):
         self.assertEqual(self.run_as('ben', 'alert', 'end', name), (0, ''))
         self.expect(self.person, ('CRITICAL', message), ('OK', name.split('/')[1] + ': ended by ben'))
         self.assertEqual([alert['id'] for alert in self.list_open_alerts()], ['Down'])
+        self.assertIn('no open alert', self.run_as('ben', 'alert', 'end', name)[1])
 
     def test_a_page_that_reaches_nobody_fails_and_says_why(self):
         self.post('/alerts/topics/night/handlers', {'id': 'hook', 'kind': 'post', 'match': 'level() == CRITICAL', 'options': {'url': self.topic.url}})
         for args, exit_code, cause in ((['dv', 'Help'], 3, 'neither a topic with handlers nor a schedule'),
-                                       (['schedule:db', 'Help'], 3, 'neither a topic'), (['db', 'Help', 'me'], 2, 'in quotes'),
+                                       (['schedule:db', 'Help'], 3, 'neither a topic'), (['schedule:webb', 'Help'], 3, 'Did you mean "web"'),
+                                       (['db', 'Help', 'me'], 2, 'in quotes'),
                                        (['db', ' '], 3, 'and a message'), (['db', 'x' * 1001], 3, 'at most 1000 bytes'),
                                        (['db', 'Help', 'level=ok'], 3, 'must be info, warning or critical'),
                                        (['-level', 'warning', 'night', 'Help'], 3, 'nobody is notified')):
@@ -103,6 +107,24 @@ class Failover(unittest.TestCase):
         leader.kill()
         follower.client('kapacitor', 'alert', 'escalate', f'{alert["topic"]}/{alert["id"]}')
         self.assertEqual(wait_for('Ben is paged', ben.all, 40)[0].event['id'], alert['id'])
+
+
+class Phone(unittest.TestCase):
+    def test_a_combined_message_names_alerts_by_their_texts_and_not_by_their_aliases(self):
+        twilio = Twilio()
+        self.addCleanup(twilio.close)
+        server, = self.enterContext(Cluster(BUILD, ('a',), twilio.config)).start().members
+        server.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'twilio', 'options': {'to': '+12025550111'}}]})
+        server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        names = 'Disk', 'Load', 'Swap', 'Ping'
+        for name in names:
+            server.request('POST', '/v2/alerts', {'message': f'{name} fails', 'alias': f'alias-{name}', 'responders': [{'name': 'db'}]})
+        wait_for('all are sent', lambda: all(any(f'{name} fails' in sms.text for sms in twilio.sent) for name in names), 60)
+        for name in names:
+            server.request('POST', f'/v2/alerts/alias-{name}/close', {})
+        wait_for('all recoveries are sent', lambda: all(any(sms.text.startswith('Resolved') and f'{name} fails' in sms.text for sms in twilio.sent)
+                                                        for name in names), 60)
+        self.assertEqual([sms.text for sms in twilio.sent if 'opsgenie:' in sms.text], [])
 
 
 class Opsgenie(Site):
@@ -137,9 +159,21 @@ class Opsgenie(Site):
             self.assertEqual((response[0], cause in str(response[1])), (status, True), (refused, response))
         self.assertEqual(self.call('kap_wrong', 'POST', '/v2/alerts', {'message': 'x'})[0], 401)
 
+    def test_a_key_is_accepted_wherever_opsgenie_accepts_it_and_stays_out_of_the_log(self):
+        key, path = self.make_key('db'), '/v2/heartbeats/job/ping'
+        self.assertEqual(self.server.request('PUT', f'{API}/alerts/heartbeats/job', {'interval': '1h', 'topic': 'db'}, ROOT_LOGIN)[0], 200)
+        basic = {'Authorization': 'Basic ' + base64.b64encode(f':{key}'.encode()).decode()}
+        for url, headers in (path, basic), (f'{path}?apiKey={key}', {}), (f'{path}/', basic), (f'/{path}', basic):
+            self.assertEqual(self.server.request('GET', url, None, headers)[0], 202, url)
+        for headers in {}, {'Authorization': 'GenieKey eb243592-faa2-4ba2-a551q-1afdf565c889'}:
+            status, text = self.server.request('GET', path, None, headers)
+            self.assertEqual((status, 'not a token of Kapacitor' in text), (401, True), text)
+        self.assertEqual(self.server.request('GET', f'{API}/alerts/ping/job?apiKey={key}')[0], 401)
+        self.assertNotIn(key, self.server.log.read_text())
+
     def test_each_responder_is_paged_and_an_alert_for_nobody_is_refused(self):
         key = self.make_key('scripts')
-        responders = [{'type': 'team', 'name': 'db'}, {'type': 'schedule', 'name': 'web'}]
+        responders = [{'type': 'team', 'name': 'db'}, {'type': 'schedule', 'name': 'Web'}]
         status, response = self.call(key, 'POST', '/v2/alerts', {'message': 'Both', 'responders': responders})
         self.assertEqual((status, len(self.list_open_alerts())), (202, 1))
         self.expect(self.person, ('CRITICAL', 'Both'))
@@ -148,6 +182,9 @@ class Opsgenie(Site):
             self.expect(sink, ('CRITICAL', 'Both'), ('OK', 'Both'))
         status, response = self.call(key, 'POST', '/v2/alerts', {'message': 'Lost', 'responders': [{'type': 'team', 'name': 'dv'}]})
         self.assertEqual((status, 'nobody is paged' in response['message']), (422, True))
+        status, response = self.call(self.make_key('db'), 'POST', '/v2/alerts', {'message': 'Typo', 'responders': [{'name': 'wbe'}]})
+        self.assertEqual((status, '"wbe"' in response['warning']), (202, True))
+        self.assertIn('wbe', [alert['tags'].get('unknown_responder') for alert in self.list_open_alerts() if alert['topic'] == 'db'])
 
     def test_the_real_alertmanager_needs_only_another_url_and_key(self):
         alertmanager = Alertmanager(self.cluster.folder / 'alertmanager', '', '0s', '1s')

@@ -126,14 +126,18 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
 }
 
 /* Ends the listed alerts by the route that responders may call, which serves only alerts that were raised by hand or
- * through Opsgenie's API. Returns whether that has ended all of them. */
-static bool end_as_responder(struct kap_client *c, const json_t *body)
+ * through Opsgenie's API. Returns whether that has ended all of them. If one is not open, `err` is replaced. */
+static bool end_as_responder(struct kap_client *c, const json_t *body, struct kap_error *err)
 {
     const size_t count = json_array_size(json_object_get(body, "alerts"));
     json_auto_t *response = NULL;
-    struct kap_error ignored;
-    return count && kap_client_call_json(c, "POST", "/alerts/end-raised", body, &response, &ignored) == KAP_OK &&
-           (size_t)kap_json_get_int(response, "alerts") == count;
+    struct kap_error failure;
+    if (count == 0)
+        return false;
+    const enum kap_status status = kap_client_call_json(c, "POST", "/alerts/end-raised", body, &response, &failure);
+    if (status == KAP_ENOTFOUND && strstr(failure.msg, "no open alert"))
+        *err = failure;
+    return status == KAP_OK && (size_t)kap_json_get_int(response, "alerts") == count;
 }
 
 /* Posts an action to `path`, with the flags. `key` is "alerts" or "incident", and `target` is borrowed. */
@@ -150,7 +154,7 @@ static int post_action(struct kap_client *c, const char *path, const char *key, 
     if (note)
         json_object_set_new(body, "note", json_string(note));
     enum kap_status st = kap_client_call_json(c, "POST", path, body, NULL, &err);
-    if (st != KAP_OK && st != KAP_ENOTFOUND && strcmp(path, "/alerts/end") == 0 && end_as_responder(c, body))
+    if (st != KAP_OK && st != KAP_ENOTFOUND && strcmp(path, "/alerts/end") == 0 && end_as_responder(c, body, &err))
         st = KAP_OK;
     json_decref(body);
     if (st != KAP_OK && strstr(err.msg, "\"by\" is missing"))

@@ -135,7 +135,8 @@ static void ping_heartbeat(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_error err;
     if (kap_api_check_senders_ready(api, &err) == KAP_OK &&
-        kap_api_submit_ping(api, kap_request_tail(rq), &err) == KAP_OK && kap_api_await_submitted(api, &err) == KAP_OK)
+        kap_api_submit_ping(api, kap_api_get_sender_tail(rq), &err) == KAP_OK &&
+        kap_api_await_submitted(api, &err) == KAP_OK)
         kap_reply(rq, 204);
     else
         kap_reply_error(rq, kap_api_get_sender_status(err.status), "%s", err.msg);

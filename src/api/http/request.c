@@ -115,8 +115,8 @@ void kap_request_set_path(struct kap_request *rq, const char *url, const char *m
     const size_t preview = sizeof KAP_HTTP_PREVIEW - 1;
     if (strncmp(url, KAP_HTTP_PREVIEW, preview) == 0 && (url[preview] == '/' || url[preview] == '\0'))
         rq->path = kap_str(kap_arena_printf(rq->arena, "%s%s", KAP_HTTP_BASE, url + preview));
-    else
-        rq->path = kap_str(kap_arena_strdup(rq->arena, url));
+    else /* Some clients of Opsgenie want a base URL with a final slash, and others add their own. */
+        rq->path = kap_str(kap_arena_strdup(rq->arena, url + (strncmp(url, "//v2/", 5) == 0)));
 }
 
 void kap_request_parse(struct kap_request *rq, const char *url, const char *method, const char *protocol)

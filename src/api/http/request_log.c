@@ -18,7 +18,8 @@ static struct kap_str redact_passwords(const struct kap_request *rq, const char 
     kap_buf_addn(&out, url, (size_t)(at - url));
     while (*at) {
         const size_t n = 1 + strcspn(at + 1, "&"), name = 1 + strcspn(at + 1, "=&");
-        const bool hide = name < n && strcmp(kap_percent_decode(rq->arena, kap_strn(at + 1, name - 1), 0).p, "p") == 0;
+        const struct kap_str key = kap_percent_decode(rq->arena, kap_strn(at + 1, name - 1), 0);
+        const bool hide = name < n && (strcmp(key.p, "p") == 0 || kap_str_is_nocase(key, "apiKey"));
         kap_buf_addn(&out, at, hide ? name + 1 : n);
         kap_buf_adds(&out, hide ? "[REDACTED]" : "");
         at += n;

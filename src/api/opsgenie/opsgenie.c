@@ -24,6 +24,8 @@ struct call {
     struct kap_request *rq;
     /* The ID in the response. It is also the alias of a new alert that has none. */
     kap_uuid id;
+    /* What the sender should know although the request has succeeded, or NULL. */
+    const char *warning;
     struct kap_error err;
 };
 
@@ -41,6 +43,8 @@ static void reply(const struct call *call, int status, const char *key, const ch
     kap_reply_json(call->rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, key, text);
+    if (call->warning)
+        kap_json_member_cstr(&j, "warning", call->warning);
     kap_json_member_f64(&j, "took", (double)kap_request_age_ns(call->rq) / KAP_S);
     kap_json_member_cstr(&j, "requestId", call->id);
     kap_json_object_end(&j);
@@ -67,7 +71,7 @@ static enum kap_status fail_unsupported(struct call *call, const char *advice)
 /* Splits the rest of the path, "NAME/ACTION", at its last slash. Returns the action, which may be empty. */
 static struct kap_str split_path(const struct kap_request *rq, struct kap_str *ret_name)
 {
-    const struct kap_str tail = kap_request_tail(rq);
+    const struct kap_str tail = kap_api_get_sender_tail(rq);
     const char *slash = tail.n ? memrchr(tail.p, '/', tail.n) : NULL;
     *ret_name = slash ? kap_strn(tail.p, (size_t)(slash - tail.p)) : tail;
     return slash ? kap_strn(slash + 1, tail.n - ret_name->n - 1) : KAP_STR("");
@@ -90,6 +94,8 @@ static enum kap_status read_body(struct call *call, json_t **ret)
 struct topics {
     struct kap_str v[KAP_OPSGENIE_RESPONDERS_MAX + 1];
     size_t n;
+    /* The last responder that names no topic and no schedule, or an empty string. */
+    struct kap_str unknown;
 };
 
 static void add_topic(struct topics *all, struct kap_str topic)
@@ -113,6 +119,8 @@ static struct topics choose_topics(const struct call *call, const struct kap_ops
         needs_default |= topic.n == 0;
         if (topic.n)
             add_topic(&all, topic);
+        else
+            all.unknown = request->responders[i];
     }
     const struct kap_str token = kap_request_get_login(call->rq)->token;
     const struct kap_str own = needs_default && token.n ? kap_api_find_paged_topic(call->api, token, arena)
@@ -135,6 +143,8 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
         alert->key = kap_str(call->id);
     if (token.n)
         json_object_set_new(alert->labels, "integration", kap_json_tree_str(token));
+    if (topics.unknown.n)
+        json_object_set_new(alert->labels, "unknown_responder", kap_json_tree_str(topics.unknown));
     for (size_t i = 0; i < topics.n && status == KAP_OK; i++) {
         alert->topic = topics.v[i];
         struct kap_event *ev = kap_open_ended_event_new(alert);
@@ -148,6 +158,10 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
         return kap_fail(&call->err, KAP_EINVAL,
                         "the alert is open, but nobody is paged: neither a responder nor the token has the name of a "
                         "topic or a schedule, and the topic " KAP_POSTED_TOPIC " has no handler");
+    if (topics.unknown.n)
+        call->warning = kap_arena_printf(kap_request_arena(call->rq),
+                                         "the responder \"%.*s\" is neither a topic with handlers nor a schedule",
+                                         KAP_STR_ARG(topics.unknown));
     return KAP_OK;
 }
 

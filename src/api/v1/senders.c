@@ -10,6 +10,8 @@
 #include "cluster/membership/cluster.h"
 #include "oncall/oncall.h"
 
+#include <ctype.h>
+
 /* The first protocol between members that has heartbeats, the topics of schedules and the command to close an alert. */
 enum { SENDERS_PROTOCOL = 8 };
 
@@ -23,7 +25,13 @@ enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct ka
     return KAP_OK;
 }
 
-struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
+struct kap_str kap_api_get_sender_tail(const struct kap_request *rq)
+{
+    const struct kap_str tail = kap_request_tail(rq);
+    return kap_strn(tail.p, tail.n - kap_str_has_suffix(tail, KAP_STR("/")));
+}
+
+static struct kap_str find_exact_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
 {
     struct kap_str schedule = kap_topic_get_schedule(name);
     if (schedule.n == 0 && !kap_topic_is_anonymous(name) && kap_topics_has_handlers(api->topics, name))
@@ -33,6 +41,15 @@ struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_st
                                                      : NULL;
     return definition ? kap_str(kap_arena_printf(arena, KAP_SCHEDULE_TOPIC_PREFIX "%.*s", KAP_STR_ARG(schedule)))
                       : KAP_STR("");
+}
+
+struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
+{
+    const struct kap_str exact = find_exact_topic(api, name, arena);
+    char *lower = kap_arena_printf(arena, "%.*s", KAP_STR_ARG(name));
+    for (char *c = lower; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return exact.n ? exact : find_exact_topic(api, kap_str(lower), arena);
 }
 
 static void send_command(const struct kap_api *api, const struct kap_buf *command)

@@ -10,9 +10,11 @@
 /* Returns KAP_ESTATE while a member runs a release that lacks heartbeats and open-ended alerts, or while this member
  * accepts no alerts. The request should then be repeated later or at another member. */
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err);
+/* Returns the rest of the request's path without a final slash, which senders often add. */
+struct kap_str kap_api_get_sender_tail(const struct kap_request *rq);
 /* Returns the topic that pages `name`, which is the topic with that name if it has handlers, and otherwise that of the
- * schedule with that name. "schedule:NAME" always means the schedule. Returns an empty string if there is neither. The
- * result is `name` itself, or in the arena. */
+ * schedule with that name. "schedule:NAME" always means the schedule. If there is neither, the name is tried in lower
+ * case. Returns an empty string if that fails too. The result is `name` itself, or in the arena. */
 struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena);
 
 /* Passes the event of an open-ended alert to the leader. Returns KAP_ELIMIT for a new alert if too many are open. */

@@ -14,8 +14,8 @@ void validation_check_heartbeat(struct validation *v, const json_t *body)
         return;
     }
     const struct kap_str topic = kap_arena_str(v->arena, rule->topic), schedule = kap_topic_get_schedule(topic);
-    if (schedule.n)
-        validation_require_schedule(v, schedule);
+    if (schedule.n || validation_has_schedule(v, topic))
+        validation_require_schedule(v, schedule.n ? schedule : topic);
     else
         validation_require_handler(v, topic);
     kap_heartbeat_rule_free(rule);

@@ -124,7 +124,10 @@ void validation_check_service(struct validation *v, const struct kap_handler_typ
 /* Gives a hint for each option of a handler or contact that is null, as after "channel: #db" (handlers.c). */
 void validation_check_empty_options(struct validation *v, const json_t *handler);
 
-/* Warns if no schedule of this name will exist after the proposal. This and the next function are in people.c. */
+/* Returns whether a schedule of this name will exist after the proposal. This and the next two functions are in
+ * people.c. */
+bool validation_has_schedule(struct validation *v, struct kap_str name);
+/* Warns if no schedule of this name will exist after the proposal. */
 void validation_require_schedule(struct validation *v, struct kap_str name);
 /* Adds an error for each person whom the proposal removes while a stored schedule or override still names them. */
 void validation_check_removals(struct validation *v);

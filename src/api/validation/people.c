@@ -52,6 +52,14 @@ static void check_reference(struct validation *v, enum kap_oncall_kind kind, str
     json_decref(stored);
 }
 
+bool validation_has_schedule(struct validation *v, struct kap_str name)
+{
+    const bool keeps_stored = v->site->oncall && !validation_is_listed(v, "complete", "schedules");
+    json_auto_t *stored = keeps_stored ? kap_oncall_list_ids(v->site->oncall, KAP_ONCALL_SCHEDULE) : NULL;
+    return has_id(json_object_get(v->proposal, "schedules"), KAP_ONCALL_SCHEDULE, name) ||
+           has_id(stored, KAP_ONCALL_SCHEDULE, name);
+}
+
 void validation_require_schedule(struct validation *v, struct kap_str name)
 {
     validation_mark_used(v->used_schedules, name);

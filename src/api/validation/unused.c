@@ -3,6 +3,8 @@
  * one of several. */
 #include "api/validation/internal.h"
 
+#include "alerts/state/lifecycle/heartbeats.h"
+#include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "oncall/oncall.h"
@@ -84,6 +86,11 @@ static void mark_schedules_of_stored_handlers(struct validation *v)
     json_decref(handlers);
 }
 
+static void mark_schedule_of_heartbeat(void *used, struct kap_str name, struct kap_str topic, bool is_unheard)
+{
+    validation_mark_used(used, kap_topic_get_schedule(topic));
+}
+
 static void mark_schedules_of_stored_steps(struct validation *v)
 {
     json_t *ids = kap_oncall_list_ids(v->site->oncall, KAP_ONCALL_SCHEDULE);
@@ -106,11 +113,14 @@ static void check_schedules(struct validation *v, json_t *schedules)
 {
     mark_schedules_of_stored_handlers(v);
     mark_schedules_of_stored_steps(v);
+    kap_topics_each_heartbeat(v->site->topics, mark_schedule_of_heartbeat, v->used_schedules);
     for (void *it = json_object_iter(schedules); it; it = json_object_iter_next(schedules, it)) {
         v->subject = (struct subject){ "schedule", json_object_iter_key(it) };
         if (!json_object_get(v->used_schedules, v->subject.id))
-            validation_warn(v, "no-handler", "no handler of the kind oncall sends alerts to the schedule %s yet",
-                            v->subject.id);
+            validation_warn(
+                v, "no-handler",
+                "no handler of the kind oncall sends alerts to the schedule %s yet, so it is paged only by its name",
+                v->subject.id);
     }
 }
 

@@ -9,6 +9,8 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
+#include "alerts/state/events/labels.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/memory/mem.h"
 
@@ -190,9 +192,26 @@ void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
     kap_alert_changes_wake(a->changes);
 }
 
+/* Appends the summaries of the first events, if all are open-ended alerts (posted_event.h), and returns whether they
+ * are. The names of their incidents would consist of IDs, which mean nothing to people. */
+static bool describe_open_ended(struct kap_event *const *events, size_t n, struct kap_buf *out)
+{
+    enum { NAMED_MAX = 4, SUMMARY_BYTES = 60 };
+    for (size_t i = 0; i < n; i++)
+        if (!kap_event_get_origin(events[i]))
+            return false;
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_MAX); i++) {
+        const struct kap_str summary = kap_labels_find_annotation(events[i], "summary");
+        kap_buf_addf(out, "%s%.*s", i ? "; " : "", KAP_STR_ARG(kap_utf8_cut(summary, SUMMARY_BYTES)));
+    }
+    kap_buf_adds(out, n > NAMED_MAX ? "; and others" : "");
+    return true;
+}
+
 bool alerts_describe_incidents(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     const struct kap_alerts *a = ctx;
     const bool has_reports = !a->overrides || kap_str_is(kap_overrides_get_default_texts(a->overrides), "report");
-    return kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, has_reports, out);
+    return !describe_open_ended(events, n, out) &&
+           kap_incidents_name_of(kap_history_incidents(a->opts.history), events, n, has_reports, out);
 }

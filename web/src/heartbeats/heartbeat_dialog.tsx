@@ -33,7 +33,7 @@ const toDraft = (heartbeat: Heartbeat | undefined, defaultTopic: string): Draft 
 
 function formatPingCommand(name: string): string {
   const login = currentUser.value?.authentication ? '-H "Authorization: Bearer $TOKEN" ' : ''
-  return `curl -fsS --retry 5 ${login}${location.origin}${API_URL}${buildPath('alerts', 'ping', name || 'NAME')}`
+  return `curl -fsS --retry 5 --retry-connrefused ${login}${location.origin}${API_URL}${buildPath('alerts', 'ping', name || 'NAME')}`
 }
 
 export function HeartbeatDialog(props: { editedName: string | undefined; usedNames: string[]; onClose: () => void }) {

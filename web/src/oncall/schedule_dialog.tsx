@@ -134,7 +134,7 @@ async function deleteSchedule(
   const { heartbeats } = await request<Responses['listHeartbeats']>('GET', '/alerts/heartbeats')
   const dependents = [
     ...(await loadReceivers()).filter((receiver) => receiver.kind === 'oncall' && receiver.to?.includes(id)).map(getReceiverName),
-    ...heartbeats.filter(({ topic }) => topic === `schedule:${id}`).map((heartbeat) => `the heartbeat ${heartbeat.id}`),
+    ...heartbeats.filter(({ topic }) => topic === id || topic === `schedule:${id}`).map((heartbeat) => `the heartbeat ${heartbeat.id}`),
     ...overview.schedules
       .filter((schedule) => schedule.steps.some((t) => t.notify === 'schedule' && t.names.includes(id)))
       .map((schedule) => `a step of ${schedule.id}`)

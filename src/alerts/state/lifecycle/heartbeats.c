@@ -4,6 +4,7 @@
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/table/table_internal.h"
+#include "alerts/state/topics/routing.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -12,6 +13,9 @@
 #define ALERT_NAME "HeartbeatOverdue"
 #define PINGED "pinged"
 #define DECLARED "declared"
+/* The time of the declaration has a row of its own, whose ID has this suffix. In one row it could overwrite a first
+ * ping that is still on its way through the replicated log. */
+#define DECLARATION_SUFFIX ":declared"
 /* The longest time between two checks. Rows also change without a ping, for example after a partition. */
 #define CHECK_NS KAP_S
 
@@ -38,6 +42,16 @@ static const struct kap_heartbeat_rule *find_rule(const struct kap_topics *ts, s
     return rule == &deleted_rule ? NULL : rule;
 }
 
+/* Returns the topic of the heartbeat's alert. As for a page by hand, a name means the topic if that has handlers, and
+ * otherwise the schedule of that name, if there is one. */
+static struct kap_str find_topic(struct kap_topics *ts, const struct kap_heartbeat_rule *rule, struct kap_arena *arena)
+{
+    const struct kap_topic *t = kap_topics_find(ts, rule->topic);
+    if ((t && kap_topic_handler_at(t, 0)) || !kap_escalation_get_steps(ts, rule->topic, kap_clock_wall(ts->opts.clock)))
+        return rule->topic;
+    return kap_str(kap_arena_printf(arena, KAP_SCHEDULE_TOPIC_PREFIX "%.*s", KAP_STR_ARG(rule->topic)));
+}
+
 void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule)
 {
     kap_lock(&ts->lock);
@@ -46,17 +60,6 @@ void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct
     ts->table.heartbeats_check_ns = 0;
     kap_unlock(&ts->lock);
     kap_alert_table_wake_driver(ts);
-}
-
-void kap_topics_each_heartbeat(struct kap_topics *ts, void (*fn)(void *ctx, struct kap_str name, struct kap_str topic),
-                               void *ctx)
-{
-    struct kap_str name;
-    void *rule;
-    kap_lock(&ts->lock);
-    for (size_t i = 0; ts->table.heartbeats && kap_map_next(ts->table.heartbeats, &i, &name, &rule);)
-        fn(ctx, name, ((const struct kap_heartbeat_rule *)rule)->topic);
-    kap_unlock(&ts->lock);
 }
 
 size_t kap_topics_count_heartbeats(struct kap_topics *ts)
@@ -80,7 +83,9 @@ void kap_heartbeats_free_all(struct kap_topics *ts)
 
 bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, struct kap_str id)
 {
-    return kap_str_is(topic, KAP_PINGS_TOPIC) && find_rule(ts, id);
+    const struct kap_str suffix = KAP_STR(DECLARATION_SUFFIX);
+    return kap_str_is(topic, KAP_PINGS_TOPIC) &&
+           find_rule(ts, kap_strn(id.p, id.n - (kap_str_has_suffix(id, suffix) ? suffix.n : 0)));
 }
 
 /* --- Reading the rows of a heartbeat --- */
@@ -89,8 +94,9 @@ bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, 
 struct heartbeat {
     struct kap_topics *ts;
     const struct kap_heartbeat_rule *rule;
-    struct kap_str name, alert_id;
-    /* The time in the heartbeat's row in KAP_PINGS_TOPIC, or 0 if there is no such row. */
+    struct kap_str name, topic, alert_id;
+    /* The row in KAP_PINGS_TOPIC from which the interval counts, and its time, or 0 if it does not exist yet. */
+    struct kap_str last_id;
     int64_t last_ns;
     /* The heartbeat's open alert in its topic, or NULL. */
     struct kap_active_alert *alert;
@@ -113,16 +119,25 @@ static struct kap_str read_message(struct kap_topics *ts, struct kap_str topic, 
     return message;
 }
 
+static struct kap_str make_declaration_id(struct kap_str name, struct kap_arena *arena)
+{
+    return kap_str(kap_arena_printf(arena, "%.*s" DECLARATION_SUFFIX, KAP_STR_ARG(name)));
+}
+
 static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str name,
                                        const struct kap_heartbeat_rule *rule, struct kap_arena *arena)
 {
-    const struct kap_state *ping = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name);
+    const struct kap_str last_id = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name) ? name
+                                                                                  : make_declaration_id(name, arena);
+    const struct kap_state *last = find_state(ts, KAP_STR(KAP_PINGS_TOPIC), last_id);
     struct heartbeat h = { .ts = ts,
                            .rule = rule,
                            .name = name,
+                           .topic = find_topic(ts, rule, arena),
                            .alert_id = kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena),
-                           .last_ns = ping ? KAP_MIN(KAP_MAX(ping->time_ns, 1), KAP_NO_EXPIRY_NS) : 0 };
-    struct kap_active_alert *alert = kap_row_find(ts, rule->topic, h.alert_id);
+                           .last_id = last_id,
+                           .last_ns = last ? KAP_MIN(KAP_MAX(last->time_ns, 1), KAP_NO_EXPIRY_NS) : 0 };
+    struct kap_active_alert *alert = kap_row_find(ts, h.topic, h.alert_id);
     h.alert = alert && alert->level != KAP_LEVEL_OK ? alert : NULL;
     return h;
 }
@@ -136,10 +151,10 @@ static bool has_ping(const struct heartbeat *h, struct kap_arena *arena)
 /* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. */
 static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
 {
-    const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->rule->topic, h->alert_id);
+    const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->topic, h->alert_id);
     const bool was_ended_by_user =
         ended && ended->time_ns > h->last_ns + h->rule->interval_ns && ended->time_ns <= wall_ns &&
-        kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->rule->topic, h->alert_id, arena)).n;
+        kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->topic, h->alert_id, arena)).n;
     return (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
 }
 
@@ -160,6 +175,22 @@ bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct
     return rule != NULL;
 }
 
+void kap_topics_each_heartbeat(struct kap_topics *ts, kap_heartbeat_fn *fn, void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_str name;
+    void *rule;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->table.heartbeats, &i, &name, &rule);) {
+        if (rule == &deleted_rule)
+            continue;
+        const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
+        const struct kap_topic *t = kap_topics_find(ts, h.topic);
+        fn(ctx, name, h.topic, h.alert && !(t && kap_topic_handler_at(t, 0)));
+    }
+    kap_unlock(&ts->lock);
+}
+
 /* --- Raising events --- */
 
 static void raise_event(const struct kap_open_ended_alert *alert, struct kap_str id, enum kap_level previous,
@@ -171,18 +202,18 @@ static void raise_event(const struct kap_open_ended_alert *alert, struct kap_str
     kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
 }
 
-/* Sets the heartbeat's row in KAP_PINGS_TOPIC. `message` is PINGED or DECLARED. */
-static void set_last_time(struct kap_str name, const char *message, int64_t time_ns, struct kap_effects *effects)
+/* Sets a row in KAP_PINGS_TOPIC. `message` is PINGED or DECLARED. */
+static void set_last_time(struct kap_str id, const char *message, int64_t time_ns, struct kap_effects *effects)
 {
     const struct kap_open_ended_alert row = { .origin = KAP_ORIGIN_HEARTBEAT,
                                               .topic = KAP_STR(KAP_PINGS_TOPIC),
-                                              .key = name,
+                                              .key = id,
                                               .name = KAP_STR("HeartbeatPing"),
                                               .level = KAP_LEVEL_OK,
                                               .time_ns = time_ns,
                                               .since_ns = time_ns,
                                               .summary = kap_str(message) };
-    raise_event(&row, name, KAP_LEVEL_OK, effects);
+    raise_event(&row, id, KAP_LEVEL_OK, effects);
 }
 
 /* Opens the heartbeat's alert, or raises its level. */
@@ -199,7 +230,7 @@ static void raise_alert(const struct heartbeat *h, int64_t due_ns, int64_t wall_
     kap_buf_addc(&facts, '.');
     const struct kap_open_ended_alert alert = {
         .origin = KAP_ORIGIN_HEARTBEAT,
-        .topic = h->rule->topic,
+        .topic = h->topic,
         .key = h->name,
         .name = KAP_STR(ALERT_NAME),
         .level = h->rule->level,
@@ -269,29 +300,35 @@ void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev,
 
 /* --- The periodic check --- */
 
-/* Ends the alert of a deleted heartbeat, and deletes the row of its last ping. */
+static void drop_last_time(struct kap_topics *ts, struct kap_str id, struct kap_effects *effects)
+{
+    struct kap_topic *t = kap_topics_find(ts, KAP_STR(KAP_PINGS_TOPIC));
+    struct kap_state *st = t ? kap_state_find(t, id) : NULL;
+    if (!st)
+        return;
+    kap_effects_add(effects, KAP_EFFECT_CHANGED, (struct kap_row_name){ kap_sym_str(t->name), id })->time_ns =
+        st->time_ns;
+    kap_state_drop(ts, t, st);
+}
+
+/* Ends the alert of a deleted heartbeat, and deletes the rows of its declaration and its last ping. */
 static void remove_rows(struct kap_topics *ts, struct kap_str name, struct kap_arena *arena,
                         struct kap_effects *effects)
 {
-    struct kap_topic *t = kap_topics_find(ts, KAP_STR(KAP_PINGS_TOPIC));
-    struct kap_state *st = t ? kap_state_find(t, name) : NULL;
     end_other_alerts(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), KAP_STR(""),
                      "its heartbeat was deleted", effects);
-    if (!st)
-        return;
-    kap_effects_add(effects, KAP_EFFECT_CHANGED, (struct kap_row_name){ kap_sym_str(t->name), name })->time_ns =
-        st->time_ns;
-    kap_state_drop(ts, t, st);
+    drop_last_time(ts, name, effects);
+    drop_last_time(ts, make_declaration_id(name, arena), effects);
 }
 
 /* Raises or ends the alert of one heartbeat. Returns when it will be overdue, or INT64_MAX if it is already. */
 static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena,
                                struct kap_effects *effects)
 {
-    end_other_alerts(h->ts, h->alert_id, h->rule->topic, "its heartbeat has another topic now", effects);
+    end_other_alerts(h->ts, h->alert_id, h->topic, "its heartbeat has another topic now", effects);
     /* A time in the future stems from a wrong clock, and would delay the alert. */
     if (h->last_ns == 0 || h->last_ns > wall_ns + CHECK_NS) {
-        set_last_time(h->name, has_ping(h, arena) && !h->alert ? PINGED : DECLARED, wall_ns, effects);
+        set_last_time(h->last_id, has_ping(h, arena) && !h->alert ? PINGED : DECLARED, wall_ns, effects);
         return wall_ns + h->rule->interval_ns;
     }
     const int64_t due_ns = get_due_time(h, wall_ns, arena);

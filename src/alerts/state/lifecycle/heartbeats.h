@@ -4,7 +4,7 @@
  *
  * The time of the last ping is an ordinary row of the alert table, with the level OK, in the unlisted topic
  * KAP_PINGS_TOPIC. So it is replicated, stored and merged after a partition like any row. When the leader first sees a
- * heartbeat, it creates that row with the present time, so that a heartbeat is overdue even if no ping ever comes.
+ * heartbeat, it creates another such row with the present time, so that it is overdue even if no ping ever comes.
  *
  * Threads: as the sections below say. */
 #ifndef KAP_ALERTS_STATE_HEARTBEATS_H
@@ -40,9 +40,10 @@ void kap_heartbeat_rule_free(struct kap_heartbeat_rule *rule); /* Accepts NULL. 
 /* Adds or replaces a heartbeat, and takes ownership of `rule`. NULL deletes the heartbeat, which ends its alert. */
 void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule);
 size_t kap_topics_count_heartbeats(struct kap_topics *ts);
-/* Calls `fn` with the name and the topic of each heartbeat, in no particular order. It runs with the lock held. */
-void kap_topics_each_heartbeat(struct kap_topics *ts, void (*fn)(void *ctx, struct kap_str name, struct kap_str topic),
-                               void *ctx);
+/* `topic` is that of the heartbeat's alert. `is_unheard` means that the alert is open in a topic without handlers. */
+typedef void kap_heartbeat_fn(void *ctx, struct kap_str name, struct kap_str topic, bool is_unheard);
+/* Calls `fn` for each heartbeat, in no particular order. It runs with the lock held. */
+void kap_topics_each_heartbeat(struct kap_topics *ts, kap_heartbeat_fn *fn, void *ctx);
 
 struct kap_heartbeat_status {
     /* The time of the last ping, or 0 if none has come. */

@@ -81,6 +81,11 @@ static struct credentials read_token(struct kap_str token)
     return (struct credentials){ PASSWORD, kap_strn(token.p, n), kap_strn(colon + 1, token.n - n - 1) };
 }
 
+static bool is_opsgenie_request(const struct kap_request *rq)
+{
+    return kap_request_flags(rq) & KAP_FOR_SENDERS && kap_str_has_prefix(kap_request_path(rq), KAP_STR("/v2/"));
+}
+
 static struct credentials read_credentials(struct kap_request *rq)
 {
     struct credentials c = { 0 };
@@ -88,8 +93,12 @@ static struct credentials read_credentials(struct kap_request *rq)
     if (header && (strncmp(header, "Bearer ", 7) == 0 || strncasecmp(header, "Token ", 6) == 0 ||
                    strncasecmp(header, "GenieKey ", 9) == 0))
         return read_token(kap_str(strchr(header, ' ') + 1));
+    /* Opsgenie also takes its key as a password with any user name, and as a parameter. */
     if (header && strncasecmp(header, "Basic ", 6) == 0 && read_basic(rq, header + 6, &c))
-        return c;
+        return is_opsgenie_request(rq) && kap_str_has_prefix(c.secret, KAP_STR(KAP_TOKEN_PREFIX)) ? read_token(c.secret)
+                                                                                                  : c;
+    if (is_opsgenie_request(rq) && kap_request_query(rq, "apiKey").n)
+        return read_token(kap_request_query(rq, "apiKey"));
     const struct kap_str u = kap_request_query(rq, "u"), p = kap_request_query(rq, "p");
     if (u.n > 0 && p.n > 0)
         return (struct credentials){ .method = PASSWORD, .name = u, .secret = p };
@@ -190,10 +199,19 @@ static enum kap_access verify_named_token(struct kap_auth *a, struct kap_request
     return KAP_ACCESS_GRANTED;
 }
 
+/* Returns whether the credentials are neither a user's, nor an API token, nor a JSON web token, which has dots. */
+static bool lacks_key(const struct credentials *c)
+{
+    return c->method != NAMED_TOKEN && c->name.n == 0 && !(c->secret.n && memchr(c->secret.p, '.', c->secret.n));
+}
+
 static enum kap_access verify_credentials(struct kap_auth *a, struct kap_request *rq, const struct credentials *c,
                                           bool may_wait, struct caller *ret)
 {
     ret->login.kind = c->method == PASSWORD ? KAP_LOGIN_PASSWORD : KAP_LOGIN_TOKEN;
+    if (is_opsgenie_request(rq) && lacks_key(c))
+        return fail_login(
+            rq, "the key is missing, or is not a token of Kapacitor: create one with 'kapacitor token add'", ret);
     switch (c->method) {
     case PASSWORD: return verify_password(a, rq, c, may_wait, ret);
     case BEARER: return verify_jwt(a, rq, c, ret);

@@ -7,8 +7,10 @@
 #include "api/v1/health/problem_checks.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/table/table.h"
 #include "api/v1/validation.h"
+#include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
 #include "cluster/alerts/alerts.h"
@@ -147,6 +149,29 @@ static void raise_unusable_handler(void *ctx, struct kap_str topic, struct kap_s
                           "handler %.*s of topic %.*s cannot work: %s", KAP_STR_ARG(id), KAP_STR_ARG(topic), reason);
 }
 
+/* Appends the name and the topic of a heartbeat whose alert reaches nobody to the JSON array `ctx`. */
+static void collect_unheard_heartbeat(void *ctx, struct kap_str name, struct kap_str topic, bool is_unheard)
+{
+    if (is_unheard)
+        json_array_append_new(ctx, json_pack("[o, o]", kap_json_tree_str(name), kap_json_tree_str(topic)));
+}
+
+/* A task may have a topic without handlers on purpose, but a heartbeat exists only to notify somebody. */
+static void check_heartbeats(struct failures *all)
+{
+    json_auto_t *unheard = json_array();
+    kap_topics_each_heartbeat(all->api->topics, collect_unheard_heartbeat, unheard);
+    for (size_t i = 0; i < json_array_size(unheard); i++) {
+        const json_t *pair = json_array_get(unheard, i);
+        const struct kap_str topic = kap_json_text(json_array_get(pair, 1));
+        const struct kap_str subject = kap_str(make_subject(all, topic, KAP_STR("")));
+        kap_problem_raise(KAP_PROBLEM_NOBODY_REACHED, subject,
+                          "the heartbeat %s is overdue, but its topic %s has no handler and names no schedule",
+                          json_string_value(json_array_get(pair, 0)), topic.p);
+        kap_problem_limit_delay(KAP_PROBLEM_NOBODY_REACHED, subject, 0);
+    }
+}
+
 void kap_problems_check_handlers(const struct kap_api *api)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -155,6 +180,7 @@ void kap_problems_check_handlers(const struct kap_api *api)
     kap_validate_stored_handlers(&site, raise_unusable_handler, &all);
     kap_alerts_each_stuck_handler(api->alerts, on_stuck_handler, &all);
     kap_topics_each_unreached(api->topics, on_unreached_alerts, &all);
+    check_heartbeats(&all);
     if (all.n)
         qsort(all.v, all.n, sizeof *all.v, compare_failures);
     for (size_t first = 0, end = 0; first < all.n; first = end) {
@@ -162,7 +188,8 @@ void kap_problems_check_handlers(const struct kap_api *api)
             end++;
         raise_failure_group(all.v + first, end - first);
     }
-    if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) && kap_tasks_count(api->tasks).enabled)
+    if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) &&
+        (kap_tasks_count(api->tasks).enabled || kap_topics_count_heartbeats(api->topics)))
         kap_problem_raise(
             KAP_PROBLEM_NOT_MONITORED, KAP_STR(""),
             "topic " KAP_TASK_ALERTS_TOPIC
