@@ -2120,7 +2120,7 @@ paths:
                 properties:
                   time: {type: string, format: date-time, description: The present time.}
                   known-since: {type: string, format: date-time, description: When the history begins.}
-                  is-incomplete: {type: boolean, description: 'The range has more than 20,000 alerts or 100,000 notifications, and the oldest are missing.'}
+                  is-incomplete: {type: boolean, description: 'The range has more than 17,500 alerts or 100,000 notifications, and the oldest may be missing.'}
                   days:
                     type: array
                     description: The pages of each day. These are messages about open alerts to contacts, phones and paging services.

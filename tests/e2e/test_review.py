@@ -15,6 +15,7 @@ import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, wait_delivered, wait_for, wait_one_view  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = [pathlib.Path(a).resolve() for a in sys.argv[1:3] if pathlib.Path(a).is_dir()][-1]
 LIBRARY = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'))
@@ -31,10 +32,10 @@ def days_ago(days, hour=0):
 class History(unittest.TestCase):
     """Ann is on call for the team db, and Ben for the team web."""
 
-    def start(self, names=('server',), at=None):
+    def start(self, names=('server',), at=None, config=''):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
-        self.cluster = self.enterContext(Cluster(BUILD, names))
+        self.cluster = self.enterContext(Cluster(BUILD, names, config))
         self.cluster.ends_by_kill = False  # libfaketime would leave its files in /dev/shm
         self.server = self.cluster.members[0]
         self.run_at(at)
@@ -135,6 +136,20 @@ class Review(History):
         for member in self.cluster.members:
             wait_for('both pages', lambda: count(member) == {'ann': 1, 'ben': 1})
             wait_for('the other topic has the same ID', lambda: count(member, 'team=db') == {'ann': 1})
+
+    def test_an_acknowledgement_at_a_paging_service_is_no_page(self):
+        requests = []
+        service = Endpoint(lambda request: requests.append(request) or (202, b'{}'))
+        self.addCleanup(service.close)
+        self.start(config=f'[pagerduty2]\nenabled = true\nrouting-key = "k"\nurl = "{service.url}"\n')
+        self.server.post('/alerts/topics/disk/handlers', {'id': 'pd', 'kind': 'pagerduty2'})
+        for n in 3, 6:
+            self.write('disk,host=db-1,team=db v=95')
+            self.server.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'db-1'}], 'by': 'ann'})
+            wait_for('the acknowledgement', lambda: len(requests) == n - 1)
+            self.write('disk,host=db-1,team=db v=1')
+        wait_for('the history has all', lambda: self.get_report().get('pages') == 6)
+        self.assertEqual([(r['name'], r['is-person'], r['pages']) for r in self.get_report()['receivers']], [('ann', True, 2), ('disk/pd', False, 2)])
 
     def test_invalid_ranges_are_refused(self):
         self.start()

@@ -83,6 +83,8 @@ static void store_change(const struct kap_api *api, struct kap_request *rq, cons
     kap_edit_end();
     if (st == KAP_OK)
         kap_reply(rq, 204);
+    else if (err.field[0]) /* The context would be about the whole definition, which the user does not see. */
+        kap_reply_error(rq, kap_api_http_status(st), "%s", kap_error_get_reason(&err));
     else
         kap_reply_failure(rq, st, &err);
 }

@@ -61,7 +61,7 @@ export function OwnContactDialog({ own, index, onClose }: { own: OwnContacts; in
           onChange={(medium) => setDraft({ ...draft, medium: medium as Medium })}
         />
         <TextField
-          name="to"
+          name="recipient"
           label={isMail ? 'Mail address' : 'Phone number'}
           help={isMail ? 'Separate several with commas.' : 'With its country code, as in +1 202 555 0123'}
           required

@@ -12,8 +12,10 @@ type Counts = Pick<IncidentReport['days'][number], 'pages' | 'at-night'>
 
 export const describePages = (counts: Counts): string => `${pluralize(counts.pages, 'page')}, ${formatNumber(counts['at-night'])} at night`
 
+const findMostPages = (days: Counts[]): number => Math.max(1, ...days.map(({ pages }) => pages))
+
 function DayChart({ days }: Pick<IncidentReport, 'days'>) {
-  const most = Math.max(1, ...days.map(({ pages }) => pages))
+  const most = findMostPages(days)
   const toHeight = (pages: number) => ({ height: pages ? `max(2px, ${(100 * pages) / most}%)` : 0 })
   const daysPerLabel = Math.ceil(days.length / MAX_LABELS)
   return (
@@ -46,12 +48,12 @@ export function PageCounts({ report: { days, receivers = [] } }: { report: Incid
         <div class="pane padded">
           <DayChart days={days} />
           <p class="muted">
-            <i class="swatch by-day" /> By day <i class="swatch by-night" /> At night, 22:00 to 07:00. Recoveries and messages to team chats
-            do not count.
+            <i class="swatch by-day" /> By day <i class="swatch by-night" /> At night, 22:00 to 07:00. The highest bar is{' '}
+            {pluralize(findMostPages(days), 'page')}. Recoveries and messages to team chats do not count.
           </p>
         </div>
         <div class="pane">
-          <table class="data-table" aria-label="Pages by person">
+          <table class="data-table page-receivers" aria-label="Pages by person">
             <thead>
               <tr>
                 <th>Person or handler</th>
@@ -62,7 +64,7 @@ export function PageCounts({ report: { days, receivers = [] } }: { report: Incid
             <tbody>
               {receivers.map((receiver) => (
                 <tr key={receiver.name}>
-                  <td class="wraps">
+                  <td>
                     {receiver['is-person'] && <Avatar name={receiver.name} />}
                     <bdi>{receiver.name}</bdi>
                   </td>

@@ -40,8 +40,12 @@ const IncidentLink = ({ incident, name }: { incident: Incident; name: string }) 
 
 const formatName = (incident: Incident): string =>
   (replaceMemberAddresses(incident.title) || incident.name) + (incident.times > 1 ? ` (${incident.times} times)` : '')
-const formatPeriod = (incident: Incident): string =>
-  incident.ended ? `${formatMoment(incident.begun)}–${formatMoment(incident.ended)}` : `since ${formatMoment(incident.begun)}`
+
+function formatPeriod({ begun, ended }: Incident): string {
+  if (!ended) return `since ${formatMoment(begun)}`
+  const endsOnSameDay = new Date(begun).toDateString() === new Date(ended).toDateString()
+  return `${formatMoment(begun)}–${endsOnSameDay ? formatMoment(ended).split(' ').at(-1) : formatMoment(ended)}`
+}
 
 /* An open incident has its present level, as in the list of alerts. One that has ended has its highest level. */
 const getLevel = (incident: Incident) => (incident.open && incident['open-level']) || incident.level
@@ -195,6 +199,7 @@ export function TimelineScreen() {
   const report = response.value
   const period = endsNow ? `the last ${last}` : 'this range'
   const knownSince = report?.['known-since']
+  const isReview = report?.days?.[2] !== undefined // In the short range of a handover, the incidents come first.
   useTitle('Timeline')
   return (
     <main>
@@ -212,9 +217,10 @@ export function TimelineScreen() {
               No {filter && 'matching '}incident was open in {period}. Choose a longer period to see earlier ones.
             </EmptyState>
           )}
-          <PageCounts report={report} />
+          {isReview && <PageCounts report={report} />}
           <IncidentSection title="Open" incidents={report.open} report={report} />
           <IncidentSection title="Ended" incidents={report.ended} report={report} />
+          {!isReview && <PageCounts report={report} />}
           <p class="padded muted">
             In {period}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
             {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}

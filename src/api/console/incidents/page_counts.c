@@ -1,5 +1,5 @@
-/* Implements page_counts.h. The deliveries are counted while the history is read, so the memory depends only on the
- * numbers of days and receivers. A page is at night from 22:00 to 07:00. */
+/* Implements page_counts.h. The deliveries are counted while the history is read, without being copied.
+ * A page is at night from 22:00 to 07:00. */
 #include "api/console/incidents/page_counts.h"
 
 #include "alerts/notify/destination.h"
@@ -41,20 +41,46 @@ struct counter {
     struct kap_arena *arena;
     /* Maps a contact's ID or "TOPIC/HANDLER" to the time at which its page that was counted last has ended. */
     struct kap_map *counted;
+    /* Maps a handler, a topic and an event ID to struct service_page. */
+    struct kap_map *service_pages;
     /* Maps a day and a receiver to their object, which is also in the array `entries`. */
     json_t *by_key, *entries;
 };
 
-static bool is_page(const struct kap_api *api, const struct kap_recorded_delivery *d)
+/* The page that was counted last for one alert at a paging service. */
+struct service_page {
+    /* The object in which it is counted, or NULL if there is no such page. */
+    json_t *entry;
+    enum kap_level level;
+    bool is_at_night;
+};
+
+static const struct kap_handler_type *find_type(const struct kap_api *api, struct kap_str kind)
 {
-    if (!d->sent || d->level == KAP_LEVEL_OK)
-        return false;
-    if (kap_is_contact(d->handler))
-        return true;
     for (const struct kap_handler_type *const *t = api->handler_types; t && *t; t++)
-        if (((*t)->deliver == KAP_DELIVER_INCIDENT || (*t)->makes_calls) && kap_str_is(d->kind, (*t)->kind))
-            return true;
-    return false;
+        if (kap_str_is(kind, (*t)->kind))
+            return *t;
+    return NULL;
+}
+
+/* A paging service pages once for each level of an alert, but it is also sent acknowledgements and repetitions. The
+ * history is read backwards, so this takes back the page that was counted for a later delivery with the same level.
+ * Returns the state of the alert at this handler. */
+static struct service_page *uncount_repetition(const struct counter *c, struct kap_str handler,
+                                               const struct kap_recorded_delivery *d)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%.*s %.*s ", KAP_STR_ARG(handler), KAP_STR_ARG(d->topic));
+    kap_buf_add(&key, d->event);
+    struct service_page *later = kap_map_get(c->service_pages, kap_buf_str(&key));
+    if (!later) {
+        later = KAP_ARENA_NEW(c->arena, struct service_page);
+        (void)kap_map_put(c->service_pages, kap_buf_str(&key), later);
+    } else if (later->entry && later->level == d->level) {
+        add_pages(later->entry, -1, -(json_int_t)later->is_at_night);
+    }
+    *later = (struct service_page){ 0 };
+    return later;
 }
 
 /* Returns false if the delivery belongs to the same message as the handler's previous one, which ended with it. */
@@ -89,19 +115,26 @@ static json_t *ensure_entry(const struct counter *c, int64_t local_ns, struct ka
 static bool count_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     const struct counter *c = ctx;
-    if (!is_page(c->api, d) || !past_filter_matches(c->filter, kap_sym(d->topic), d->event, d->time_ns))
+    const struct kap_handler_type *type = find_type(c->api, d->kind);
+    const bool is_person = kap_is_contact(d->handler), is_service = type && type->deliver == KAP_DELIVER_INCIDENT;
+    if (!d->sent || !(is_person || is_service || (type && type->makes_calls)) ||
+        !past_filter_matches(c->filter, kap_sym(d->topic), d->event, d->time_ns))
         return true;
-    const bool is_person = kap_is_contact(d->handler);
     KAP_AUTO_BUF struct kap_buf handler = { 0 };
     if (!is_person)
         kap_buf_addf(&handler, "%.*s/", KAP_STR_ARG(d->topic));
     kap_buf_add(&handler, d->handler);
-    if (!begins_message(c, kap_buf_str(&handler), d->last.at_ns))
+    struct service_page *page = is_service ? uncount_repetition(c, kap_buf_str(&handler), d) : NULL;
+    if (d->level == KAP_LEVEL_OK || !begins_message(c, kap_buf_str(&handler), d->last.at_ns))
         return true;
     const struct kap_str name = kap_strn(handler.p, is_person ? strcspn(handler.p, "/") : handler.n);
     const int64_t local_ns = to_local_ns(c->zone, d->last.at_ns);
     const int hour = kap_civil(local_ns).hour;
-    add_pages(ensure_entry(c, local_ns, name, is_person), 1, hour >= NIGHT_BEGINS_HOUR || hour < NIGHT_ENDS_HOUR);
+    const bool is_at_night = hour >= NIGHT_BEGINS_HOUR || hour < NIGHT_ENDS_HOUR;
+    json_t *entry = ensure_entry(c, local_ns, name, is_person);
+    add_pages(entry, 1, is_at_night);
+    if (page)
+        *page = (struct service_page){ entry, d->level, is_at_night };
     return true;
 }
 
@@ -109,10 +142,18 @@ void kap_pages_count(const struct kap_api *api, struct kap_request *rq, const st
                      const struct kap_tz *zone, json_t *entries)
 {
     struct kap_history_query q = { .from_ns = query->from_ns, .to_ns = query->to_ns };
-    struct counter c = { api, query->filter, zone, kap_request_arena(rq), kap_map_new(), json_object(), entries };
+    struct counter c = { .api = api,
+                         .filter = query->filter,
+                         .zone = zone,
+                         .arena = kap_request_arena(rq),
+                         .counted = kap_map_new(),
+                         .service_pages = kap_map_new(),
+                         .by_key = json_object(),
+                         .entries = entries };
     kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, &c, NULL, count_delivery);
     kap_map_free(c.counted);
+    kap_map_free(c.service_pages);
     json_decref(c.by_key);
 }
 

@@ -16,6 +16,7 @@
 #include "history/history.h"
 
 enum { RANGE_DAYS = 1000, ZONE_BYTES = 64 }; /* The longest range, and the longest name of a zone. */
+enum { FEWEST_KEPT_ALERTS = 17500 };         /* The incidents keep this many ended alerts when they drop the oldest. */
 #define DAY_NS (24 * KAP_HOUR)
 #define DEFAULT_LAST_NS (12 * KAP_HOUR)
 #define IN_MEMORY_NS (7 * DAY_NS) /* The server's own incidents reach back this far, even after a restart. */
@@ -122,6 +123,18 @@ static struct kap_incidents *load_past_incidents(struct report *r)
     return past;
 }
 
+/* Returns whether the incidents in memory are so many that some of the range have probably been dropped. */
+static bool lacks_oldest(const struct report *r, const struct incident_view *v)
+{
+    size_t nended = 0;
+    for (size_t i = 0; i < v->nincidents; i++) {
+        if (v->incidents[i]->ended_ns && v->incidents[i]->ended_ns < r->query.from_ns)
+            return false;
+        nended += v->incidents[i]->nepisodes - v->incidents[i]->nopen;
+    }
+    return nended >= FEWEST_KEPT_ALERTS;
+}
+
 /* Returns whether an alert of the incident matches the filter. */
 static bool matches_filter(const struct report *r, const struct kap_incident *in)
 {
@@ -133,11 +146,12 @@ static bool matches_filter(const struct report *r, const struct kap_incident *in
 
 /* Adds the arrays "open" and "ended" to the response. Returns an object that maps the IDs to the same JSON objects, so
  * that the counts of notifications can be added to them. The caller owns it. */
-static json_t *write_incidents(const struct report *r, json_t *response)
+static json_t *write_incidents(struct report *r, json_t *response)
 {
     struct incident_view v;
     json_t *open = json_array(), *ended = json_array(), *by_id = json_object();
     incident_view_init(&r->api, kap_request_arena(r->rq), &v);
+    r->is_incomplete |= lacks_oldest(r, &v);
     for (size_t i = v.nincidents; i-- > 0;) {
         const struct kap_incident *in = v.incidents[i];
         const bool is_open = incident_is_open(&v, in);
