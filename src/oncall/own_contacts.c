@@ -120,10 +120,10 @@ static enum kap_status read_addresses(struct kap_str text, json_t *list, struct 
     do {
         const struct kap_str address = kap_str_trim(kap_str_item(&text));
         if (!is_mail_address(address) || json_array_size(list) == ADDRESSES)
-            return KAP_FAIL_AT_KEY(err, "to",
-                                   "\"to\" must be 1 to %d mail addresses like ann@example.org, with commas between "
-                                   "them and at most %d bytes each",
-                                   ADDRESSES, ADDRESS_BYTES);
+            return KAP_FAIL_AT_KEY(
+                err, "to",
+                "write 1 to %d mail addresses like ann@example.org, with commas between them and at most %d bytes each",
+                ADDRESSES, ADDRESS_BYTES);
         json_array_append_new(list, json_stringn(address.p, address.n));
     } while (text.n);
     return KAP_OK;
@@ -321,5 +321,9 @@ enum kap_status kap_own_contacts_change(struct kap_oncall *o, struct kap_str id,
         json_array_remove(contacts, index);
     KAP_TRY(check_calendars(o, id, person, err));
     /* Whatever in the definition uses the host was checked when somebody else defined it, and is unchanged. */
-    return kap_oncall_put(o, KAP_ONCALL_PERSON, person, KAP_HOST_FULL_ACCESS, NULL, err);
+    const enum kap_status st = kap_oncall_put(o, KAP_ONCALL_PERSON, person, KAP_HOST_FULL_ACCESS, NULL, err);
+    KAP_AUTO_FREE char *number_field = kap_asprintf("/contacts/%zu/options/to", index);
+    if (st == KAP_EINVAL && err && strcmp(err->field, number_field) == 0)
+        return KAP_FAIL_AT_KEY(err, "to", "write the phone number with its country code, such as +1 202 555 0123");
+    return st;
 }

@@ -99,7 +99,7 @@ class Shifts(Screen, test_shifts.Team):
         self.click('SMS')
         self.b.sees('This person comes from the file <img src=x onerror=alert(1)>.yaml')
         self.fill('recipient', '555 0133\n')
-        self.b.sees('with its country code')
+        self.b.sees('write the phone number with its country code')
         self.shown('own-contact')
         self.wait_for_next_press()
         self.fill('recipient', '+1 202 555 0133\n')

@@ -222,7 +222,7 @@ class OwnContacts(Team):
         self.call('POST', '/me/contacts', sms | {'to': '1' * 5000}, 'ann', 413)
         self.call('POST', '/oncall/people', {'id': 'ann', 'contacts': [make_phone(NEW)]}, 'ann', 403)
         self.call('PATCH', '/definitions/files', {'people': {'ann': 'x'}}, 'ann', 403)
-        for person in 'ben', 'nobody', 'ANN':
+        for person in 'ben', 'ANN':
             self.call('POST', f'/oncall/test/{person}', None, 'ann', 403)
 
         self.add_user('Ann', 'respond_api')

@@ -329,12 +329,12 @@ static void test_contacts(void *ctx, struct kap_request *rq)
     struct contact_ids t = { .arena = kap_request_arena(rq) };
     const bool is_responder = kap_request_is_reader(rq);
     struct kap_json j;
-    if (is_responder && !kap_str_eq(person, kap_api_find_own_person(api, rq))) {
-        kap_reply_error(rq, 403, "without the permission api, users may only test their own contacts");
-        return;
-    }
     if (!kap_oncall_each_contact(api->oncall, person, note_contact, &t)) {
         kap_reply_error(rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(person));
+        return;
+    }
+    if (is_responder && !kap_str_eq(person, kap_api_find_own_person(api, rq))) {
+        kap_reply_error(rq, 403, "without the permission api, users may only test their own contacts");
         return;
     }
     kap_reply_json(rq, &j);
