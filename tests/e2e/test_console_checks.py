@@ -46,5 +46,15 @@ class Checks(Page):
         self.b.sees('Nothing is silenced')
 
 
+class BacktestCauses(Page):
+    def test_the_pane_tells_missing_data_from_a_rule_that_fails(self):
+        self.write_past()
+        for name, condition, headline in ('absent', '"v" > 1', 'No data in this range'), ('cpu', '"host" * 2.0 > 1.0', 'The rule fails for each point'):
+            script = f'dbrp "telegraf"."autogen"\nstream|from().measurement(\'{name}\')|alert().crit(lambda: {condition})'
+            self.member.post('/tasks', {'id': name, 'script': script})
+            self.open(f'/tasks/{name}/edit')
+            self.b.sees(headline, seconds=30)
+
+
 if __name__ == '__main__':
     unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)

@@ -179,6 +179,8 @@ static size_t take_span(struct kap_str *s, struct kap_window ret[SPAN_WINDOWS])
     if (!take_day(&rest, &first) || !take_time(&rest, &from_minute) || !take_dash(&rest) || !take_day(&rest, &last) ||
         !take_time(&rest, &to_minute))
         return 0;
+    if (from_minute == DAY_MINUTES && to_minute == 0 && last == (first + 1) % WEEK) /* This range is empty. */
+        return 0;
     *s = rest;
     if (first == last && from_minute < to_minute) {
         ret[n++] = (struct kap_window){ 1U << first, from_minute, to_minute };

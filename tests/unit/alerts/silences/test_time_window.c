@@ -35,6 +35,7 @@ TEST(typed_forms)
         { KAP_TIMES_RANGES, "fri,sat 18:00 - mon 08:00", NULL },
         { KAP_TIMES_RANGES, "fri 18:00 - mon 08:00, 12:00-13:00", NULL },
         { KAP_TIMES_RANGES, "fri 18:00 - mon", NULL },
+        { KAP_TIMES_RANGES, "fri 24:00 - sat 00:00 08:00-09:00", NULL },
         { KAP_TIMES_MOMENTS, "fri 18:00 - mon 08:00", NULL },
         { KAP_TIMES_RANGES, "09:00-17:00 mon-fri", NULL },
         { KAP_TIMES_RANGES, "mon-wed-fri 09:00-17:00", NULL },
