@@ -91,6 +91,7 @@ unit_tests = {
         'log',
         'loop',
         'number',
+        'printed_time',
         'problem_list',
         'processors',
         'redact',

@@ -1,6 +1,6 @@
 /* Implements `kapacitor alert report` (report.h). It fetches one JSON response, which covers the whole cluster, and
  * formats it as tables. An "incident" is a group of alerts that belong together. Times are read and printed in the zone
- * of -zone, whose default is UTC as in the other commands. */
+ * of -zone, or else in the user's. */
 #include "alerts/report.h"
 
 #include "alerts/incidents.h"
@@ -244,9 +244,8 @@ static void format_report(const json_t *response, const struct kap_report_flags 
     if (json_array_size(json_object_get(response, "receivers"))) {
         add_page_table(out, "Day", json_object_get(response, "days"));
         add_page_table(out, "Person or handler", json_object_get(response, "receivers"));
-        kap_buf_addf(out, "\nTimes are in %s. Night (#) is from 22:00 to 07:00.\n", flags->zone ? flags->zone : "UTC");
-    } else if (has_incidents && !flags->zone && kap_local_zone(clock.now_ns).ahead_s) {
-        kap_buf_adds(out, "Times are in UTC.\n");
+        kap_buf_addf(out, "\nDays and nights are those of %s. Night (#) is from 22:00 to 07:00.\n",
+                     flags->zone ? flags->zone : "UTC");
     }
 }
 
@@ -301,7 +300,7 @@ int kap_alerts_print_report(struct kap_client *c, const struct kap_report_flags 
     struct kap_error err;
     if (flags->zone && kap_tz_new(kap_str(flags->zone), &zone, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
-    const int code = print_report(c, flags, zone);
+    const int code = print_report(c, flags, zone ? zone : &kap_tz_local);
     kap_tz_free(zone);
     return code;
 }
