@@ -22,6 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
 import test_tutorials  # noqa: E402
 from cluster import Cluster, Sink, self_signed, wait_for  # noqa: E402
 from endpoint import Server  # noqa: E402
+from kafka_logins import SCRAM_SETTINGS, LoginBroker, Realm  # noqa: E402
 
 FOLDER = pathlib.Path(sys.argv[1]).resolve()
 ARCHIVE, = FOLDER.glob('kapacitor-*-linux-*.tar.gz')
@@ -159,6 +160,32 @@ class Debian13(OnSystem, unittest.TestCase):
 class Glibc228(OnSystem, unittest.TestCase):
     """The compiler's system folder has the C library of Enterprise Linux 8, and no other library."""
     system, authorities = 'forge/env/x86_64-conda-linux-gnu/sysroot', 'etc/pki/tls/certs/ca-bundle.crt'
+
+
+class KafkaLogins(unittest.TestCase):
+    """These tests run the archive on this machine, because the minimal systems have no kinit."""
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        run('tar', '-xf', ARCHIVE, '--strip-components=1', '-C', self.folder)
+        (self.folder / 'cmd').symlink_to('bin')
+        self.broker = LoginBroker()
+        self.addCleanup(self.broker.close)
+
+    def start_server(self, settings):
+        self.enterContext(Cluster(self.folder, ('serverA',), self.broker.make_config().replace('brokers', f'{settings}\nbrokers'))).start()
+
+    def test_the_scram_login_is_one_that_kafka_4_accepts(self):
+        self.start_server(SCRAM_SETTINGS)
+        sent, returned = wait_for('the server answers the challenge', lambda: self.broker.nonces, 30)[0]
+        self.assertEqual(returned, sent)
+
+    def test_the_kerberos_login_presents_a_ticket(self):
+        realm = self.enterContext(Realm(FOLDER / 'forge/env', self.folder))
+        self.enterContext(unittest.mock.patch.dict(os.environ, KRB5_CONFIG=str(realm.config), SASL_PATH=f'{self.folder}/lib/sasl2',
+                                                   KRB5CCNAME=f'{self.folder}/tickets', PATH=f'{os.environ["PATH"]}:{FOLDER}/forge/env/bin'))
+        self.start_server(realm.settings)
+        self.assertIn(Realm.NAME.encode(), wait_for('the server presents a ticket', lambda: self.broker.tickets, 30)[0])
 
 
 if __name__ == '__main__':
