@@ -70,7 +70,7 @@ spec:
       labels: {app.kubernetes.io/name: kapacitor}
     spec:
       terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false # Kubernetes discovery and k8sAutoscale need it, with a role
+      automountServiceAccountToken: false # Kubernetes discovery and k8sAutoscale need it: see kubernetes-role.yaml
       enableServiceLinks: false # else the variables of the service named kapacitor look like configuration
       securityContext:
         runAsNonRoot: true

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A real kube-apiserver accepts etc/kubernetes.yaml, and its pods under the "restricted" Pod Security Standard.
-Discovery finds the right pods there.
+With the permissions of etc/kubernetes-role.yaml, discovery finds the right pods there, and k8sAutoscale scales a deployment.
 
 usage: kubernetes.py BUILD
 environment: KUBE_BIN  a folder with kube-apiserver and etcd; by default micromamba installs them from conda-forge in build/
@@ -85,7 +85,7 @@ class Manifest(unittest.TestCase):
 
     def post(self, document):
         group = '/api/v1' if document['apiVersion'] == 'v1' else f'/apis/{document["apiVersion"]}'
-        within = '' if document['kind'] == 'Namespace' else f'/namespaces/{NAMESPACE}'
+        within = '' if document['kind'] in ('Namespace', 'ClusterRole', 'ClusterRoleBinding') else f'/namespaces/{NAMESPACE}'
         return self.request('POST', f'{group}{within}/{document["kind"].lower()}s?fieldValidation=Strict', document)
 
     def create(self, document):
@@ -121,20 +121,37 @@ class Manifest(unittest.TestCase):
         status, body, _ = self.request('PUT', f'/api/v1/namespaces/{NAMESPACE}/pods/{name}/status', pod)
         self.assertEqual(status, 200, body)
 
-    def test_discovery_finds_the_tcp_ports_of_running_pods(self):
+    def create_server_with_role(self, config=''):
+        """Returns a server, not yet started, that uses the service account of the example role."""
         self.create({'apiVersion': 'v1', 'kind': 'Namespace', 'metadata': {'name': NAMESPACE}})
-        self.create({'apiVersion': 'v1', 'kind': 'ServiceAccount', 'metadata': {'name': 'default'}})
-        scraped = []
-        for pod in ('web', 'Running', 'TCP'), ('dns', 'Running', 'UDP'), ('job', 'Succeeded', 'TCP'), ('evicted', 'Failed', 'TCP'):
-            self.create_pod(*pod, scraped)
-        self.enterContext(Cluster(sys.argv[1], ('serverA',), f"""
+        for document in yaml.safe_load_all((ROOT / 'etc/kubernetes-role.yaml').read_text().replace('namespace: default', f'namespace: {NAMESPACE}')):
+            self.create(document)
+        token = json.loads(self.request('POST', f'/api/v1/namespaces/{NAMESPACE}/serviceaccounts/kapacitor/token', {'spec': {}})[1])['status']['token']
+        return self.enterContext(Cluster(sys.argv[1], ('serverA',), f"""
 [[kubernetes]]
   enabled = true
   id = "real"
   api-servers = ["https://127.0.0.1:{self.port}"]
-  token = "{self.token}"
+  token = "{token}"
   ca-path = "{self.folder}/cert.pem"
   resource = "pod"
+{config}""")).members[0]
+
+    def test_a_deployment_is_scaled(self):
+        server = self.create_server_with_role().start()
+        labels = {'app': 'shop'}
+        pod = {'metadata': {'labels': labels}, 'spec': {'containers': [{'name': 'main', 'image': 'none'}]}}
+        self.create({'apiVersion': 'apps/v1', 'kind': 'Deployment', 'metadata': {'name': 'shop'},
+                     'spec': {'selector': {'matchLabels': labels}, 'template': pod}})
+        script = f"""dbrp "machine"."autogen"
+stream|from()|k8sAutoscale().cluster('real').namespace('{NAMESPACE}').resourceName('shop').replicas(lambda: "wanted")"""
+        server.post('/tasks', {'id': 'scale', 'status': 'enabled', 'script': script})
+        server.write('load wanted=4i')
+        path = f'/apis/apps/v1/namespaces/{NAMESPACE}/deployments/shop'
+        wait_for('the deployment has four replicas', lambda: json.loads(self.request('GET', path)[1])['spec']['replicas'] == 4)
+
+    def test_discovery_finds_the_tcp_ports_of_running_pods(self):
+        server = self.create_server_with_role("""
 [[scraper]]
   enabled = true
   name = "pods"
@@ -143,7 +160,12 @@ class Manifest(unittest.TestCase):
   scrape-interval = "200ms"
   discoverer-service = "kubernetes"
   discoverer-id = "real"
-""")).start()
+""")
+        self.create({'apiVersion': 'v1', 'kind': 'ServiceAccount', 'metadata': {'name': 'default'}})
+        scraped = []
+        for pod in ('web', 'Running', 'TCP'), ('dns', 'Running', 'UDP'), ('job', 'Succeeded', 'TCP'), ('evicted', 'Failed', 'TCP'):
+            self.create_pod(*pod, scraped)
+        server.start()
         wait_for('the running pod is scraped repeatedly', lambda: scraped.count('web') >= 5)
         self.assertEqual(set(scraped), {'web'})
 
