@@ -46,6 +46,11 @@ class Example(unittest.TestCase):
         wait_equal('the alert and its recovery', lambda: self.list_levels('cells_disagree'), ['CRITICAL', 'OK'])
         self.assertEqual(self.list_levels('cells_missing'), [])
 
+    def test_the_api_accepts_the_timeout_of_a_handler_as_its_file_does(self):
+        for timeout, status in ('10m', 200), ('ten', 500):
+            handler = {'id': timeout, 'kind': 'alertmanager', 'options': {'url': self.scene.sink.url, 'timeout': timeout}}
+            self.assertEqual(self.top.request('POST', '/kapacitor/v1/alerts/topics/other/handlers', handler)[0], status)
+
     def test_rules_that_do_not_suit_a_cell_are_named(self):
         self.cell.write_config('[[kafka-input]]\ncells = 2')
         self.cell.start()

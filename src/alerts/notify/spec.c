@@ -6,6 +6,7 @@
 #include "base/encoding/percent.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
+#include "base/time/time_input.h"
 #include "lang/pipeline/bind.h"
 
 #include <yaml.h>
@@ -340,6 +341,14 @@ static enum kap_status set_entries(const struct kap_prop *prop, void *at, struct
     return KAP_OK;
 }
 
+/* Reads a duration that is given as a text, as in handler files. Returns false if `v` is none. Kapacitor 1.5.7 refuses
+ * a text for the interval of an aggregate, and the recorded cases require that. */
+static bool read_duration_text(const struct kap_prop *prop, const json_t *v, int64_t *ret_ns)
+{
+    return prop->kind == KAP_PROP_DURATION && json_is_string(v) && strcmp(prop->option, "interval") != 0 &&
+           kap_parse_typed_duration(kap_json_text(v), ret_ns, NULL) == KAP_OK;
+}
+
 /* Reads a JSON value into the field `at`, by the kind of its property. */
 static enum kap_status set_option(const struct kap_prop *prop, void *at, struct kap_arena *arena, const json_t *v,
                                   struct kap_error *err)
@@ -347,6 +356,8 @@ static enum kap_status set_option(const struct kap_prop *prop, void *at, struct 
     switch (prop->kind) {
     case KAP_PROP_INT:
     case KAP_PROP_DURATION:
+        if (read_duration_text(prop, v, at))
+            return KAP_OK;
         if (!json_is_number(v))
             return kap_option_type_error(err, prop->option, prop->kind == KAP_PROP_INT ? "int" : "time.Duration", v);
         *(int64_t *)at = json_is_integer(v) ? json_integer_value(v) : (int64_t)json_real_value(v);
