@@ -70,7 +70,7 @@ static bool is_below_stats(const struct kap_graph_node *node)
 }
 
 /* Returns whether the group is silent and has an open alert. If its host moves, the new cell may never learn of such a
- * group, so it stays until the alert is ended (server/kafka/top_sync.h). */
+ * group, so it stays until the alert is ended (server/kafka/moved_alerts.h). */
 static bool stays_after_move(const struct kap_instance *s, const struct kap_group *g, int64_t moved_since_ns)
 {
     const bool is_unread = kap_lifecycle_get_arrival(s, g) < moved_since_ns;
