@@ -286,6 +286,14 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
     }
 }
 
+static bool has_entry_without_handler(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (!o->nflog[i].destination.options && !kap_topic_find_handler(o->topic, o->nflog[i].handler))
+            return true;
+    return false;
+}
+
 /* Gives the row an entry in the handler's group for its labels, if the handler matches it or was sent it in another
  * group. */
 static void join_group(struct kap_reconcile *v, struct kap_handler *h)
@@ -294,7 +302,6 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
     const bool is_open = o->level != KAP_LEVEL_OK;
     const bool matches = is_open && !h->disabled && !kap_reconcile_get_representative(v)->is_internal_only &&
                          kap_due_matches(v, h, KAP_LEVEL_OK);
-    adopt_renamed_entry(v, h);
     if (!matches && !has_group_entry(o, h))
         return;
     const struct kap_event ev = borrow_event(v);
@@ -330,9 +337,14 @@ void kap_groups_reconcile_row(struct kap_reconcile *v)
 {
     struct kap_active_alert *o = v->alert;
     struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
-        if (kap_handler_has_groups(h))
-            join_group(v, h);
+    const bool may_be_renamed = has_entry_without_handler(o);
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
+        if (!kap_handler_has_groups(h))
+            continue;
+        if (may_be_renamed)
+            adopt_renamed_entry(v, h);
+        join_group(v, h);
+    }
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_group_member m = { o, &o->nflog[i] };
         if (!kap_nflog_is_grouped(o, m.entry))

@@ -13,8 +13,6 @@
 /* Returns whether the handler's `match` accepts the event. It is false while the handler is in quarantine. */
 static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
 {
-    if (kap_match_excludes_tags(h->match, ev))
-        return false;
     KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
     return !h->match || (!kap_is_quarantined(&work) && kap_match_try_event(h->match, ev));
 }
@@ -23,6 +21,8 @@ static bool would_match(const struct kap_handler *h, const struct kap_event *ev)
  * `match` stays responsible for an alert while the level stays the same. */
 static bool is_responsible(const struct kap_handler *h, const struct kap_event *ev)
 {
+    if (kap_match_excludes_tags(h->match, ev))
+        return false;
     struct kap_event first = kap_event_borrow(ev);
     first.previous = first.level_before = KAP_LEVEL_OK;
     return !h->disabled && would_match(h, &first);
@@ -104,18 +104,34 @@ static bool came_too_late(const struct kap_handler *h, const struct kap_active_a
     return (o->nflog_count || h->rules.is_fallback) && kap_handler_has_missed_row(h, o);
 }
 
-/* Returns whether a handler of the row's topic gets the alert now or may get it later. A handler may wait on purpose
- * until the alert is critical, or has lasted for some time. `publish` handlers count only with `counts_publish`. */
-static bool has_receiver(const struct kap_active_alert *o, const struct kap_event *ev, bool counts_publish)
+/* Returns whether the handler gets the alert now or may get it later. It may wait on purpose until the alert is
+ * critical, or has lasted for some time. `publish` handlers count only with `counts_publish`. */
+static bool is_receiver(const struct kap_handler *h, const struct kap_active_alert *o, const struct kap_event *ev,
+                        bool counts_publish)
 {
-    const struct kap_handler *h;
+    if (kap_match_excludes_tags(h->match, ev) || (!counts_publish && h->type->passes_states && !drops_alerts(h)))
+        return false;
+    if (is_responsible(h, ev))
+        return ev->is_quiet || !came_too_late(h, o);
     struct kap_event later = kap_event_borrow(ev), worse = kap_event_borrow(ev);
     later.duration_ns = worse.duration_ns = INT64_MAX;
     worse.level = KAP_LEVEL_CRITICAL;
+    return is_responsible(h, &later) || is_responsible(h, &worse);
+}
+
+/* Returns whether a handler of the row's topic is a receiver. The health check asks this for all alerts that wait for
+ * their notification. So the handler for which the row waits is tried first, as the topic may have thousands. */
+static bool has_receiver(const struct kap_active_alert *o, const struct kap_event *ev, bool counts_publish)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *r = &o->nflog[i];
+        h = r->is_open || r->is_out_of_date ? kap_topic_find_handler(o->topic, r->handler) : NULL;
+        if (h && is_receiver(h, o, ev, counts_publish))
+            return true;
+    }
     for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++)
-        if ((counts_publish || !h->type->passes_states || drops_alerts(h)) &&
-            (is_responsible(h, ev) ? ev->is_quiet || !came_too_late(h, o)
-                                   : is_responsible(h, &later) || is_responsible(h, &worse)))
+        if (is_receiver(h, o, ev, counts_publish))
             return true;
     return false;
 }
@@ -132,11 +148,11 @@ bool kap_row_is_unmatched(struct kap_topics *ts, const struct kap_active_alert *
     struct kap_event *ev = kap_row_decode_event(o, kap_row_get_representative(ts, o));
     const struct kap_active_alert *row;
     ev->level = o->level;
-    bool is_unmatched = !ev->is_internal_only && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev));
+    bool is_unmatched = !ev->is_internal_only && (o->level == KAP_LEVEL_CRITICAL || !kap_event_has_labels(ev)) &&
+                        !kap_due_get_mutes(ts, o, ev, wall_ns);
     for (size_t at = 0; is_unmatched && (row = kap_row_next_of_alert(ts, o, &at));)
         is_unmatched = row->level == KAP_LEVEL_OK ||
                        !(kap_topic_is_anonymous(kap_sym_str(row->topic->name)) || has_receiver(row, ev, row == o));
-    is_unmatched = is_unmatched && !kap_due_get_mutes(ts, o, ev, wall_ns);
     kap_event_unref(ev);
     return is_unmatched;
 }
