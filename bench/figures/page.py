@@ -11,8 +11,18 @@ REFERENCE = 'Kapacitor 1.5.7'
 SITES = 'site', 'site-cluster', 'site-large'
 SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': 'bytes written to disk for a point'}
 STACKS = {'kapacitor': 'this', 'prometheus': 'Prometheus, Alertmanager', 'victoria': 'vmalert, Alertmanager',
-          'rule-files': 'this, with the rule file on Prometheus'}
+          'rule-files': 'this, with the rule file on Prometheus', 'fast-rule-files': 'the same, with as many queries as Prometheus'}
 NOT_MEASURED = 'Not measured: the part has not run, or a result was wrong.'
+FAULTS_METHOD = '''With the rule file, this server runs once with its default `query-offset` of 10 s. In the last column it has no offset, like Prometheus, and
+a third of the interval. The cluster makes each query once, so it then makes as many as the three replicas of Prometheus.
+
+A delay counts for the last fault that began before the notification, and a loss for the last one before its alert began.'''
+# This describes a results.json that lacks the stack fast-rule-files.
+UNFAIR_FAULTS_METHOD = '''The delays with the rule file are not a fair comparison. Our `query-offset` is 0 s, and its default adds 10 s. Each Prometheus has another path for the
+rule file, so the three evaluate at different moments, and the first one counts. With one path, their median delay is about 5.6 s.
+
+A delay or a loss counts for the last fault before its alert began. So the row "when it is cut off" can include an alert that began a minute
+after the cut, just before all nodes were stopped, and had to wait for their restart.'''
 
 
 def compare_columns(columns: dict[str, Figures], titles: dict[str, str]) -> str:
@@ -59,15 +69,11 @@ def render_faults(stacks: Figures) -> str:
         'longest delay restart-all': 'when all nodes are stopped, s', 'longest delay kill-all': 'when all nodes are killed, s',
         'cpu_percent': 'before the faults: % of a core for each node', 'mib': 'resident MiB for each node', 'lag_s': 'lag of the samples, s'})
     return f'''Each stack has {ours['nodes']} nodes, and gets the same {ours['series']:,} series ([settings](README.md#beside-other-products)).
-The first column runs TICKscripts on the arriving samples. The other three evaluate one rule file at an interval, so the last column is the
-one to compare with the peers. The sending node is killed, frozen and cut off; then all nodes are stopped at once, and all are killed at once.
+The first column runs TICKscripts on the arriving samples. The others evaluate one rule file at an interval, so these are the
+ones to compare. The sending node is killed, frozen and cut off; then all nodes are stopped at once, and all are killed at once.
 In a partition both sides send.
 
-The delays with the rule file are not a fair comparison. Our `query-offset` is 0 s, and its default adds 10 s. Each Prometheus has another path for the
-rule file, so the three evaluate at different moments, and the first one counts. With one path, their median delay is about 5.6 s.
-
-A delay or a loss counts for the last fault before its alert began. So the row "when it is cut off" can include an alert that began a minute
-after the cut, just before all nodes were stopped, and had to wait for their restart.
+{FAULTS_METHOD if 'fast-rule-files' in stacks else UNFAIR_FAULTS_METHOD}
 
 {table}'''
 

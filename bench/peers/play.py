@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Callable, NamedTuple
 
 import workload
+from report import OURS
 from stacks import HOOK_PORT, STACKS, address
 
 PAST = 300          # seconds of past samples that are sent first, so that ranges of 5 minutes are full
@@ -48,7 +49,7 @@ def in_background(function: Callable[..., None], *arguments: object) -> None:
 class Run:
     def __init__(self, stack: str, part: Part, kapacitord: Path, folder: Path) -> None:
         self.part, self.folder = part, folder
-        self.nodes = [1, 2, 3][:3 if stack in ('kapacitor', 'rule-files') else part.peer_nodes]
+        self.nodes = [1, 2, 3][:3 if stack in OURS else part.peer_nodes]
         self.stack = STACKS[stack](self.nodes, Path(shutil.copy(kapacitord, folder)))   # Other users may not reach the build.
         self.processes: dict[int, dict[str, subprocess.Popen[bytes]]] = {}
         self.queues: dict[int, queue.Queue[tuple[float, bytes]]] = {n: queue.Queue() for n in self.nodes}

@@ -4,13 +4,15 @@ import statistics
 from typing import Any
 
 COLUMNS = ['alerts', 'lost', 'not resolved', 'repeated', 'false resolutions', 'false alerts']
-OURS = 'kapacitor', 'rule-files'
+RULE_FILES = 'rule-files', 'fast-rule-files'
+OURS = 'kapacitor', *RULE_FILES
 MAX_LAG = 1     # seconds from a sample's time to its acceptance, in the median of the quiet phase
 Result = dict[str, Any]
 
 
 def judge(run: Result) -> tuple[dict[str, collections.Counter[str]], dict[str, list[float]]]:
-    """Counts and delays by phase. A loss and a delay belong to the phase in which the episode began, the rest to that of its arrival."""
+    """Counts and delays by phase. A loss belongs to the phase in which the episode began, a delay to the last fault that began before
+    the notification, and the rest to the phase of its arrival."""
     counts: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
     delays: dict[str, list[float]] = collections.defaultdict(list)
     received: dict[tuple[str, str], list[tuple[float, bool]]] = collections.defaultdict(list)
@@ -29,7 +31,7 @@ def judge(run: Result) -> tuple[dict[str, collections.Counter[str]], dict[str, l
         if first is None:
             counts[phase(begin)]['lost'] += 1
         elif begin:
-            delays[phase(begin)].append(first - begin)
+            delays[phase(begin) if phase(first) == 'end' else phase(first)].append(first - begin)
             counts[phase(end)]['not resolved'] += events[-1][1]
         for time, firing in events:
             if not firing and time < end - .1:
@@ -60,7 +62,7 @@ def summarize_run(run: Result) -> Result:
 def find_problems(run: Result) -> list[str]:
     """The reasons why a run does not count. What a peer loses is a figure, and so are our repeats, which the guarantees allow."""
     figures, problems = summarize_run(run), []
-    if run['stack'] == 'rule-files':    # A query cannot find samples that reach the restarted stores after it.
+    if run['stack'] in RULE_FILES:    # A query cannot find samples that reach the restarted stores after it.
         figures['lost'] -= figures['lost in outages']
     if run['stack'] in OURS:
         problems += [f'{figures[column]} {column}' for column in COLUMNS if column not in ('alerts', 'repeated') and figures[column]]

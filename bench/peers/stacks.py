@@ -25,6 +25,13 @@ def save(path: Path, content: object) -> Path:
     return path
 
 
+def save_shared_rules(folder: Path) -> Path:
+    """All nodes get one path, as in a real deployment. Prometheus and vmalert derive the moment of a group's evaluation from the
+    path, so with several paths the replicas would take turns, and alert sooner."""
+    path = folder.parent / 'rules.yml'
+    return path if path.exists() else save(path, workload.rule_file())
+
+
 def make_prometheus_command(node: int, folder: Path, config: object) -> list[str]:
     return ['prometheus', f'--config.file={save(folder / "prometheus.yml", config)}', f'--storage.tsdb.path={folder}/tsdb',
             f'--web.listen-address={address(node)}:9089', '--web.enable-remote-write-receiver']
@@ -67,7 +74,7 @@ class Prometheus(WithAlertmanager):
     def programs(self, node: int, folder: Path) -> Programs:
         """With the default grace period a restart would reset each `for` below 10 minutes."""
         config = {'global': {'evaluation_interval': f'{workload.INTERVAL}s'},
-                  'rule_files': [str(save(folder / 'rules.yml', workload.rule_file()))],
+                  'rule_files': [str(save_shared_rules(folder))],
                   'alerting': {'alertmanagers': [{'static_configs': [{'targets': [f'{address(n)}:9093' for n in self.nodes]}]}]}}
         return {'prometheus': [*make_prometheus_command(node, folder, config), '--rules.alert.for-grace-period=1s'],
                 'alertmanager': self.alertmanager(node, folder)}
@@ -82,7 +89,7 @@ class Victoria(WithAlertmanager):
         return {'victoria-metrics': ['victoria-metrics', f'-httpListenAddr={address(node)}:8428', f'-storageDataPath={folder}/vm',
                                      '-search.latencyOffset=1s'],
                 'vmalert': ['sh', '-c', 'until curl -sf "$0/health"; do sleep 0.2; done; exec "$@"', url,
-                            'vmalert', f'-httpListenAddr={address(node)}:8880', f'-rule={save(folder / "rules.yml", workload.rule_file())}',
+                            'vmalert', f'-httpListenAddr={address(node)}:8880', f'-rule={save_shared_rules(folder)}',
                             f'-datasource.url={url}', '-datasource.queryTimeAlignment=false', f'-remoteRead.url={url}',
                             f'-remoteWrite.url={url}', '-remoteWrite.flushInterval=1s', '-rule.resendDelay=1m',
                             *(f'-notifier.url=http://{address(n)}:9093' for n in self.nodes)],
@@ -130,15 +137,17 @@ enabled = false
 class RuleFiles(Kapacitor):
     """The cluster evaluates the peers' rule file. Each node has a Prometheus without rules as its store."""
     write = Prometheus.write
+    settings = 'settle-time = "30s"\n'     # The queues of the writers fill the gaps of a store.
+    interval_ms = 1000 * workload.INTERVAL
 
     def programs(self, node: int, folder: Path) -> Programs:
         programs = super().programs(node, folder)
         (folder / 'load/rules').mkdir(parents=True, exist_ok=True)
-        save(folder / 'load/rules/bench.yml', workload.rule_file())
+        save(folder / 'load/rules/bench.yml', workload.rule_file(self.interval_ms))
         urls = [f'http://{address(n)}:9089' for n in sorted(self.nodes, key=lambda n: n != node)]
         with open(folder / 'kapacitor.conf', 'a') as config:
             config.write(f'[load]\nenabled = true\ndir = "{folder}/load"\n'
-                         f'[[prometheus]]\nurls = {json.dumps(urls)}\nquery-offset = "0s"\nsettle-time = "30s"\n')
+                         f'[[prometheus]]\nurls = {json.dumps(urls)}\n{self.settings}')
         return {'prometheus': make_prometheus_command(node, folder, {}), **programs}
 
     def define(self) -> None:
@@ -148,4 +157,11 @@ class RuleFiles(Kapacitor):
         return super().notifications(body | {'id': body['id'].replace('{', ' ')})
 
 
-STACKS: dict[str, type[Stack]] = {'kapacitor': Kapacitor, 'rule-files': RuleFiles, 'prometheus': Prometheus, 'victoria': Victoria}
+class FastRuleFiles(RuleFiles):
+    """The cluster makes each query once, so at a third of the interval it makes as many as three Prometheus. Like them, it has no offset."""
+    settings = RuleFiles.settings + 'query-offset = "0s"\n'
+    interval_ms = RuleFiles.interval_ms // 3
+
+
+STACKS: dict[str, type[Stack]] = {'kapacitor': Kapacitor, 'rule-files': RuleFiles, 'fast-rule-files': FastRuleFiles,
+                                  'prometheus': Prometheus, 'victoria': Victoria}
