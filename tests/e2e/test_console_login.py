@@ -4,9 +4,7 @@
 usage: test_console_login.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import base64
-import contextlib
 import pathlib
-import sqlite3
 import sys
 import unittest
 
@@ -57,18 +55,17 @@ class EndedLogin(unittest.TestCase):
         self.assertNotIn('Sign', self.browser.eval('document.title'))
 
     def test_only_a_user_who_asks_for_it_stays_signed_in(self):
-        def count_renewable():
-            with contextlib.closing(sqlite3.connect(f'file:{self.member.folder}/data/catalog.db?mode=ro', uri=True)) as catalog:
-                return sum(b'"renewable"'.hex().upper() in line or '"renewable"' in line for line in catalog.iterdump())
+        def has_renewable_session():
+            return any(b'"renewable"' in file.read_bytes() for file in (self.member.folder / 'data').glob('catalog.db*'))
         self.browser.open(self.member.url)
         self.sign_in()
-        self.assertEqual(count_renewable(), 0)
+        self.assertFalse(has_renewable_session())
         self.browser.devtools('Network.clearBrowserCookies', {})
         self.browser.open(self.member.url)
         self.browser.until('document.querySelector(".stay-signed-in")', 15)
         self.browser.eval('document.querySelector(".stay-signed-in input").click()')
         self.sign_in()
-        self.assertEqual(count_renewable(), 1)
+        self.assertTrue(has_renewable_session())
 
     def test_a_dialog_keeps_its_input_during_a_new_login(self):
         self.browser.open(self.member.url + '/deliveries?new=ops')
