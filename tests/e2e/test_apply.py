@@ -136,6 +136,14 @@ class Directories(unittest.TestCase):
         refused = self.client('apply', '-plan', self.dir, code=3)
         self.assertEqual((refused.stdout + refused.stderr).count('line 1: the byte 0xf6 is not UTF-8'), len(FILES))
 
+    def test_handlers_are_stored_before_the_tasks_whose_alerts_they_get(self):
+        def list_kinds(lines):
+            return [line.split()[1] for line in lines if line.split()[1:2] in (['task'], ['template'], ['handler'])]
+        self.assertEqual(list_kinds(self.client('apply', self.dir).stdout.splitlines())[-1], 'handler')
+        oldest_first = list_kinds(line for line in reversed(self.client('audit').stdout.splitlines()) if ' created by ' in line)
+        self.assertEqual(oldest_first, sorted(oldest_first, key=['handler', 'template', 'task'].index))
+        self.assertEqual((oldest_first[0], oldest_first[-1]), ('handler', 'task'))
+
     def test_what_did_not_change_keeps_its_state(self):
         script = CPU.replace('    |alert()', '    |window()\n        .periodCount(4)\n        .everyCount(4)\n    |sum(\'v\')\n'
                                             '    |httpOut(\'sum\')\n    |alert()').replace('"v"', '"sum"')

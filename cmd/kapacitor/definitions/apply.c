@@ -358,13 +358,12 @@ static void undo_definition(struct kap_client *c, const struct definition *d, co
                 definition_names[d->kind].singular, d->id, err.msg);
 }
 
-/* Applies the directory's definitions of one kind, and reports the outcomes. If one fails, those of the same file that
- * were stored are undone, so that the next run finds the same differences. Returns true if the server was changed. */
-static bool apply_kind(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
-                       enum definition_kind kind, struct apply_run *r)
+/* Sends the directory's definitions of one kind to the server. Returns their outcomes for finish_kind(). */
+static struct outcome *store_kind(struct kap_client *c, const struct definitions *wanted,
+                                  const struct definitions *current, enum definition_kind kind,
+                                  const struct apply_run *r)
 {
-    KAP_AUTO_FREE struct outcome *outcomes = KAP_ARRAY(struct outcome, wanted->n + 1);
-    bool has_changed = false;
+    struct outcome *outcomes = KAP_ARRAY(struct outcome, wanted->n + 1);
     for (size_t i = 0; i < wanted->n; i++)
         if (wanted->v[i].kind == kind && wanted->v[i].error && !wanted->v[i].is_blocked)
             block_file(wanted, &wanted->v[i]);
@@ -373,6 +372,15 @@ static bool apply_kind(struct kap_client *c, const struct definitions *wanted, c
         if (d->kind == kind && !d->error && !d->is_blocked && !has_expired(d))
             store_definition(c, wanted, current, d, &outcomes[i], r);
     }
+    return outcomes;
+}
+
+/* Reports and frees the outcomes of one kind. If a definition has failed, those of the same file that were stored are
+ * undone, so that the next run finds the same differences. Returns true if the server was changed. */
+static bool finish_kind(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                        enum definition_kind kind, struct outcome *outcomes, struct apply_run *r)
+{
+    bool has_changed = false;
     for (size_t i = 0; i < wanted->n; i++) {
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
         if (d->kind != kind || has_expired(d))
@@ -390,7 +398,15 @@ static bool apply_kind(struct kap_client *c, const struct definitions *wanted, c
         kap_buf_done(&outcomes[i].diff);
         kap_free(outcomes[i].refusal);
     }
+    kap_free(outcomes);
     return has_changed;
+}
+
+/* Applies and reports the directory's definitions of one kind. Returns true if the server was changed. */
+static bool apply_kind(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                       enum definition_kind kind, struct apply_run *r)
+{
+    return finish_kind(c, wanted, current, kind, store_kind(c, wanted, current, kind, r), r);
 }
 
 /* Fetches the templates and tasks in `current` again, because the update of a template also changes its tasks. */
@@ -785,10 +801,12 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     apply_silences(c, &wanted, &current, &r);
     /* Inhibitions are applied before handlers, because a new handler is sent all open alerts that are not inhibited. */
     (void)apply_kind(c, &wanted, &current, DEFINITION_INHIBITION, &r);
+    /* Handlers are stored before tasks, whose first alerts they would otherwise miss, but are reported after them. */
+    struct outcome *handlers = store_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
     if (apply_kind(c, &wanted, &current, DEFINITION_TEMPLATE, &r))
         refresh_tasks(c, &current, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_TASK, &r);
-    (void)apply_kind(c, &wanted, &current, DEFINITION_HANDLER, &r);
+    (void)finish_kind(c, &wanted, &current, DEFINITION_HANDLER, handlers, &r);
     (void)apply_kind(c, &wanted, &current, DEFINITION_HEARTBEAT, &r);
     /* A handler that the server refuses has a known ID, so it does not stop pruning. Only the plan of -prune also
      * counts the errors of the validation. */
