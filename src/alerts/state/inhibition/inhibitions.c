@@ -157,11 +157,12 @@ void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_active_
 /* --- Queries --- */
 
 /* Returns a row in the list that belongs to another alert than `ev`, or NULL. When an alert's level changes, its row in
- * another topic has the former level for a moment, and must not inhibit the alert itself. */
+ * another topic has the former level for a moment, and must not inhibit the alert itself. Skips the rows that have
+ * been without data for too long (no_data.h). */
 static const struct kap_active_alert *find_other_alert(const struct entry_list *sources, const struct kap_event *ev)
 {
     for (const struct entry *e = LIST_FIRST(sources); e; e = LIST_NEXT(e, link))
-        if (e->alert != hash_alert(ev))
+        if (e->alert != hash_alert(ev) && kap_no_data_may_inhibit(kap_no_data_get_start(e->row), ev))
             return e->row;
     return NULL;
 }

@@ -3,6 +3,7 @@
 #include "driver.h"
 #include "seeded.h"
 
+#include "alerts/state/lifecycle/no_data.h"
 #include "config/definitions/inhibitions.h"
 
 #define BY_LEVEL "{source: severity=critical, target: severity=warning, equal: host}"
@@ -43,6 +44,31 @@ WORLD_TEST(a_new_leader_sends_a_target_when_its_last_source_stops_matching)
     raise_at_host(w, "u", "power", "b", KAP_LEVEL_CRITICAL);
     advance(w, KAP_S);
     SENT(w, "chat:WARNING");
+}
+
+WORLD_TEST(a_source_without_data_does_not_inhibit_a_target_that_begins_an_hour_later)
+{
+    const uint32_t since_s = (uint32_t)(w->now_ns / KAP_S);
+    struct kap_event *source = event_now(w, "u", "ping", KAP_LEVEL_CRITICAL);
+    struct kap_buf command = { 0 };
+    add_handler(w, "chat", "");
+    set_inhibition(w, BY_LEVEL);
+    submit(w, kap_event_ref(source));
+    kap_command_no_data(
+        &(struct kap_alert_lookup){ .task = source->task, .group = source->group, .rule = source->rule }, INT64_MAX,
+        since_s, &command);
+    kap_event_unref(source);
+    advance(w, 50 * KAP_MINUTE);
+    raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_WARNING);
+    advance(w, 20 * KAP_MINUTE);
+    struct kap_event *late = event_now(w, "t", "disk", KAP_LEVEL_WARNING);
+    late->task = KAP_STR("other");
+    submit(w, late);
+    SENT(w, "");
+    execute(w, &command);
+    advance(w, KAP_S);
+    SENT(w, "chat:WARNING");
+    STR_EQ(kap_sym_str(w->last.id), "disk");
 }
 
 WORLD_TEST(a_target_that_ends_with_its_source_is_not_sent)
