@@ -231,6 +231,28 @@ static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, struct k
     return r;
 }
 
+/* Returns whether the handler needs no new entry, because its `match` is for alerts with other tags. Otherwise each row
+ * of a topic with a handler for each service would have an entry for all of them.
+ *
+ * An entry matters if the handler is changed so that it matches. Without one, a handler that gets only the latest state
+ * would count as new. So such handlers keep their entries while the log has space for all. Beyond that, their entries
+ * would displace those of the handlers that were sent the alert. The first entry shows that the topic had handlers. */
+static bool can_omit_entry(const struct kap_active_alert *o, const struct kap_handler *h, const struct kap_event *ev,
+                           bool is_muted)
+{
+    const bool is_entry_useless = gets_every_event(h) && !h->rules.repeat_ns && !is_muted;
+    return o->nflog_count && (is_entry_useless || o->topic->ndefined > KAP_NFLOG_MAX) &&
+           kap_match_excludes_tags(h->match, ev);
+}
+
+/* Does what ensure_entry() does, but returns NULL if the handler has no entry and needs none. */
+static struct kap_nflog_entry *get_entry_for_event(struct kap_new_event *e, const struct kap_handler *h,
+                                                   struct kap_destination to, bool is_muted, bool was_open)
+{
+    return can_omit_entry(e->alert, h, e->ev, is_muted) ? find_entry(e->alert, &e->pass, h, to)
+                                                        : ensure_entry(e->alert, &e->pass, h, to, was_open);
+}
+
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth)
 {
     if (nth == KAP_NTH_ACKNOWLEDGEMENT)
@@ -421,8 +443,11 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
         return defer_to_reconcile(e, h);
     if (is_ok && is_pinned(h))
         return decide_pinned_recovery(ts, e, h);
-    struct kap_nflog_entry *r = ensure_entry(e->alert, &e->pass, h, get_destination(ts, h, ev), e->was_open);
-    if (is_muted_or_off(e, h)) {
+    const bool is_muted = is_muted_or_off(e, h);
+    struct kap_nflog_entry *r = get_entry_for_event(e, h, get_destination(ts, h, ev), is_muted, e->was_open);
+    if (!r)
+        return false;
+    if (is_muted) {
         /* Reconciling a muted row sets no timer for the handler's hours, and this event may have ended the muting. */
         e->needs_reconcile |= h->rules.nhours && (!r->is_out_of_date || e->has_changed || !e->alert->timer_slot);
         r->is_out_of_date = true;
@@ -486,8 +511,8 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
         kap_handler_has_groups(h))
         /* Pinned destinations need no repetition, because merging the rows has marked those that may differ. */
         return false;
-    struct kap_nflog_entry *r = e->alert ? ensure_entry(e->alert, &e->pass, h, h->destination, false) : NULL;
     const bool is_muted = is_muted_or_off(e, h);
+    struct kap_nflog_entry *r = e->alert ? get_entry_for_event(e, h, h->destination, is_muted, false) : NULL;
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
     if (r && is_muted) {
         r->is_uncertain = true;
@@ -534,8 +559,11 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 {
     if (!h->match)
         return true;
-    struct kap_event ev = kap_event_borrow(
-        get_event_to_send(v, is_pinned(h) || h->type->escalates || kap_handler_has_groups(h)));
+    const struct kap_event *sent = get_event_to_send(v,
+                                                     is_pinned(h) || h->type->escalates || kap_handler_has_groups(h));
+    if (kap_match_excludes_tags(h->match, sent))
+        return false;
+    struct kap_event ev = kap_event_borrow(sent);
     ev.previous = ev.level_before = previous;
     return kap_topic_matches_event(v->alert->topic, h, &ev);
 }
@@ -677,7 +705,8 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
         return;
     const bool repeats = h->rules.repeat_ns && level != KAP_LEVEL_OK && !h->type->internal;
     const struct kap_destination to = get_present_destination(v, h);
-    const bool needs_entry = level != KAP_LEVEL_OK && (!gets_every_event(h) || repeats);
+    const bool needs_entry = level != KAP_LEVEL_OK && (!gets_every_event(h) || repeats) &&
+                             !(h->match && can_omit_entry(v->alert, h, get_event_to_send(v, is_pinned(h)), false));
     struct kap_nflog_entry *r = needs_entry ? ensure_entry(v->alert, pass, h, to, true)
                                             : find_entry(v->alert, pass, h, to);
     if (!r || kap_due_is_refused(r, h))

@@ -18,6 +18,8 @@
 enum {
     /* Number of rows that are reconciled before the driver gets to do other work. */
     BATCH_ROWS = 1000,
+    /* A row counts once more for each so many handlers of its topic, since it is compared with all of them. */
+    HANDLERS_PER_ROW = 20,
     /* Maximum number of earlier alerts of an incident that are requested from the driver. */
     EARLIER_ALERTS_MAX = 8,
 };
@@ -280,8 +282,9 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
 }
 
-/* Reconciles the row with the earliest timer, and runs its effects. Returns false if no timer has fired. */
-static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
+/* Reconciles the row with the earliest timer, and runs its effects. Returns how many rows of a batch that counts for,
+ * or 0 if no timer has fired. */
+static size_t reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
 {
     struct kap_effects effects = { 0 };
     struct kap_row_name earlier[EARLIER_ALERTS_MAX];
@@ -291,13 +294,14 @@ static bool reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
     kap_lock(&ts->lock);
     v.alert = kap_heap_peek(&ts->table.timers);
     const bool is_due = v.alert && v.alert->wake_ns <= v.now_ns;
+    const size_t weight = is_due ? 1 + v.alert->topic->ndefined / HANDLERS_PER_ROW : 0;
     if (is_due)
         query_driver(&v, arena, earlier);
     if (is_due && v.alert)
         reconcile_row(&v);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);
-    return is_due;
+    return weight;
 }
 
 /* Processes the first group of a handler with `group` (groups.c), and returns the number of its rows, or 0 if no group
@@ -430,9 +434,12 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
     kap_unlock(&ts->lock);
     kap_listed_alerts_unref(old);
     KAP_AUTO_ARENA struct kap_arena *arena = has_due ? kap_arena_new_small() : NULL;
-    /* The effects of a row may be events that end further brief alerts, whose pages must precede their recoveries. */
-    for (int n = 0; has_due && n < BATCH_ROWS && reconcile_next(ts, arena); n++)
+    for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows) {
+        rows = reconcile_next(ts, arena);
+        /* The effects of a row may be events that end further brief alerts, whose pages must precede their recoveries.
+         */
         kap_brief_alerts_send_pages(ts);
+    }
     for (size_t n = 0, rows = has_due; rows && n < BATCH_ROWS; n += rows)
         rows = reconcile_next_group(ts);
     kap_lock(&ts->lock);

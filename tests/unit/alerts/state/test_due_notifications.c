@@ -646,6 +646,46 @@ WORLD_TEST(a_restart_does_not_forget_that_a_handler_was_replaced_before_its_refu
     SENT(w, "");
 }
 
+/* --- Many handlers --- */
+
+/* Adds a handler for another host on all members. The world does not remember it, so it does not survive a restart. */
+static void add_foreign_handler(struct world *w, const char *kind, int number)
+{
+    KAP_AUTO_FREE char *yaml = kap_asprintf(
+        "{topic: t, id: other%d, kind: %s, options: {url: other}, match: 'level() > OK AND \"host\" == \'\'h%d\'\''}",
+        number, kind, number);
+    struct kap_handler_spec spec = spec_of(yaml);
+    struct kap_error err;
+    for (size_t i = 0; i < MEMBERS; i++)
+        OK(kap_topics_put_handler(w->members[i], &spec, &err), &err);
+    kap_handler_spec_done(&spec);
+}
+
+WORLD_TEST(handlers_for_other_alerts_do_not_displace_those_that_were_sent_the_alert)
+{
+    define(w, "t", "a", "pager", "pager", ", match: '\"host\" == \'\'a\'\''");
+    define(w, "t", "b", "chat", "chat", "");
+    for (int i = 0; i < 1100; i++)
+        add_foreign_handler(w, "chat", i);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "pager:CRITICAL chat:CRITICAL");
+    change_leader(w);
+    SENT(w, "");
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "pager:OK chat:OK");
+}
+
+WORLD_TEST(a_match_that_is_corrected_during_a_silence_gets_the_alert)
+{
+    define(w, "t", "a", "chat", "chat", "");
+    define(w, "t", "b", "chat", "hook", ", deliver: all, match: '\"host\" == \'\'wrong\'\''");
+    silence(w, SILENCE);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    define(w, "t", "b", "chat", "hook", ", deliver: all, match: '\"host\" == \'\'a\'\''");
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL hook:CRITICAL");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
