@@ -88,7 +88,7 @@ static void show_heartbeat(void *ctx, struct kap_request *rq)
     if (!find_stored(api, rq, &stored))
         return;
     json_auto_t *entry = read_definition(name, kap_buf_str(&stored));
-    kap_reply_findings(rq, kap_api_validate(api, "heartbeats", name, json_copy(entry)));
+    kap_reply_validation(api, rq, "heartbeats", name, json_copy(entry));
     add_status(api, entry);
     reply_with_tree(rq, entry);
 }

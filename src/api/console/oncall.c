@@ -172,7 +172,7 @@ static void store_definition(const struct kap_api *api, struct kap_request *rq, 
         return;
     }
     if (kind != KAP_ONCALL_OVERRIDE)
-        kap_reply_findings(rq, kap_api_validate(api, kind_paths[kind], kap_buf_str(&id), json_incref(json)));
+        kap_reply_validation(api, rq, kind_paths[kind], kap_buf_str(&id), json_incref(json));
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_str(&j, "id", kap_buf_str(&id));

@@ -168,7 +168,7 @@ static void reply_with_spec(const struct kap_api *api, struct kap_request *rq, c
     kap_handler_spec_json(spec, &j);
     json_t *body = kap_json_tree_done(&j);
     json_object_set_new(body, "topic", json_string(spec->topic));
-    kap_reply_findings(rq, kap_api_validate(api, "handlers", kap_str(key), body));
+    kap_reply_validation(api, rq, "handlers", kap_str(key), body);
     kap_reply_json(rq, &j);
     kap_handler_spec_json(spec, &j);
     kap_reply_body(rq, 200, NULL);

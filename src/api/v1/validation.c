@@ -55,7 +55,8 @@ static json_t *select_findings(const json_t *findings, bool wants_hints)
     return selected;
 }
 
-json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct kap_str id, json_t *body)
+/* Returns the errors and warnings about one definition, which the caller owns. Takes over the reference to `body`. */
+static json_t *validate_definition(const struct kap_api *api, const char *kinds, struct kap_str id, json_t *body)
 {
     const struct kap_validation_site site = kap_api_get_validation_site(api);
     json_auto_t *proposal = json_pack("{s:{s%:o}}", kinds, id.p, id.n, body);
@@ -63,7 +64,8 @@ json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct ka
     return select_findings(findings, false);
 }
 
-void kap_reply_findings(struct kap_request *rq, json_t *findings)
+/* Adds the first few findings to the response as headers, and releases `findings`. */
+static void reply_findings(struct kap_request *rq, json_t *findings)
 {
     for (size_t i = KAP_MIN(json_array_size(findings), (size_t)HEADERS_MAX); i-- > 0;) {
         const struct kap_str message = kap_utf8_cut(kap_json_get_str(json_array_get(findings, i), "message"),
@@ -84,7 +86,7 @@ void kap_reply_validation(const struct kap_api *api, struct kap_request *rq, con
     if (wish && kap_str_is_nocase(kap_str(wish), "skip"))
         json_decref(body);
     else
-        kap_reply_findings(rq, kap_api_validate(api, kinds, id, body));
+        reply_findings(rq, validate_definition(api, kinds, id, body));
 }
 
 /* --- PromQL, which only the store can parse --- */

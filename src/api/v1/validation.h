@@ -16,13 +16,6 @@ struct kap_validation_site kap_api_get_validation_site(const struct kap_api *api
 /* Validates a proposal, and compares its tasks with the recent input. The caller owns the array of findings, which
  * includes the hints. */
 json_t *kap_api_validate_with_data(const struct kap_api *api, const json_t *proposal);
-/* Validates one definition, and returns the array of findings, which the caller owns. `kinds` is the plural of its
- * kind, such as "tasks" or "handlers". Takes over the reference to `body`. For a task, a JSON null means the stored
- * one. */
-json_t *kap_api_validate(const struct kap_api *api, const char *kinds, struct kap_str id, json_t *body);
-/* Adds the messages of the first few findings to the response as X-Kapacitor-Warning headers, and releases `findings`.
- * Call it before responding. */
-void kap_reply_findings(struct kap_request *rq, json_t *findings);
 /* Validates a definition that has just been stored, and adds the first few findings to the response as
  * X-Kapacitor-Warning headers. Call it before responding. `kinds` is the plural of its kind, such as "tasks". Takes
  * over the reference to `body`. For a task, a JSON null means the stored one.
