@@ -157,6 +157,7 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
             Step('churn', Load.COMPUTES, f'{b.release}/tests/soak/soak_churn 100000', (RELEASE,)),
             Step('growth', Load.COMPUTES, f'tests/growth/check {b.release}', (RELEASE,)),
+            Step('growth.outage', Load.WAITS, f'bench/growth/measure {b.release} --short', (RELEASE,), slots=3),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', (DEBUG,), slots=2, features=NETWORKS),
             *(make_judge_step(name, Load.QUIET, case) for name, case in JUDGED.items()),  # They are the longest of their kind.
             *(make_judge_step(name, Load.ALONE, case) for name, case in TIMED.items()),
@@ -208,7 +209,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'clients': f'{PYTHON} tests/soak/clients.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py {b.release}'}
-    alone = {'escalations': f'bench/escalations {b.release}',
+    alone = {'growth': f'bench/growth/measure {b.release}',
              'cells': f'bench/cells {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',

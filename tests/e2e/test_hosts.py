@@ -296,6 +296,11 @@ class Devices(Site):
         self.assertEqual(self.run_client('alert', 'retire', 'host=a,team=db').strip(), 'Retired host=a,team=db: 1 open alert, 1 series in by_team')
         self.wait_levels('a:db', 'CRITICAL', 'OK')
         self.assertEqual({a['id'] for a in self.member.get('/alerts/events')['events']}, {'a:mnt', 'a:ungrouped', 'a:web'})
+        self.assertIn('This ends no alert', self.run_client('alert', 'retire', 'team=db'))
+        self.run_client('alert', 'retire', 'team=web')
+        self.wait_levels('a:web', 'CRITICAL', 'OK')
+        self.wait_levels('a:mnt', 'CRITICAL', 'OK')
+        self.assertEqual({a['id'] for a in self.member.get('/alerts/events')['events']}, {'a:ungrouped'})
 
     def test_a_silent_volume_stays_critical_and_notifies_again_despite_its_acknowledgement(self):
         self.begin(3, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
