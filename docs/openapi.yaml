@@ -3384,6 +3384,7 @@ paths:
               properties:
                 name: {type: string}
                 password: {type: string}
+                stay-signed-in: {type: boolean, description: Lets POST /login/renew extend the login.}
       responses:
         '200':
           description: The user who is logged in now.
@@ -3397,7 +3398,7 @@ paths:
       operationId: renewLogin
       tags: [server]
       summary: Make the login of the request's cookie valid for 7 days from now.
-      description: It has no effect on a login that began or was renewed less than a day ago.
+      description: It has no effect on a login without `stay-signed-in`, or on one that began or was renewed less than a day ago.
       responses:
         '204': {description: A renewed login gets its cookie again.}
         '401': {$ref: '#/components/responses/Unauthorized'}

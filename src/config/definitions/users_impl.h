@@ -10,7 +10,8 @@
  *   _ext:DIGEST  the extension of a token    until_s
  *   _ses:DIGEST  a login session             user, password_digest, until_s, is_renewable
  *   _key:NUMBER  a key for action links      link_key, until_s
- *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s */
+ *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s
+ *   _src:NAME    the file of a definition    none, because sources.c reads it from the store */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 #define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
 
