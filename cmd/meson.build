@@ -1,6 +1,6 @@
 # Each program is one folder of sources; the programs themselves are built here, side by side.
 programs = {
-    'kapacitord': ['init.c', 'init_certificates.c', 'main.c'],
+    'kapacitord': ['environment.c', 'init.c', 'init_certificates.c', 'main.c'],
     'kapacitor': [
         'main.c',
         'show.c',

@@ -11,6 +11,7 @@
 #include "base/memory/mem.h"
 #include "base/version.h"
 #include "config/config.h"
+#include "environment.h"
 #include "init.h"
 #include "server/admin_reset.h"
 #include "server/backtest.h"
@@ -232,6 +233,7 @@ static enum kap_status run_server(int argc, char **argv, struct kap_error *err)
         kap_log(KAP_LOG_INFO, "run", "kapacitor starting", kap_kv_s("version", KAP_VERSION),
                 kap_kv_s("commit", KAP_COMMIT));
         log_config_notes(config);
+        kap_environment_log_warnings(config);
         kap_crash_signals_install(KAP_VERSION " (" KAP_COMMIT ")");
         status = kap_daemon_run(config, reload_config, &a, err);
     }

@@ -3,13 +3,16 @@
 
 usage: test_mistakes.py DEBUG_BUILD [unittest arguments]
 """
+import contextlib
 import json
+import os
 import pathlib
 import re
 import sys
 import tempfile
 import time
 import unittest
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import ROOT, Cluster, Sink, wait_for  # noqa: E402
@@ -226,6 +229,19 @@ class Placement(unittest.TestCase):
         for name in 'abcdefgh':  # Each runs on one of the members.
             self.assertIn('minute field', cluster.members[0].client('kapacitor', 'define', name, '-tick', str(script))[1])
             self.assertIn('minute field', cluster.members[0].client('kapacitor', 'enable', name, check=False)[1])
+
+
+class Environment(unittest.TestCase):
+    def read_start_log(self, **variables):
+        with Cluster(BUILD, ('serverA',)) as cluster, contextlib.chdir(cluster.folder), unittest.mock.patch.dict(os.environ, variables):
+            return cluster.start().members[0].log.read_text()
+
+    def test_settings_that_would_be_ignored_are_named_at_the_start(self):
+        log = self.read_start_log(TZ='Europe/Berln', SSL_CERT_FILE='missing.pem', KAPACITOR_DATA_DIR='~/data')
+        for warning in 'TZ is unknown', 'SSL_CERT_FILE cannot be read', '~ is not expanded':
+            self.assertIn(warning, log)
+        for zone in ':Europe/Berlin', 'CET-1CEST,M3.5.0,M10.5.0/3':
+            self.assertNotRegex(self.read_start_log(TZ=zone), 'TZ is unknown|SSL_CERT_FILE|not expanded')
 
 
 if __name__ == '__main__':

@@ -149,7 +149,6 @@ static void serve_page(void *ctx, struct kap_request *rq)
     kap_buf_adds(out, kap_console_page.after);
     set_policy_header(api, rq, may_read);
     set_preload_header(rq, root);
-    kap_reply_header(rq, "X-Content-Type-Options", "nosniff");
     kap_reply_header(rq, "Referrer-Policy", "no-referrer");
     kap_reply_header(rq, "Cache-Control", "private, no-cache");
     kap_reply_header(rq, "Vary", "Accept, Accept-Encoding, Cookie");
@@ -197,7 +196,6 @@ static void serve_script(void *ctx, struct kap_request *rq)
     }
     kap_reply_header(rq, "Cache-Control", "public, max-age=31536000, immutable");
     kap_reply_header(rq, "Vary", "Accept-Encoding");
-    kap_reply_header(rq, "X-Content-Type-Options", "nosniff");
     kap_reply_body(rq, 200, "text/javascript; charset=utf-8");
 }
 
