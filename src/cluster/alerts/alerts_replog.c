@@ -18,7 +18,7 @@
 
 struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
 {
-    _Static_assert((int)KAP_EVENT_FORCED_END_BIT == (int)KAP_REPLOG_END_OF, "both mark an end in the same way");
+    _Static_assert((int)KAP_EVENT_FORCED_END_BIT == (int)KAP_REPLOG_FORCED_END_BIT, "both mark an end in the same way");
     if (!ev->source[0])
         kap_event_hash_source(ev, ev->source);
     const bool derived = ev->publish_count > 0 || ev->task.n == 0;

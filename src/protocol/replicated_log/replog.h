@@ -37,9 +37,10 @@ enum { KAP_REPLOG_ID = 64 /* Size of a member ID with its terminating zero. */ }
 struct kap_replog_key {
     uint64_t hi, lo;
 };
-/* The driver may raise a recovery (an OK event) on behalf of a source, without a replica. The `source` of that event is
- * the key of the real source with this bit of `lo` inverted. */
-enum { KAP_REPLOG_END_OF = 1 };
+/* The driver may end an alert by raising an OK event that no replica has raised. The `source` of that event is the key
+ * of the real source with this bit of `lo` inverted. The log uses the bit to find the real source, and to reset its
+ * level. */
+enum { KAP_REPLOG_FORCED_END_BIT = 1 };
 
 /* An alert event. The driver fills in the fields up to `note` when a replica of a task raises it. */
 struct kap_replog_event {
@@ -70,8 +71,9 @@ struct kap_replog_event {
     /* The event is a *repetition*: it only goes to handlers and does not change the state, as when the latest event is
      * sent again because older ones may have arrived after it. */
     bool is_repetition;
-    /* For a repetition: if it is dropped when two views merge, the driver sends it again by itself, and no other
-     * handler is concerned. */
+    /* When two views merge, a repetition that only the joining member has is dropped, and the leader sends the alert's
+     * newest event again instead. This flag prevents the latter. The driver sets it if it will send the repetition
+     * again by itself, and the alert's other handlers do not need it. */
     bool stays_due;
     /* The driver's object for the event, which its callback `release` frees. It is NULL if there is only `encoded`. */
     void *decoded;
@@ -224,10 +226,11 @@ struct kap_replog_io {
     struct kap_replog_event (*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether the alert's level is other than OK. May be NULL. */
     bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id);
-    /* Returns whether another run of the same task and group has raised the alert's latest event, and is past `ev`.
-     * Runs are different sources, so the log cannot compare their events itself. Within one log only a later run
-     * counts, as a new run may get late points. `is_of_other_log` means that `ev` comes from the other side of a
-     * partition. May be NULL. */
+    /* Returns whether `ev` is out of date, because another run of the same task and group has raised the alert's latest
+     * event. A run lasts from a start of the task to its stop, and has its own sources, so the log cannot compare the
+     * two events itself. Normally the other run must have started later, and its event must have the same or a later
+     * data time. If `is_of_other_log` is set, `ev` comes from the other side of a partition, and any other run with a
+     * later data time counts. May be NULL. */
     bool (*is_superseded)(void *ctx, const struct kap_replog_event *ev, bool is_of_other_log);
     /* Returns whether the winner of a partition will raise this event itself, if the data justify it. The losing side
      * may then withdraw the event instead of delivering it. `ev` has `decoded` or `encoded`. If the callback is NULL,

@@ -29,7 +29,7 @@ static struct source *source_find(const struct kap_replog *replog, struct kap_re
 void sources_note_recovery(struct kap_replog *replog, const struct kap_replog_event *ev,
                            const struct event_report *report, uint64_t index)
 {
-    const struct kap_replog_key key = { ev->source.hi, ev->source.lo ^ KAP_REPLOG_END_OF };
+    const struct kap_replog_key key = { ev->source.hi, ev->source.lo ^ KAP_REPLOG_FORCED_END_BIT };
     struct source *s = report->level == 0 && !report->reports_changes ? source_find(replog, key) : NULL;
     if (s) {
         s->record.level = 0;

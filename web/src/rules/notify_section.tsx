@@ -28,8 +28,9 @@ export function useUnhandledTopic(checked: CheckedScript | undefined): string | 
   return handlers && checked?.alerts?.find((a) => !a.handlers && !listHandlerNames(handlers, a.topic).length)?.topic
 }
 
-/* Returns the warnings about how the rule fits the other definitions, except those that the editor and NoHandlerWarning show. It also
- * groups a new form by the tags that handlers match. Each tag is added only once, so that the user can remove it. */
+/* Has the server check the unsaved rule against the saved definitions, such as handlers, and returns the warnings that the editor and
+ * NoHandlerWarning do not show. A handler may select events by a tag that the rule's alerts lack. For a new rule, this hook adds such a tag
+ * to the form's `routingTags`, so that the rule groups its data by it. Each tag is added only once, so that the user can remove it. */
 export function useWarningsAndAddRoutingTags(
   id: string,
   rule: Rule | undefined,

@@ -87,16 +87,19 @@ void sources_note_recovery(struct kap_replog *replog, const struct kap_replog_ev
 /* Periodically deletes the sources that are OK and have had no event for the configured time. Also frees the idle alert
  * queues of grouped notifications, which are messages that combine several alerts. */
 void sources_expire(struct kap_replog *replog);
-/* Assigns the output ID to the next event of this member's replica, and returns the event's report. */
+/* Assigns the output ID to the next event of this member's replica. Returns the event's *report*, which has that ID,
+ * its levels, and the other facts by which the leader decides whether the event is new. */
 struct event_report source_make_report(const struct kap_replog *replog, struct source *s,
                                        const struct kap_replog_event *ev);
-/* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. The
- * replica's own output IDs count as uncertain afterwards. */
+/* Replaces the record of a source by one from another member or from the disk, as of the log entry `index`. Our replica
+ * may have missed events that the new record includes, so its next output IDs may be too low. Its counter is therefore
+ * marked as unsure, which lets the record correct them. */
 void source_set_record(struct source *s, const struct source_record *record, uint64_t index);
 
 /* --- proposals.c: events that are not accepted yet --- */
-/* Takes an event of this member's replica, with its decoded event. The event is dropped if it is retracted or *old*
- * (the log has it or a later one), accepted if this member leads, and otherwise kept as a proposal. */
+/* Takes an event of this member's replica, with its decoded event. The event is dropped if it is *old* (the log has it
+ * or a later one) or *retracted* (this member has lost a partition, and the winner will raise the event itself; see
+ * join.h). Otherwise the leader accepts it, and any other member keeps it as a proposal. */
 void proposal_new(struct kap_replog *replog, struct source *s, const struct kap_replog_event *ev,
                   const struct event_report *report);
 /* Is called after the record of a source has changed. Drops its proposals that have become old. Accepts the others if

@@ -1,5 +1,6 @@
 /* Health: what happens when a member is running, but cannot do its work. ../health.h states the rules, and has the
- * functions for the driver.
+ * functions for the driver. A member *stands back* when it knows of a majority, but cannot exchange the log with it. It
+ * then stays outside of any view, sends no events and refuses writes.
  *
  * health.c owns the measurement of this member's health, and chooses the successor of an impaired leader.
  * standing_back.c owns the beacons (status messages that gossip carries when the log does not reach a peer), and the
@@ -30,7 +31,9 @@ struct health {
     unsigned driver_impairments;
     /* The share of the recent time in which ticks were overdue, from 0 to 1. */
     double late_share;
-    /* When this member was last prompt at the start of a tick, which means that `late_share` was below PROMPT_SHARE. */
+    /* The time of the latest tick at which this member was keeping up with its work, which means that `late_share` was
+     * below PROMPT_SHARE. A slow leader hands over only to a follower that has confirmed a message from that time or
+     * later. */
     int64_t prompt_at;
     /* `has_regular_ticks`: this member had peers at the previous tick. `is_slow`: it has KAP_IMPAIRED_SPEED. */
     bool has_regular_ticks, is_slow;
@@ -47,7 +50,9 @@ struct health {
 struct beacon {
     /* Differs in each beacon of a member. */
     uint64_t serial;
-    /* Number of members that respond in its view, or 0 if no other member should stand back for that view. */
+    /* The number of responding members in the sender's view. It is given only if they are a majority, the sender is not
+     * leaving, and it receives beacons from a member outside of that majority. Otherwise it is 0, and nobody stands
+     * back because of this beacon. */
     uint64_t size;
     bool stands_back;
     /* Hashes of series. A member that stands back refuses writes, and lists some of their series here to ask whether

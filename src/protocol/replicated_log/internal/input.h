@@ -32,7 +32,8 @@ struct peer_input {
     struct received_write *first, *last;
     /* Since when too many entries wait for the peer's tasks, or 0 if they do not. */
     int64_t full_since;
-    /* When the peer was last known not to be in another view: it was in ours, in none, leaving or down. */
+    /* The last time at which we knew where the peer was: in our view, in no view, leaving or down. After that it may be
+     * working in another view. */
     int64_t accounted_for_at;
 };
 
@@ -77,7 +78,7 @@ struct input {
     int64_t counted_at;
     /* Latest second of the cluster's clock that this member has counted in `data_seconds`. */
     int64_t counted_second;
-    /* First entry that carries the current value of `data_seconds`. */
+    /* The first log entry after `data_seconds` last rose. A member that has this entry knows the current count. */
     uint64_t counted_index;
     /* Since when this member lacks a majority, or 0. A leader that regains one clears this when all members are back,
      * or at `expects_until`. */
@@ -117,8 +118,9 @@ void input_tick(struct kap_replog *replog);
 int64_t input_deadline(const struct kap_replog *replog);
 /* Returns for how long our next write has waited if the link to this peer is too full for it, and otherwise 0. */
 int64_t input_get_link_wait(const struct kap_replog *replog, const struct peer *p);
-/* Notes that the log has got the result of a query, which adds one point to the weight of the view. If there were no
- * recent writes, it also shows an isolated member that its network works. */
+/* Notes that the log has got the result of a query, which adds one point to the weight of the view. The result also
+ * shows an isolated member that its network works, but only if the log has had no recent writes. Otherwise the writes
+ * may now be going to the unreachable members, and a `deadman` here would raise a false alert. */
 void input_note_query_result(struct kap_replog *replog);
 /* Notes that our log has entries that the log of the leader which we join lacks. */
 void input_note_partitioned(struct kap_replog *replog);

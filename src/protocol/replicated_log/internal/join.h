@@ -36,13 +36,14 @@ struct peer_join {
     uint64_t round;
     /* Last log entry that both members have. */
     uint64_t common_index;
-    /* Last entry up to which the peer's log was the same as ours. It may be after `common_index`, as the disk of a
-     * restarted peer may lack the latest entries. */
+    /* The last entry before the two logs diverged, judged by their terms alone. Unlike `common_index`, it ignores where
+     * the peer's log ends, because the disk of a restarted peer may lack its latest entries. */
     uint64_t agreed_index;
     /* The entry that added the peer to the view. It is reset to 0 when the peer has that entry. */
     uint64_t admission_index;
-    /* The peer was down from this log entry on. So if a delivery of ours has ended after this entry, it has reached its
-     * endpoint later than all deliveries of the peer. The value is UINT64_MAX if no such entry is known. */
+    /* All entries after this one were written when the peer had stopped, and everything that it had sent had arrived.
+     * So a delivery of ours that ended after this entry has reached its endpoint last, and need not be repeated. The
+     * value is UINT64_MAX if no such entry is known. */
     uint64_t overlap_index;
     /* Position of the peer's latest input. */
     kap_position position;
@@ -88,7 +89,8 @@ struct retraction {
     uint64_t common_index;
     /* The cluster's clock at the last input of the abandoned log. */
     int64_t until_ns;
-    /* Our tasks are already past the retracted events, and the winner may not have raised these again yet. */
+    /* This member has withdrawn events that its own tasks will not raise again, and the winner may not have raised them
+     * yet. */
     bool lacks_events;
     /* When the partition began, for the driver's callback `is_recomputed`. */
     struct kap_replog_partition_start partition_start;

@@ -56,11 +56,13 @@ struct pending_delivery {
     bool is_sent_elsewhere;
     /* The attempt in progress was sent before the current view began. */
     bool was_sent_before_view;
-    /* The endpoint has refused the event from the other side: a follower if this member leads, and else the leader. */
+    /* The endpoint has refused this event when another member sent it. On the leader that member was a follower, and on
+     * a follower it was the leader. */
     bool was_refused_elsewhere : 1;
     /* On a follower: other members have yet to try, so a refusal returns the delivery to the leader. */
     bool returns_refusal : 1;
-    /* On the leader: index in the view of the follower that tries next, or 0 if the leader has not been refused. */
+    /* When the endpoint refuses the event from the leader, the followers try in turn. On the leader, this is the index
+     * in the view of the next follower to ask, or 0 if no such round has begun. */
     uint8_t next_follower;
     enum { DELIVERY_WAITING, DELIVERY_IN_PROGRESS, DELIVERY_DONE } state;
 };
@@ -86,8 +88,9 @@ struct alert_queue {
     struct delivery_queues *queues;
     /* Data time of the event that has set the state. */
     int64_t time_ns;
-    /* Log entry that last changed the state, or at which this side of a partition delivered an event of an earlier
-     * view. */
+    /* The log entry that last changed the state. While members are missing, the leader also advances it when a delivery
+     * ends and the state dates from an earlier view. The index is stored on disk, so after a restart it still shows
+     * that this side has made a delivery during the partition. */
     uint64_t index : 48;
     /* The state has to be written to disk. */
     bool is_dirty : 1;
