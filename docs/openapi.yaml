@@ -5251,7 +5251,7 @@ components:
       properties:
         medium: {type: string, enum: [sms, call, mail]}
         to: {type: string, description: 'A phone number of at most 64 bytes, or up to 8 mail addresses of 254 bytes with commas between them.'}
-        after: {type: string, maxLength: 32, description: 'The delay, such as 5m. Default: none.'}
+        after: {type: string, maxLength: 32, description: 'The delay, such as 5m, or an empty text for none. If it is missing, the delay stays.'}
 
     BacktestLine:
       type: object

@@ -82,7 +82,7 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
     if (st == KAP_OK)
         st = read_time(json, "to", &v->duty.to_ns, err);
     if (st == KAP_OK && v->duty.to_ns <= v->duty.from_ns)
-        st = kap_fail(err, KAP_EINVAL, "\"to\" must be later than \"from\"");
+        st = kap_fail(err, KAP_EINVAL, "\"to\" must be later than \"from\", whose default is now");
     if (st == KAP_OK)
         st = read_creation_time(json, v, err);
     v->away = KAP_STR("");

@@ -296,7 +296,7 @@ static enum kap_status edit_contact(const struct kap_oncall *o, json_t *contact,
         return KAP_FAIL_AT_KEY(err, "after", "\"after\" must be a duration of at most %d bytes", AFTER_BYTES);
     if (after.n)
         json_object_set_new(contact, "after", json_stringn(after.p, after.n));
-    else
+    else if (json_object_get(wanted, "after"))
         json_object_del(contact, "after");
     return set_recipient(contact, medium, kap_str_trim(to), err);
 }
@@ -310,6 +310,8 @@ enum kap_status kap_own_contacts_change(struct kap_oncall *o, struct kap_str id,
         json_array_append_new(contacts, json_object());
     } else if (index >= json_array_size(contacts)) {
         return kap_fail(err, KAP_ENOTFOUND, "%.*s has no such contact", KAP_STR_ARG(id));
+    } else if (!wanted && json_array_size(contacts) == 1) {
+        return kap_fail(err, KAP_EINVAL, "you cannot delete your last contact: add another one first");
     } else if (get_medium(json_array_get(contacts, index)) == OTHER_MEDIUM) {
         return kap_fail(err, KAP_EDENIED,
                         "this contact is not a phone number or a mail address, so changing it needs "

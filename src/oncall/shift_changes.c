@@ -49,7 +49,7 @@ static void add_shift_people(void *ctx, const struct kap_shift *shift)
 /* Appends who takes over from whom, and when. Takes the lock. */
 static void describe_override(struct kap_oncall *o, const struct override *v, struct description *d)
 {
-    const struct kap_str layout = KAP_STR("Mon 2 Jan 15:04 MST");
+    const int64_t now_ns = kap_clock_wall(o->opts.clock);
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, v->schedule);
     if (p) {
@@ -58,9 +58,10 @@ static void describe_override(struct kap_oncall *o, const struct override *v, st
                                 oncall_list_overrides(o, v->schedule, d->arena), v->duty.from_ns, v->duty.to_ns,
                                 add_shift_people, d);
         kap_buf_adds(d->text, " from ");
-        kap_format_zoned_time(d->text, v->duty.from_ns, p->schedule->tz, layout);
+        kap_format_zoned_time(d->text, v->duty.from_ns, p->schedule->tz,
+                              kap_choose_time_layout(v->duty.from_ns, now_ns));
         kap_buf_adds(d->text, " to ");
-        kap_format_zoned_time(d->text, v->duty.to_ns, p->schedule->tz, layout);
+        kap_format_zoned_time(d->text, v->duty.to_ns, p->schedule->tz, kap_choose_time_layout(v->duty.to_ns, now_ns));
     }
     kap_unlock(&o->lock);
 }

@@ -195,6 +195,7 @@ class OwnContacts(Team):
         self.assertNotIn('hidden', json.dumps(self.call('GET', '/me/contacts', user='ben')))
         self.assertNotIn('version', self.call('GET', '/definitions/versions/people/ben', user='ann'))
         self.call('PUT', f'/me/contacts/1?if-version={own["version"]}', {'medium': 'call', 'to': NEW, 'after': '1m'}, 'ann')
+        self.call('PUT', '/me/contacts/1', {'medium': 'call', 'to': NEW}, 'ann')  # The delay stays.
         self.call('DELETE', f'/me/contacts/1?if-version={own["version"]}', None, 'ann', 409)
         self.assertEqual(self.get_contacts(), [make_phone(NEW, sender=NUMBER, call=True) | {'hours': '00:00-24:00', 'after': '1m'}] + self.contacts[1:])
         self.assertEqual([(c['contact'], c['success']) for c in self.call('POST', '/oncall/test/ann', user='ann')['contacts']], [('ann/twilio', True)])

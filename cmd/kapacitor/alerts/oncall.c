@@ -43,7 +43,7 @@ static void add_names(const json_t *people, struct kap_buf *out)
 }
 
 /* Appends an RFC 3339 time in the zone of the schedule, or in UTC if this machine does not know that zone. Appends
- * nothing if the text is not a time. */
+ * nothing if the text is not a time. A NULL `layout` has the year only if that is needed. */
 static void add_time(const json_t *schedule, struct kap_str text, const char *layout, struct kap_buf *out)
 {
     struct kap_tz *zone;
@@ -53,7 +53,9 @@ static void add_time(const json_t *schedule, struct kap_str text, const char *la
         return;
     if (kap_tz_new(kap_json_get_str(schedule, "zone"), &zone, &ignored) != KAP_OK)
         zone = NULL;
-    kap_format_zoned_time(out, time_ns, zone, kap_str(layout));
+    kap_format_zoned_time(out, time_ns, zone,
+                          layout ? kap_str(layout)
+                                 : kap_choose_time_layout(time_ns, kap_clock_wall(&kap_clock_system)));
     kap_tz_free(zone);
 }
 
@@ -105,7 +107,7 @@ static int list_schedules(struct kap_client *c)
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
         KAP_AUTO_FREE char *problems = kap_asprintf("%zu", json_array_size(json_object_get(s, "problems")));
         add_names(json_object_get(s, "on-call"), &now);
-        add_time(s, kap_json_get_str(s, "until"), "Mon 2 Jan 15:04 MST", &until);
+        add_time(s, kap_json_get_str(s, "until"), NULL, &until);
         add_names(json_object_get(s, "next"), &next);
         const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
         kap_text_table_add_row(t, cells);

@@ -206,7 +206,8 @@ static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enu
     text = kap_utf8_cut(text, QUOTED);
     rest = kap_utf8_cut(skip_spaces(rest), QUOTED);
     if (rest.n == 0)
-        return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is incomplete", example, KAP_STR_ARG(text));
+        return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is incomplete%s", example,
+                        KAP_STR_ARG(text), form == KAP_TIMES_MOMENTS ? "" : " (a whole day is 00:00-24:00)");
     return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is not understood at \"%.*s\"", example,
                     KAP_STR_ARG(text), KAP_STR_ARG(rest));
 }

@@ -207,18 +207,20 @@ static bool convert_parts(const struct parts *p, const struct kap_tz *zone, int6
     return true;
 }
 
+/* Takes the year in which the date is nearest. The weekday does not choose the year, because a wrong one is a typo. */
 static bool convert_without_year(struct parts p, const struct kap_tz *zone, int64_t now_ns, int64_t *ret_ns)
 {
     const int64_t this_year = kap_civil(now_ns).year;
-    bool is_found = false;
-    for (p.civil.year = this_year - 1; p.civil.year <= this_year + 2; p.civil.year++) {
-        int64_t time_ns;
-        if (convert_parts(&p, zone, &time_ns) && (!is_found || llabs(time_ns - now_ns) < llabs(*ret_ns - now_ns))) {
-            *ret_ns = time_ns;
-            is_found = true;
+    int64_t nearest_ns = INT64_MAX;
+    for (struct kap_civil c = { .year = this_year - 1, .month = p.civil.month, .day = p.civil.day };
+         c.year <= this_year + 1; c.year++) {
+        const int64_t distance_ns = llabs(kap_civil_ns(&c) - now_ns);
+        if (distance_ns < nearest_ns) {
+            nearest_ns = distance_ns;
+            p.civil.year = c.year;
         }
     }
-    return is_found;
+    return convert_parts(&p, zone, ret_ns);
 }
 
 /* The search begins tomorrow, which has begun already in zones ahead of UTC. */
@@ -233,6 +235,13 @@ static bool convert_without_date(struct parts p, const struct kap_tz *zone, int6
             return true;
     }
     return false;
+}
+
+struct kap_str kap_choose_time_layout(int64_t time_ns, int64_t now_ns)
+{
+    enum { NEAR_DAYS = 90 };
+    return llabs(time_ns / KAP_S - now_ns / KAP_S) < (int64_t)NEAR_DAYS * DAY_S ? KAP_STR("Mon 2 Jan 15:04 MST")
+                                                                                : KAP_STR("Mon 2 Jan 2006 15:04 MST");
 }
 
 bool kap_parse_printed_time(struct kap_str text, const struct kap_tz *zone, int64_t now_ns, int64_t *ret_ns)

@@ -33,9 +33,11 @@ TEST(typed_forms)
         { " monday, 4 january 2027 9:00 +03 ", "2027-01-04T06:00:00Z" },
         { "04 Jan 27 09:00 UTC", "2027-01-04T09:00:00Z" },
         { "30 Dec 09:00", "2026-12-30T08:00:00Z" },
-        { "Thu 30 Dec 09:00", "2027-12-30T08:00:00Z" },
-        { "Sun 31 Oct 02:30 CEST", "2027-10-31T00:30:00Z" },
-        { "Sun 31 Oct 02:30 CET", "2027-10-31T01:30:00Z" },
+        { "Thu 30 Dec 09:00", NULL },
+        { "Tue 4 Jan 09:00 CET", NULL },
+        { "Mon 5 Jan 09:00 CET", NULL },
+        { "Sun 31 Oct 2027 02:30 CEST", "2027-10-31T00:30:00Z" },
+        { "Sun 31 Oct 2027 02:30 CET", "2027-10-31T01:30:00Z" },
         { "12:00", "2027-01-02T11:00:00Z" },
         { "12:01", "2027-01-01T11:01:00Z" },
         { "Sat 12:01", "2026-12-26T11:01:00Z" },
@@ -71,14 +73,14 @@ static void check_round_trip(struct kap_random *r)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_tz *zone = load_zone(ONE_OF(r, "UTC", "Europe/Berlin", "Europe/Dublin", "America/St_Johns",
                                            "America/Sao_Paulo", "Asia/Kathmandu", "Australia/Lord_Howe"));
-    const char *layout = ONE_OF(r, "Mon 2 Jan 15:04 MST", "Mon 2 Jan 2006 15:04 MST", "02 Jan 06 15:04 MST",
-                                "2006-01-02 15:04 MST", "2006-01-02 15:04-07:00");
+    const char *layout = ONE_OF(r, "", "Mon 2 Jan 2006 15:04 MST", "02 Jan 06 15:04 MST", "2006-01-02 15:04 MST",
+                                "2006-01-02 15:04-07:00");
     const int64_t day_minutes = 1440;
     const int64_t now_ns = to_ns("2026-01-01T00:00:00Z") +
                            (int64_t)kap_random_below(r, 3000 * day_minutes) * KAP_MINUTE;
     const int64_t time_ns = now_ns + ((int64_t)kap_random_below(r, 760 * day_minutes) - 360 * day_minutes) * KAP_MINUTE;
     int64_t ns;
-    kap_format_zoned_time(&text, time_ns, zone, kap_str(layout));
+    kap_format_zoned_time(&text, time_ns, zone, *layout ? kap_str(layout) : kap_choose_time_layout(time_ns, now_ns));
     if (!kap_parse_printed_time(kap_buf_str(&text), zone, now_ns, &ns) || ns != time_ns)
         fail_msg("\"%s\" is misread", text.p);
     kap_tz_free(zone);

@@ -222,7 +222,8 @@ export function TimelineScreen() {
           <IncidentSection title="Ended" incidents={report.ended} report={report} />
           {!isReview && <PageCounts report={report} />}
           <p class="padded muted">
-            In {period}: {pluralize(report.messages ?? 0, 'message')} to people. <NoisiestIncidents report={report} />
+            In {period}: {pluralize(report.messages ?? 0, 'message')} to people, counted once for each alert in them.{' '}
+            <NoisiestIncidents report={report} />
             {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
             {endsNow &&
               `${pluralize(report['silences-ending'], 'silence')} end${report['silences-ending'] === 1 ? 's' : ''} in the next ${last}. `}
