@@ -87,8 +87,11 @@ class ImpairingStage(Stage):
             member.trouble = ''
 
     def has_one_view(self) -> bool:
-        stats = [member.stats('kapacitor_alerts') for member in self.cluster.members if member.well]
-        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1
+        """A member that stands back keeps the number of its last view, which may equal that of the others."""
+        members = [member for member in self.cluster.members if member.well]
+        stats = [member.stats('kapacitor_alerts') for member in members]
+        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1 and \
+            not any('stands back' in member.call('GET', '/ready')[1] for member in members)
 
     def heal(self) -> None:
         """Members that a poor connection has parted test it before they merge, so their partition ends with their next view."""
