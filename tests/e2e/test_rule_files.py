@@ -130,6 +130,8 @@ class Files(Site):
         wait_for('another file is loaded, and the former tasks stay', lambda: self.list_tasks() == [*IDS, 'b.Full'])
         save_and_reload('a.rules', RULES.split('---')[0])
         wait_for('the removed rule is deleted', lambda: self.list_tasks() == [*IDS[:2], 'b.Full'])
+        save_and_reload('b.yaml', RULES.split('---')[1])
+        wait_for('two files for one task are refused', lambda: 'b.yaml defines the task b.Full too' in self.member.log.read_text())
 
 
 START, TICKS = 1_700_006_400, 40  # a tick is a minute

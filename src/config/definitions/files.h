@@ -37,6 +37,8 @@ struct kap_definition_file {
     /* In a folder with `text_has_ids`, the load function adds the ID of each definition in the file as a key of this
      * object. */
     json_t *ids;
+    /* The `ids` of the folder's files that were loaded before this one. */
+    const json_t *earlier_ids;
 };
 
 /* Stores the definitions of a file, and sets *changed unless they were stored like that already. `ctx` is the one with

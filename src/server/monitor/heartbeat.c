@@ -3,7 +3,6 @@
  * can be delivered. Otherwise the heartbeat is withheld. A dead letter is an event that a handler has given up on. */
 #include "server/monitor/heartbeat.h"
 
-#include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/table/table.h"
 #include "api/v1/forwarding/fan_out.h"
 #include "base/threads/activity.h"
@@ -18,7 +17,6 @@
 #include "history/history.h"
 #include "server/monitor/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
-#include "tasks/task.h"
 
 #include <jansson.h>
 
@@ -50,13 +48,11 @@ struct kap_heartbeat {
 
 /* --- checking that tasks process data --- */
 
-/* Returns true if this member's tasks have processed data within the data timeout, or if that timeout is 0. A
- * cluster that has no enabled task but incoming heartbeats is only a pager, and those heartbeats watch its senders. */
+/* Returns true if this member's tasks have processed data within the data timeout, or if that timeout is 0. */
 static bool is_processing_data(struct kap_heartbeat *h)
 {
     const int64_t now_ns = kap_clock_mono(h->api->clock);
-    if (h->config->data_timeout_ns == 0 ||
-        (kap_topics_count_heartbeats(h->api->topics) && !kap_tasks_count(h->api->tasks).enabled))
+    if (h->config->data_timeout_ns == 0)
         return true;
     if (kap_heartbeat_data_poll(h->data))
         h->processed_ns = now_ns;

@@ -191,7 +191,7 @@ static enum kap_status load_task_file(void *tasks, const struct kap_definition_f
 static enum kap_status load_rule(void *tasks, const struct kap_definition_file *f, const struct kap_rule_task *rule,
                                  bool *changed, struct kap_error *err)
 {
-    const char *name = strrchr(f->path, '/') + 1, *owner = json_string_value(json_object_get(f->ids, rule->id));
+    const char *name = strrchr(f->path, '/') + 1, *owner = json_string_value(json_object_get(f->earlier_ids, rule->id));
     if (owner && strcmp(owner, name) != 0)
         return kap_fail(err, KAP_EINVAL, "%s defines the task %s too", owner, rule->id);
     json_t *value = json_string(name);

@@ -106,12 +106,14 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
     struct kap_error err;
     bool changed = false;
     json_auto_t *ids = json_object();
+    json_t *folder_ids = json_object_get(l->new_manifest, folder->spec->name);
     enum kap_status st = read_file(path, &text, &err);
     const struct kap_definition_file f = { .path = path,
                                            .name = kap_strn(name, (size_t)(strrchr(name, '.') - name)),
                                            .text = kap_buf_str(&text),
                                            .keeps_disabled = l->opt->keeps_disabled,
-                                           .ids = ids };
+                                           .ids = ids,
+                                           .earlier_ids = folder_ids };
     if (st == KAP_OK)
         st = take(folder->ctx, &f, &changed, &err);
     /* Another member has just created the definition from the same file, so retry as an update. */
@@ -123,9 +125,9 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
      * earlier definitions of the folder stay. */
     if (!folder->spec->text_has_ids)
         json_object_setn_new(ids, f.name.p, f.name.n, json_true());
-    else if (st != KAP_OK)
-        json_object_update_missing(ids, json_object_get(l->old_manifest, folder->spec->name));
-    json_object_update(json_object_get(l->new_manifest, folder->spec->name), ids);
+    json_object_update(folder_ids, ids);
+    if (folder->spec->text_has_ids && st != KAP_OK)
+        json_object_update_missing(folder_ids, json_object_get(l->old_manifest, folder->spec->name));
     if (st == KAP_OK)
         record_sources(l, folder, &f);
     if (st != KAP_OK) {
