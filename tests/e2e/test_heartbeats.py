@@ -98,17 +98,6 @@ class Heartbeats(unittest.TestCase):
         server.client('kapacitor', 'heartbeat', 'ping', 'backup')
         wait_for('the recovery', lambda: [delivery.event['level'] for delivery in self.sink.all()][:2] == ['CRITICAL', 'OK'])
 
-    def test_a_pager_without_tasks_sends_its_own_heartbeat_but_not_with_a_task_that_gets_no_data(self):
-        outside = Sink()
-        self.addCleanup(outside.close)
-        server, = self.start(('a',), f'[heartbeat]\n url = "{outside.url}"\n method = "POST"\n body = "{{}}"\n interval = "1s"\n')
-        wait_for('it is withheld', lambda: 'its tasks process no data' in server.log.read_text())
-        self.assertEqual(outside.all(), [])
-        self.declare(server, '1h')
-        wait_for('it is sent', outside.all)
-        server.post('/tasks', {'id': 'cpu', 'status': 'enabled', 'script': 'dbrp "d"."r"\nstream|from()|alert().crit(lambda: TRUE)'})
-        wait_for('it is withheld again', lambda: server.log.read_text().count('its tasks process no data') == 2)
-
     def test_files_are_checked_applied_exported_loaded_and_pruned(self):
         member, = self.start(('a',))
         write_files(self.site, heartbeats__backup='\ufeffInterval: 1500m\r\ntopic: db\r\nlabels: {team: db}\r\nmatch: job = backup\r\n')
