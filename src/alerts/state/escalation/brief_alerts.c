@@ -22,7 +22,9 @@ void kap_brief_alerts_decide_pages(struct kap_topics *ts, struct kap_active_aler
     if (!ts->table.brief_pages)
         ts->table.brief_pages = KAP_NEW(struct kap_effects);
     struct kap_effects *pages = ts->table.brief_pages;
-    struct kap_reconcile v = { .ts = ts, .alert = o, .effects = pages, .now_ns = wall_ns, .wake_ns = INT64_MAX };
+    struct kap_reconcile v = {
+        .ts = ts, .alert = o, .effects = pages, .now_ns = wall_ns, .wake_ns = INT64_MAX, .is_ending = true
+    };
     const size_t first = pages->n;
     kap_escalation_reconcile(&v);
     kap_reconcile_done(&v);

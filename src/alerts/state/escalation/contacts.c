@@ -171,7 +171,7 @@ bool kap_contacts_notify_person(struct kap_reconcile *v, const struct kap_step_p
         struct kap_handler *h = p->contacts[i].handler;
         const bool keeps_time = has_previous_failed && is_repetition(v, p, i);
         int64_t at_ns = turn.start_ns + (has_previous_failed && !keeps_time ? 0 : p->contacts[i].after_ns);
-        if (kap_storm_applies(v->ts, h) && !turn.is_acknowledged)
+        if (kap_storm_applies(v->ts, h) && !turn.is_acknowledged && !v->is_ending)
             at_ns = KAP_MAX(at_ns, turn.since_ns + KAP_INCIDENT_WAIT_NS);
         if (at_ns > v->now_ns) {
             kap_reconcile_again(v, at_ns);

@@ -249,25 +249,37 @@ static bool has_successor_task(const struct kap_topics *ts, const struct kap_act
            get_run_start(&is) > get_run_start(&was);
 }
 
-/* Returns whether the alert of a published row is still open in a topic to which it was posted. */
-static bool is_open_where_posted(const struct kap_topics *ts, const struct kap_active_alert *o)
+/* Returns when the alert of a published row has ended in the topics to which it was posted. Returns INT64_MAX while it
+ * is open there, and 0 if the table has forgotten those rows. */
+static int64_t find_end_where_posted(const struct kap_topics *ts, const struct kap_active_alert *o)
 {
     const struct kap_active_alert *other;
+    int64_t end_ns = 0;
     for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));)
-        if (!other->is_published && other->level != KAP_LEVEL_OK)
-            return true;
-    return false;
+        if (!other->is_published)
+            end_ns = KAP_MAX(end_ns,
+                             other->level != KAP_LEVEL_OK ? INT64_MAX : other->timestamps.reached_ns[KAP_LEVEL_OK]);
+    return end_ns;
 }
 
-/* Returns when a source expires, or INT64_MAX if it is not an open firing. Repeated posts are not published, so a
- * published firing lasts as long as the alert from which it was made. */
+/* Returns when a source expires, or INT64_MAX if it is not an open firing. Repeated posts are not published, and a
+ * `match` may hold back the recovery. So a published firing lasts as long as the alert from which it was made. */
 static int64_t get_expiry(const struct kap_reconcile *v, const struct kap_alert_source *s)
 {
     if (!s->expires_ns || s->level == KAP_LEVEL_OK)
         return INT64_MAX;
-    if (v->alert->is_published && s->expires_ns <= v->now_ns && is_open_where_posted(v->ts, v->alert))
+    const int64_t end_ns = v->alert->is_published ? find_end_where_posted(v->ts, v->alert) : 0;
+    if (end_ns == INT64_MAX) /* The original may also be deleted, which wakes no other row. */
         return v->now_ns + KAP_POSTED_LIFETIME_NS;
-    return s->expires_ns;
+    return end_ns ? end_ns + PUBLISHED_DELAY_NS : s->expires_ns;
+}
+
+void kap_tasks_wake_published(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    struct kap_active_alert *other;
+    for (size_t at = 0; !o->is_published && (other = kap_row_next_of_alert(ts, o, &at));)
+        if (other->is_published && other->level != KAP_LEVEL_OK)
+            kap_row_set_timer(ts, other, o->timestamps.reached_ns[KAP_LEVEL_OK] + PUBLISHED_DELAY_NS);
 }
 
 /* The context of reason_to_end(), with the buffer for its result. */

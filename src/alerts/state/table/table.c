@@ -311,6 +311,8 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
             add_handler(ret, &in, h);
     if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK)
         (void)kap_due_find_acknowledgement(ts, e.alert, 0, store_past_ack, e.alert);
+    if (e.alert && a.has_changed && e.alert->level == KAP_LEVEL_OK && kap_event_is_posted(ev))
+        kap_tasks_wake_published(ts, e.alert);
     if (e.alert)
         kap_due_finish_event(&e);
     if (e.alert && (e.needs_reconcile || (a.was_open && a.has_new_rule) || (a.is_update && ev->level == KAP_LEVEL_OK)))

@@ -63,6 +63,8 @@ struct kap_reconcile {
     size_t nearlier_alerts;
     /* The storm that the row belongs to, according to the driver. */
     struct kap_storm storm;
+    /* The alert is about to end (brief_alerts.h), so its pages cannot wait for a storm to form. */
+    bool is_ending;
     /* The remaining fields are caches that the kap_reconcile_get_*() functions fill on first use. */
     struct kap_event *latest, *representative;
     unsigned mutes;
@@ -350,6 +352,8 @@ bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *rule
 /* Ends the row's sources that nothing else can end: those of deleted tasks or removed alert nodes, and expired
  * firings. */
 void kap_tasks_reconcile(struct kap_reconcile *v);
+/* Sets the timers of the published copies of a posted alert that has just ended, so that they end too. */
+void kap_tasks_wake_published(struct kap_topics *ts, const struct kap_active_alert *o);
 /* Frees what the table has recorded about each task and its alert nodes. The rows are unchanged. */
 void kap_tasks_forget_all(struct kap_topics *ts);
 /* Asks the driver for the task's status, and also for its alert nodes if `needs_nodes` is set. The caller must not hold

@@ -130,6 +130,19 @@ WORLD_TEST(an_alert_that_ends_in_the_same_write_reaches_the_first_contact)
     SENT(w, "");
 }
 
+WORLD_TEST(a_brief_alert_reaches_a_paging_service_that_would_wait_for_a_storm)
+{
+    struct kap_handler *chat = w->contacts[0][0];
+    w->contacts[0][0] = w->contacts[0][1];
+    w->contacts[0][1] = chat;
+    w->has_storm = true;
+    restart(w, 0);
+    restart(w, 1);
+    add_handler(w, "oncall", "");
+    raise_briefly(w, true);
+    SENT(w, "ann/pager:CRITICAL ann/pager:OK");
+}
+
 WORLD_TEST(a_lost_end_does_not_bring_a_later_step_forward)
 {
     page(w, KAP_LEVEL_CRITICAL);

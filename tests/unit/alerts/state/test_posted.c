@@ -158,6 +158,23 @@ WORLD_TEST(a_published_copy_stays_open_as_long_as_its_posted_alert)
     SENT(w, "chat:OK");
 }
 
+WORLD_TEST(a_published_copy_ends_with_its_posted_alert_although_the_recovery_is_not_published)
+{
+    define(w, "u", "chat", "chat", "chat", "");
+    for (int episode = 0; episode < 2; episode++) {
+        post_expiring(w, KAP_HOUR);
+        struct kap_event *copy = make_expiring(w, "u", KAP_HOUR);
+        copy->publish_count = 1;
+        submit(w, copy);
+        advance(w, episode ? KAP_MINUTE : 6 * KAP_MINUTE);
+        SENT(w, "chat:CRITICAL");
+        post_expiring(w, 0);
+        advance(w, 11 * KAP_S);
+        SENT(w, "chat:OK");
+        advance(w, 20 * KAP_S);
+    }
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
