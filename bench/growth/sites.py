@@ -147,6 +147,6 @@ DIMENSIONS = {
 SHORT_DIMENSIONS = {
     'alerts-and-tasks': Dimension(80, lambda n: Site(alerts=n, tasks=n // 4, topics=n // 4, people=2, inhibitions=1,
                                                      silences=n // 8, recurring_silences=n // 8)),
-    'handlers-and-inhibitions': Dimension(30, lambda n: Site(alerts=100, handlers=n, has_one_destination=True, deliver='newest',
+    'handlers-and-inhibitions': Dimension(12, lambda n: Site(alerts=40, handlers=n, has_one_destination=True, deliver='newest',
                                                              inhibitions=n)),
 }
