@@ -4,10 +4,13 @@
 usage: upgrade.py BUILD
 environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/
 """
+import collections
 import contextlib
+import copy
 import http.client
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -17,8 +20,9 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
-from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, wait_equal, wait_for, wait_settled  # noqa: E402
 from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5  # noqa: E402
+from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SUM = '''dbrp "d"."r"
@@ -33,6 +37,10 @@ stream
         .crit(lambda: "v" > 10)
         .topic('t')
 '''
+DISK = '''dbrp "d"."r"
+var data = stream|from().measurement('disk').groupBy('host', 'team')
+data|alert().id('{{ .Tags.host }}').warn(lambda: "used" > 80).crit(lambda: "used" > 90).stateChangesOnly().topic('disk')
+data|cumulativeSum('used')|httpOut('out')'''
 
 
 def build_of(commit):
@@ -52,12 +60,38 @@ def build_of(commit):
     return build
 
 
+def use_packaged_file(member, twilio):
+    """Gives the member the packaged file of release 5, unchanged. Addresses and paths come from the environment, as in a container."""
+    member.config.write_bytes(subprocess.run(['git', '-C', ROOT, 'show', f'{RELEASE_5}:etc/kapacitor.conf'], check=True, capture_output=True).stdout)
+    data, gossip = member.folder / 'data', f'127.0.0.1:{member.gossip}'
+    settings = {
+        'HOSTNAME': member.hostname, 'DATA_DIR': data, 'STORAGE_BOLTDB': data / 'kapacitor.db', 'REPLAY_DIR': data / 'replay',
+        'HTTP_BIND_ADDRESS': f'127.0.0.1:{member.http}', 'HTTP_CONSOLE_URL': member.url, 'CLUSTER_BIND_ADDRESS': gossip,
+        'CLUSTER_ADVERTISE_ADDRESS': gossip, 'RPC_BIND_ADDRESS': member.rpc_address, 'RPC_ADVERTISE_ADDRESS': member.rpc_address,
+        'LOAD_ENABLED': 'false', 'LOGGING_FILE': member.log, 'INFLUXDB_0_ENABLED': 'false', 'TWILIO_ENABLED': 'true', 'TWILIO_URL': twilio.url,
+        'TWILIO_ACCOUNT_SID': ACCOUNT, 'TWILIO_AUTH_TOKEN': TOKEN, 'TWILIO_FROM': NUMBER, 'TWILIO_CALL_INTERVAL': '15s'}
+    member.command = lambda: ['env', *(f'KAPACITOR_{key}={value}' for key, value in settings.items()),
+                              member.build / 'cmd/kapacitord', '-config', member.config]
+
+
+def list_levels(sink):
+    """Returns the levels that the sink has received for each event ID. The details of a combined message list its alerts."""
+    levels = collections.defaultdict(list)
+    for delivery in sink.all():
+        event = delivery.event
+        for level, alert in re.findall(r'<p>(\w+): (\S+) is', event['details']) or [(event['level'], event['id'])]:
+            levels[alert].append(level)
+    return levels
+
+
 class Upgrade(unittest.TestCase):
-    def begin(self, commit):
+    def begin(self, commit, prepare_member=lambda member: None):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
         self.cluster = Cluster(build_of(commit))
         self.addCleanup(self.cluster.__exit__, None, None, None)
+        for member in self.cluster.members:
+            prepare_member(member)
         self.cluster.start().join()
         self.sent = 0
         first = self.cluster.members[0]
@@ -95,10 +129,8 @@ class Upgrade(unittest.TestCase):
         return code, text
 
     def wait_healthy(self, member):
-        try:
-            wait_for(f'{member.hostname} says Health: ok', lambda: self.status(member)[0] == 0, 30)
-        except Failed:
-            self.fail(self.status(member)[1])
+        """A failure shows the last status."""
+        wait_for(f'{member.hostname} says Health: ok', lambda: member.client('kapacitor-ctl', 'status'), 30)
 
     def test_escalations_and_posted_alerts_continue(self):
         self.check_escalation(RELEASE_2, self.replace_all_at_once)
@@ -139,7 +171,7 @@ class Upgrade(unittest.TestCase):
             self.wait_defined(member)
             self.wait_healthy(member)
 
-    def replace_members(self):
+    def replace_members(self, before_stop=lambda member: None):
         """Data flow all the time."""
         members, done = self.cluster.members, threading.Event()
         lines = []
@@ -171,6 +203,7 @@ class Upgrade(unittest.TestCase):
             thread.start()
         for member in members:
             self.wait_for_data()
+            before_stop(member)
             self.assertEqual(member.stop(), 0)
             member.build = BUILD
             member.start(wait=False)
@@ -192,6 +225,95 @@ class Upgrade(unittest.TestCase):
     def test_member_by_member(self):
         self.begin(RELEASE_4)
         self.replace_members()
+
+    def begin_packaged_site(self):
+        """Ann is called for critical disks, Ben is next after 20 s, and Eva after an hour. `chat` gets all events."""
+        self.twilio = self.enterContext(contextlib.closing(Twilio()))
+        self.chat, self.ben, self.eva, self.problems = (self.enterContext(contextlib.closing(Sink())) for _ in range(4))
+        self.begin(RELEASE_5, lambda member: use_packaged_file(member, self.twilio))
+        first = self.cluster.members[0]
+        first.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'twilio', 'options': {'to': '+12025550111', 'call': True}}]})
+        for name, sink in ('ben', self.ben), ('eva', self.eva):
+            first.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': sink.url}}]})
+        first.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [
+            {'notify': 'on-call'}, {'notify': ['ben'], 'after': '20s'}, {'notify': ['eva'], 'after': '1h'}]})
+        first.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'match': 'level() == CRITICAL', 'options': {'schedule': 'db'}})
+        for topic, sink in ('disk', self.chat), ('kapacitor', self.problems):
+            first.post(f'/alerts/topics/{topic}/handlers', {'id': 'chat', 'kind': 'post', 'options': {'url': sink.url}})
+        first.post('/tasks', {'id': 'disk', 'script': DISK, 'status': 'enabled'})
+        for member in self.cluster.members:
+            self.wait_defined(member, 'disk')
+
+    def write_disks(self, member, **used):
+        member.write('\n'.join(f'disk,host={host},team=db used={value}' for host, value in used.items()), 'd', 'r')
+
+    def list_calls(self, host):
+        return [call for call in self.twilio.sent if f'CRITICAL: {host},' in call.text]
+
+    def check_paging_site(self, replaces_file):
+        """Each member stops while a call is waiting. The other hosts stay OK, so that the alerts do not form one incident."""
+        self.begin_packaged_site()
+        first, *_, last = members = self.cluster.members
+        self.write_disks(first, warning=85, acknowledged=99, **{f'ok{i}': 1 for i in range(20)})
+        call, = wait_for('the first call', lambda: self.list_calls('acknowledged'), 30)
+        self.assertEqual(copy.copy(call).press('1'), 'Acknowledged.')  # A copy, because the response has no further key.
+        paged = []
+
+        def leave_a_call_waiting(member):
+            called, waiting = f'called{len(paged)}', f'waiting{len(paged)}'
+            paged.extend([called, waiting])
+            self.write_disks(member, **{called: 99})
+            wait_for('a call, which begins the interval', lambda: self.list_calls(called), 60)
+            self.write_disks(member, **{waiting: 99})
+            wait_for('the next call waits', lambda: waiting in [d['event'] for d in member.get('/alerts/deliveries')['deliveries']])
+            self.assertEqual(self.list_calls(waiting), [])
+            if replaces_file:
+                shutil.copy(ROOT / 'etc/kapacitor.conf', member.config)
+        self.replace_members(leave_a_call_waiting)
+        wait_for('each alert has had its second step', lambda: len(list_levels(self.ben)) >= len(paged), 90)
+        for member in members:
+            owners = {alert['id']: alert['by']['name'] for alert in member.get('/alerts/events?state=taken')['events']}
+            self.assertEqual(owners, {'acknowledged': 'ann'})
+        self.assertEqual(call.press('1'), 'Already acknowledged by ann.', 'the link of the old release is still valid')
+        last.client('kapacitor', 'alert', 'escalate', 'disk/called0')
+        wait_for('the third step', self.eva.all)
+        self.write_disks(last, warning=85, acknowledged=99, **dict.fromkeys(paged, 99))
+        self.write_disks(last, warning=1, acknowledged=1, **dict.fromkeys(paged, 1))
+        once = ['CRITICAL', 'OK']
+        expected = [{'warning': ['WARNING', 'OK']} | dict.fromkeys(['acknowledged', *paged], once), dict.fromkeys(paged, once), {'called0': once}, {}]
+
+        def list_all_levels():
+            return [dict(list_levels(sink)) for sink in (self.chat, self.ben, self.eva, self.problems)]
+        wait_equal('each alert and its recovery arrive once', list_all_levels, expected)
+        wait_settled(members)
+        self.assertEqual(list_all_levels(), expected)
+        self.assertEqual({host: len(self.list_calls(host)) for host in ['acknowledged', *paged]}, dict.fromkeys(['acknowledged', *paged], 1))
+
+    def test_paging_continues_from_release_5_with_its_configuration(self):
+        self.check_paging_site(replaces_file=False)
+
+    def test_paging_continues_from_release_5_with_the_new_packaged_file(self):
+        self.check_paging_site(replaces_file=True)
+
+    def test_release_5_gets_the_state_of_a_task_in_which_a_host_is_changing_its_team(self):
+        """The new release holds the first event of the host's new group back, which the old one does not know."""
+        self.begin_packaged_site()
+        first, second, old = self.cluster.members
+        for member in first, second:
+            self.assertEqual(member.stop(), 0)
+            member.build = BUILD
+            self.wait_healthy(member.start())
+        self.assertEqual(old.stop(), 0)
+        start = int(time.time()) - 5 * 60
+        first.write('\n'.join(f'disk,host=a,team={"web" if minute == 5 else "db"} used=85 {start + 60 * minute}' for minute in range(6)), 'd', 'r', 's')
+        wait_for('the alert', self.chat.all)
+        wait_settled([first, second])
+        self.wait_defined(old.start(), 'disk')
+        self.wait_healthy(old)
+        sums = {series['tags']['team']: series['values'][0][1] for series in old.get('/tasks/disk/out')['series']}
+        self.assertEqual(sums, {'db': 5 * 85, 'web': 85})
+        self.assertNotIn('snapshot cannot be used', old.log.read_text())
+        self.assertEqual(list_levels(self.chat), {'a': ['WARNING']})
 
     def set_level(self, member, id, level):
         """Writes a point, and waits for its notification."""
