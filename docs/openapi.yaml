@@ -1717,7 +1717,7 @@ paths:
       - {name: fold, in: query, schema: {type: string}, description: 'true: related alerts are one row. incident:
           each incident is one row. The key of such a row or the ID of an incident: only what is in it.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
-      - {name: limit, in: query, schema: {type: integer, default: 50, maximum: 1000}}
+      - {name: limit, in: query, schema: {type: integer, default: 50, maximum: 25000}}
       responses:
         '200':
           description: The alerts.

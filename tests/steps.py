@@ -204,7 +204,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  **split_simulations(seed)}
     waiting = {'unit': 'KAP_SOAK=1 ' + make_unit_command(b.debug, '--no-suite sim'),
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
-               'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
+               'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release} && {PYTHON} tests/soak/client_output.py {b.release}',
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'clients': f'{PYTHON} tests/soak/clients.py {b.release}',

@@ -196,6 +196,20 @@ class Top(Site):
         self.usage[0] = 95
         self.expect('CRITICAL', 'host_busy', 0)
 
+    def test_a_dead_host_that_is_retired_at_the_top_has_the_same_retirement_in_its_cell(self):
+        self.start(cells=2)
+        cell = self.cells[0].members[0]
+        wait_for('the rules run', lambda: len(cell.running()) == 3)
+        self.usage |= {0: 5, 2: 95}
+        self.expect('CRITICAL', 'host_busy', 2)
+        self.kill_hosts(0)
+        self.expect('CRITICAL', 'dead', 0)
+        self.top.post('/alerts/retire', {'hosts': ['h0', 'h2']})
+        self.expect_later('OK', 'host_busy', 2)
+        self.expect('OK', 'dead', 0)
+        wait_for('the cell has followed', lambda: not self.list_open(cell), 30)
+        self.assertCountEqual(cell.get('/alerts/retire')['retirements'], self.top.get('/alerts/retire')['retirements'])
+
     def test_retiring_a_tag_at_the_top_ends_only_the_alerts_of_groups_that_have_it(self):
         self.tasks = {'by_dc': make_rule('by_dc', '.crit(lambda: "usage_user" > 90)', source=".groupBy('host', 'dc')")}
         self.start(cells=2)

@@ -34,6 +34,8 @@ struct kap_top_sync {
     struct kap_top_client top;
     unsigned rounds;
     bool has_logged_failure;
+    /* The previous round has left the ended alerts to this one. */
+    bool has_postponed_ends;
     struct kap_kafka_move move;
     /* The start of the latest retirement that was copied, or 0 if all have to be requested. */
     int64_t retired_ns;
@@ -89,11 +91,17 @@ static void follow_end(void *ctx, const struct kap_listed_alert *a)
     kap_alerts_send_command(ended->api->alerts, kap_buf_str(&command));
 }
 
-static enum kap_status follow_ends(struct kap_top_sync *t, struct kap_error *err)
+/* Copies the top's retirements, and ends the alerts that were ended there. A retirement ends alerts at the top too.
+ * Treating that as a user's end would replace the retirement by a weaker one, and let the next point open the alert
+ * again. So after a new retirement, the tasks get one round to apply it. */
+static enum kap_status follow_users(struct kap_top_sync *t, struct kap_error *err)
 {
     json_auto_t *alerts = json_object();
     KAP_TRY(kap_top_list_alerts(&t->top, "state=ended&filter=%22ended%20by%22", alerts, err));
-    if (json_object_size(alerts) == 0)
+    const int64_t earlier_ns = t->retired_ns;
+    KAP_TRY(copy_retirements(t, err));
+    t->has_postponed_ends = t->retired_ns != earlier_ns && !t->has_postponed_ends;
+    if (t->has_postponed_ends || json_object_size(alerts) == 0)
         return KAP_OK;
     struct kap_listing *listing = kap_listing_new(t->api->topics);
     kap_listing_each(listing, follow_end, &(struct ended_alerts){ t->api, alerts });
@@ -135,8 +143,7 @@ static int64_t run_round(void *ctx)
         t->retired_ns = 0;
     t->move = move;
     t->rounds++;
-    const bool has_failed = follow_ends(t, &err) != KAP_OK || settle_moved_alerts(t, &err) != KAP_OK ||
-                            copy_retirements(t, &err) != KAP_OK;
+    const bool has_failed = follow_users(t, &err) != KAP_OK || settle_moved_alerts(t, &err) != KAP_OK;
     if (has_failed && !t->has_logged_failure && !t->is_stopping)
         kap_log(KAP_LOG_WARN, "kafka", "cannot learn which alerts were ended and which hosts were retired at the top",
                 kap_kv_s("err", err.msg));

@@ -104,6 +104,9 @@ struct retire_request {
     bool is_dry_run;
     struct subject subjects[SUBJECTS_MAX];
     size_t n;
+    /* The commands that end the alerts which no task will end. */
+    struct kap_buf *ends;
+    size_t nends, ends_cap;
 };
 
 static bool is_valid_name(struct kap_str name)
@@ -225,12 +228,11 @@ static bool may_belong_to_other_group(const struct kap_api *api, const struct ka
     return search.is_found;
 }
 
-/* Counts an open alert for the subjects that it belongs to. It also ends the alert if its task cannot, because that has
- * lost the groups, as by an edit while the host was down. The alerts of cells are ended only for a whole host.
+/* Counts an open alert for the subjects that it belongs to. It also prepares its end if its task cannot end it, because
+ * that has lost the groups, as by an edit while the host was down. The alerts of cells are ended only for a whole host.
  * Otherwise the cell decides when it has copied the retirement, because only it knows the present tags. */
 static void visit_alert(void *ctx, const struct kap_listed_alert *a)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct retire_request *r = ctx;
     bool is_stateless = false;
     const bool is_posted = kap_str_is(a->node, KAP_POSTED_RUN);
@@ -246,8 +248,20 @@ static void visit_alert(void *ctx, const struct kap_listed_alert *a)
     if (r->is_dry_run || !is_stateless ||
         (!is_posted && kap_engine_with_task(r->api->engine, a->task, skip_task, NULL, NULL) != KAP_OK))
         return;
-    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, r->by, &command);
-    kap_alerts_send_command(r->api->alerts, kap_buf_str(&command));
+    KAP_GROW(r->ends, r->ends_cap, r->nends + 1);
+    r->ends[r->nends] = (struct kap_buf){ 0 };
+    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, r->by,
+                    &r->ends[r->nends++]);
+}
+
+static enum kap_status store_retirements(const struct retire_request *r, struct kap_error *err)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        const struct kap_retirement retirement = { r->subjects[i].tags, kap_sym_empty,
+                                                   make_terms(r->api, r->by, r->for_ns) };
+        KAP_TRY(kap_stored_retirements_put(r->api->retirements, &retirement, err));
+    }
+    return KAP_OK;
 }
 
 /* Finds what the subjects affect, and stores their retirements unless the request is a dry run. */
@@ -261,12 +275,15 @@ static enum kap_status retire_subjects(struct retire_request *r, struct kap_erro
     struct kap_listing *listing = kap_listing_new(r->api->topics);
     kap_listing_each(listing, visit_alert, r);
     kap_listing_free(listing);
-    for (size_t i = 0; i < r->n && !r->is_dry_run; i++) {
-        const struct kap_retirement retirement = { r->subjects[i].tags, kap_sym_empty,
-                                                   make_terms(r->api, r->by, r->for_ns) };
-        KAP_TRY(kap_stored_retirements_put(r->api->retirements, &retirement, err));
+    /* The retirements are stored first, so that a cell which sees an ended alert also finds the reason. */
+    const enum kap_status status = r->is_dry_run ? KAP_OK : store_retirements(r, err);
+    for (size_t i = 0; i < r->nends; i++) {
+        if (status == KAP_OK)
+            kap_alerts_send_command(r->api->alerts, kap_buf_str(&r->ends[i]));
+        kap_buf_done(&r->ends[i]);
     }
-    return KAP_OK;
+    kap_free(r->ends);
+    return status;
 }
 
 /* Returns the subject's tags as a text such as "host=a,path=/mnt", which is stored in `name`. */
