@@ -17,6 +17,12 @@ if cc.get_define('__CHAR_UNSIGNED__') != ''
     add_project_arguments('-fsigned-char', language: ['c', 'cpp'])
 endif
 
+# Members on different processors must compute the same values. For ARM, compilers would fuse a multiplication and an addition
+# into one instruction, which rounds once instead of twice.
+if host_machine.cpu_family() != 'x86_64'
+    add_project_arguments('-ffp-contract=off', language: ['c', 'cpp'])
+endif
+
 # Intel's processors from Skylake to Cascade Lake do not cache decoded jumps that cross or end at a boundary of 32 bytes
 # (the JCC erratum). Link-time optimisation keeps the option only if all objects have it.
 if get_option('optimization') in ['2', '3']
