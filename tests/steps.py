@@ -181,11 +181,16 @@ def list_current_peer_steps(b: Builds) -> list[Step]:
 
 
 def list_distribution_steps() -> list[Step]:
-    """Builds the archive, and runs it on minimal systems."""
+    """Builds the archive and the container image, and runs them on minimal systems."""
     roots = Step('build/roots', Load.COMPUTES, 'scripts/install-root bookworm trixie', features=('root',))
     archive = Step('build/dist', Load.COMPUTES, 'make dist', slots=CORES, features=('conda-forge',))
-    return [roots, archive,
+    image = Step('image.build', Load.COMPUTES, f'rm -rf build/image && {PYTHON} tests/soak/image.py build Building', (roots.name,),
+                 slots=CORES, features=('root',))
+    return [roots, archive, image,
             Step('archive', Load.WAITS, f'scripts/isolate {PYTHON} tests/soak/archive.py build', (roots.name, archive.name),
+                 features=('root', 'conda-forge', 'namespaces')),
+            # The Kerberos server of this test comes from the environment of the archive.
+            Step('image.run', Load.WAITS, f'scripts/isolate {PYTHON} tests/soak/image.py build Running', (image.name, archive.name),
                  features=('root', 'conda-forge', 'namespaces'))]
 
 
