@@ -256,7 +256,7 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     struct kap_alert_subject sub = { b->name, b->group, b->group->tags, NULL, 0 };
     if (!alert_select_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0 || is_outdated(g, b->time_ns))
         return;
-    struct kap_alert_verdict v;
+    struct kap_alert_verdict v = { 0 };
     alert_follow_table_end(n, s, g, &sub, b->time_ns);
     const struct kap_point *chosen = find_batch_level(n, s, g, &v.level);
     if (!chosen)
