@@ -15,7 +15,7 @@
 /* The seconds of a day, and the length of the longest bar in the chart of days. */
 enum { DAY_S = 86400, BAR_CHARS = 40 };
 
-/* What is needed to print a time. */
+/* The zone and the present time, which decide how a time is printed. */
 struct report_clock {
     const struct kap_tz *zone;
     int64_t now_ns;

@@ -85,7 +85,7 @@ static void describe_retirement(const json_t *retired, bool is_dry_run, struct k
 }
 
 /* Appends a line about a name that no group has. `retired` is its entry in the response. */
-static void warn_of_unknown(struct kap_str name, const json_t *retired, struct kap_buf *out)
+static void warn_of_unknown(struct kap_str name, const json_t *retired, bool is_dry_run, struct kap_buf *out)
 {
     if (name.n && memchr(name.p, '=', name.n))
         kap_buf_addf(out,
@@ -96,6 +96,8 @@ static void warn_of_unknown(struct kap_str name, const json_t *retired, struct k
                      "No task on this member has a group whose tag host is \"%.*s\". Is the name right? Give exact "
                      "host names, separated by spaces.",
                      KAP_STR_ARG(name));
+    if (!is_dry_run)
+        kap_buf_adds(out, " It is retired all the same.");
     if (json_integer_value(json_object_get(retired, "alerts")) == 0)
         kap_buf_adds(out, " This ends no alert: if the name is misspelt, its host is still watched.");
     kap_buf_addc(out, '\n');
@@ -137,6 +139,7 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
         describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
     for (size_t i = 0, k = 0; i < json_array_size(retired); i++) /* Both lists have the order of the request. */
         if (json_integer_value(json_object_get(json_array_get(retired, i), "groups")) == 0)
-            warn_of_unknown(kap_json_text(json_array_get(unknown, k++)), json_array_get(retired, i), &out);
+            warn_of_unknown(kap_json_text(json_array_get(unknown, k++)), json_array_get(retired, i), flags.is_dry_run,
+                            &out);
     return out.n ? kap_command_print(&out) : 0;
 }

@@ -17,7 +17,7 @@ struct candidate {
 };
 
 struct kap_silence_index {
-    /* These map a required text to its first struct candidate. */
+    /* Both maps lead from a required text to its first struct candidate. */
     struct kap_map *by_value, *by_prefix;
     /* Bit N is set if `by_prefix` has a key of N bytes. */
     uint64_t prefix_lengths;
@@ -30,7 +30,7 @@ struct kap_silence_index {
 
 /* --- The text that a silence requires --- */
 
-/* What a value must be, or begin with, to match a pattern. `text` is empty if nothing is known. */
+/* The text that a value must be, or begin with, to match a pattern. `text` is empty if nothing is known. */
 struct requirement {
     struct kap_str text;
     bool is_prefix;

@@ -24,7 +24,7 @@ struct call {
     struct kap_request *rq;
     /* The ID in the response. It is also the alias of a new alert that has none. */
     kap_uuid id;
-    /* What the sender should know although the request has succeeded, or NULL. */
+    /* A warning for the sender of a request that has succeeded, or NULL. */
     const char *warning;
     struct kap_error err;
 };

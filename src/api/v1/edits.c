@@ -1,5 +1,5 @@
-/* What keeps edits of handlers, heartbeats, people and schedules from being lost (edits.h): their versions, and the
- * files from which they come. The routes run in the `http call` pool. */
+/* Serves the versions of handlers, heartbeats, people and schedules, and the files from which they come. Both keep
+ * edits from being lost (edits.h). The routes run in the `http call` pool. */
 #include "api/v1/edits.h"
 
 #include "api/v1/forwarding/merged_list.h"

@@ -1,6 +1,6 @@
-/* What the routes share by which people and other programs raise open-ended alerts
- * (alerts/state/events/posted_event.h) and ping heartbeats. These are the server's own routes, and those of Opsgenie's
- * API. The functions block, so call them only on HTTP threads that may wait. */
+/* Passes open-ended alerts (alerts/state/events/posted_event.h) and the pings of heartbeats to the leader, for the
+ * server's own routes and those of Opsgenie's API.
+ * The functions block, so call them only on HTTP threads that may wait. */
 #ifndef KAP_API_V1_SENDERS_H
 #define KAP_API_V1_SENDERS_H
 

@@ -44,7 +44,7 @@ void kap_format_zoned_time(struct kap_buf *out, int64_t time_ns, const struct ka
 /* Converts a local time to an instant, if `zone` has the abbreviation `name` then. */
 static bool apply_abbreviation(const struct kap_tz *zone, struct kap_str name, int64_t local_s, int64_t *ret_s)
 {
-    for (int days = -1; days <= 1; days += 2) { /* These find the offsets before and after a change of the clocks. */
+    for (int days = -1; days <= 1; days += 2) { /* The two days have the offsets around a change of the clocks. */
         const int64_t ahead_s = kap_tz_ahead_s(zone, (local_s + (int64_t)days * DAY_S) * KAP_S);
         const struct kap_local_zone state = describe_zone(zone, (local_s - ahead_s) * KAP_S);
         *ret_s = local_s - ahead_s;

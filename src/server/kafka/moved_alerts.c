@@ -51,7 +51,7 @@ struct search {
     json_t *superseded;
     /* The candidates of the task that is being searched, in one object for each host. */
     const json_t *by_host;
-    /* These two receive the results. */
+    /* The search adds its results to these two objects. */
     json_t *to_adopt, *leftovers;
 };
 

@@ -10,7 +10,7 @@
 
 /* The open inhibitors with one hash. */
 struct inhibitor_count {
-    /* Their number, and the number of those without data (no_data.h). */
+    /* The number of these inhibitors, and the number of those without data (no_data.h). */
     size_t all, silent;
     /* The latest time at which the data of such an inhibitor have stopped, or 0 if there is none. */
     int64_t no_data_ns;

@@ -90,7 +90,7 @@ bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, 
 
 /* --- Reading the rows of a heartbeat --- */
 
-/* What the table has about one declared heartbeat. It is valid while the lock is held. */
+/* The rows and the declaration of one heartbeat. It is valid while the lock is held. */
 struct heartbeat {
     struct kap_topics *ts;
     const struct kap_heartbeat_rule *rule;
