@@ -194,6 +194,16 @@ def list_distribution_steps() -> list[Step]:
                  features=('root', 'conda-forge', 'namespaces'))]
 
 
+def list_arm_steps() -> list[Step]:
+    """Builds for 64-bit ARM, and runs the unit tests, the golden cases and the clustering guide in an emulator."""
+    folder = 'build/arm64'
+    build = Step(folder, Load.COMPUTES, 'scripts/check-arm build', slots=CORES)
+    commands = {'unit': make_unit_command(folder, '--suite unit'), 'golden': f'scripts/run-golden {folder} --timed no',
+                'walk-through': f'env ONCE=1 scripts/walk {folder}'}
+    return [build, *(Step(f'arm/{name}', Load.WAITS, f'scripts/check-arm run {command}', (build.name,), slots=2)
+                     for name, command in commands.items())]
+
+
 def soak(b: Builds, seed: int) -> list[Step]:
     long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}',
                   'groups': f'KAP_SEED={seed}', 'convergence': f'KAP_SEED={seed}'}
@@ -239,6 +249,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *list_previous_release_steps(b),
             *list_current_peer_steps(b),
             *list_distribution_steps(),
+            *list_arm_steps(),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
