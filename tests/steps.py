@@ -198,7 +198,7 @@ def list_arm_steps() -> list[Step]:
     """Builds for 64-bit ARM, and runs the unit tests, the golden cases and the clustering guide in an emulator."""
     folder = 'build/arm64'
     build = Step(folder, Load.COMPUTES, 'scripts/check-arm build', slots=CORES)
-    commands = {'unit': make_unit_command(folder, '--suite unit'), 'golden': f'scripts/run-golden {folder} --timed no',
+    commands = {'unit': make_unit_command(folder, '--suite unit'), 'golden': f'scripts/run-golden {folder} --timed no --timeout 120',
                 'walk-through': f'env ONCE=1 scripts/walk {folder}'}
     return [build, *(Step(f'arm/{name}', Load.WAITS, f'scripts/check-arm run {command}', (build.name,), slots=2)
                      for name, command in commands.items())]

@@ -4,6 +4,7 @@
 #include "base/threads/lock_order.h"
 
 #include <signal.h>
+#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,6 +28,9 @@ static const char *refusal(const char *first, const char *second)
     const ssize_t n = read(ends[0], text, sizeof text - 1);
     close(ends[0]);
     text[n > 0 ? n : 0] = '\0';
+    char *emulator_message = strstr(text, "qemu: uncaught target signal");
+    if (emulator_message)
+        *emulator_message = '\0';
     assert_int_equal(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT, n > 0);
     return text;
 }
