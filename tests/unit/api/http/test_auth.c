@@ -55,7 +55,8 @@ static void worker_route(void *ctx, struct kap_request *rq)
 /* All flags for permissions, and those that change how a route runs here. */
 #define FOR_USERS \
     (KAP_FOR_API | KAP_FOR_CONFIG | KAP_FOR_WRITERS | KAP_FOR_ANYBODY | KAP_FOR_USERS | KAP_FOR_READERS | \
-     KAP_FOR_LOGIN | KAP_FOR_LINKS | KAP_FOR_RESPONDERS | KAP_FOR_ACCOUNTS | KAP_ROUTE_INLINE | KAP_ROUTE_STRICT)
+     KAP_FOR_LOGIN | KAP_FOR_LINKS | KAP_FOR_RESPONDERS | KAP_FOR_ACCOUNTS | KAP_FOR_SENDERS | KAP_ROUTE_INLINE | \
+     KAP_ROUTE_STRICT)
 
 static const struct kap_route routes[] = {
     { "GET", "/ping", inline_route, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 },

@@ -430,7 +430,7 @@ TEST(limits)
     FAILS(kap_catalog_put(c, KAP_CATALOG_TASK, KAP_STR("t"), kap_strn(big, KAP_CATALOG_BLOB_BYTES + 1), 0, &err), &err,
           "task 't' has 4194305 bytes, the limit is 4194304");
     FAILS(kap_catalog_put(c, KAP_CATALOG_KINDS, KAP_STR("t"), KAP_STR("v"), 0, &err), &err,
-          "unknown kind 12 of definition");
+          "unknown kind 13 of definition");
     OK(kap_catalog_put(c, KAP_CATALOG_TASK, kap_strn(big, 1024), kap_strn(big, KAP_CATALOG_BLOB_BYTES), 0, &err), &err);
     rig_pump(r);
     assert_true(agree(r));
