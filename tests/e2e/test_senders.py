@@ -4,7 +4,6 @@
 usage: test_senders.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
 import base64
-import base64
 import json
 import pathlib
 import re
