@@ -157,7 +157,8 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving', (DEBUG,)),
             Step('churn', Load.COMPUTES, f'{b.release}/tests/soak/soak_churn 100000', (RELEASE,)),
             Step('growth', Load.COMPUTES, f'tests/growth/check {b.release}', (RELEASE,)),
-            Step('growth.outage', Load.WAITS, f'bench/growth/measure {b.release} --short', (RELEASE,), slots=3),
+            # On a busy machine, a server under callgrind is slow enough to be ended by its watchdog.
+            Step('growth.outage', Load.ALONE, f'bench/growth/measure {b.release} --short', (RELEASE,)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', (DEBUG,), slots=2, features=NETWORKS),
             *(make_judge_step(name, Load.QUIET, case) for name, case in JUDGED.items()),  # They are the longest of their kind.
             *(make_judge_step(name, Load.ALONE, case) for name, case in TIMED.items()),
