@@ -168,7 +168,8 @@ class OneServer(WithMembers):
                 self.assertIn(a.request('GET', f'{API}{path}?{query}')[0], (200, 400), (path, query))
         for path in ('/alerts/history', '/alerts/deliveries', '/cluster/log', '/activity', '/alerts/events', '/alerts/silences',
                      '/alerts/incidents', '/watching'):
-            self.assertEqual([a.request('GET', f'{API}{path}?limit={n}')[0] for n in (-1, 0, 1000, 1001)], [400, 200, 200, 400], path)
+            most = 25000 if path == '/alerts/events' else 1000
+            self.assertEqual([a.request('GET', f'{API}{path}?limit={n}')[0] for n in (-1, 0, most, most + 1)], [400, 200, 200, 400], path)
         self.assertEqual((a.stop(), 'runtime error' in a.tail(100)), (0, False))
 
 
