@@ -737,6 +737,10 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
         repeat_if_due(v, r, h);
 }
 
+/* How often a new leader looks for lost notifications, and how far the former leader's clock may be ahead. */
+#define LOST_DELIVERY_POLL_NS (5 * KAP_S)
+#define CLOCK_MARGIN_NS KAP_S
+
 /* Finds entries whose pending notification the driver no longer has, and records that its outcome is unknown. A
  * notification from reconciling is missing in the next leader's outbox if its log entry was lost, or was made on the
  * other side of a partition. It is then sent again. New events reach the next leader in any case. */
@@ -751,8 +755,12 @@ static void detect_lost_deliveries(struct kap_reconcile *v)
             continue;
         if (kap_nflog_is_grouped(v->alert, r))
             sent_as.id = kap_group_write_id(r->destination.address, group);
-        if (driver->has_pending(driver->ctx, sent_as))
+        if (driver->has_pending(driver->ctx, sent_as)) {
+            /* The pending delivery may be another handler's, so a notification of a former leader is checked again. */
+            if (r->is_from_reconcile && r->queued_ns < v->ts->table.leading_since_ns + CLOCK_MARGIN_NS)
+                kap_reconcile_again(v, v->now_ns + LOST_DELIVERY_POLL_NS);
             continue;
+        }
         r->is_uncertain |= r->is_from_reconcile;
         kap_nflog_add_levels(r, 1U << r->level);
         r->result = KAP_RESULT_NONE;

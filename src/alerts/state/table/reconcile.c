@@ -391,6 +391,7 @@ static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
                         .inhibition = table->inhibition_changed,
                         .schedules = revision != table->scanned_revision };
     if (c.all) {
+        table->leading_since_ns = wall_ns;
         kap_escalation_forget_steps(ts);
         kap_groups_forget_all(ts);
     }

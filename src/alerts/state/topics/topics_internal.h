@@ -163,6 +163,8 @@ struct kap_alert_table {
     uint64_t scanned_revision;
     /* Wall-clock times of the leader's last kap_topics_run(), and of the last poll of the tasks. */
     int64_t ran_ns, polled_ns;
+    /* Wall-clock time at which this member last became the leader. */
+    int64_t leading_since_ns;
     /* Scratch buffers that detect whether reconciling has changed a row. */
     struct kap_buf before, after;
 };

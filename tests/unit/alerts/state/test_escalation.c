@@ -143,6 +143,21 @@ WORLD_TEST(a_brief_alert_reaches_a_paging_service_that_would_wait_for_a_storm)
     SENT(w, "ann/pager:CRITICAL ann/pager:OK");
 }
 
+WORLD_TEST(a_lost_end_is_sent_again_although_another_handler_of_its_alert_was_pending)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    add_handler(w, "chat", "");
+    SENT(w, "ann/chat:CRITICAL chat:CRITICAL");
+    w->is_stalled = true;
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "chat:OK ann/chat:OK");
+    w->npending--; /* The former leader has stopped before the last notification got into the log. */
+    change_leader(w);
+    w->is_stalled = false;
+    advance(w, 10 * KAP_S);
+    SENT(w, "ann/chat:OK");
+}
+
 WORLD_TEST(a_lost_end_does_not_bring_a_later_step_forward)
 {
     page(w, KAP_LEVEL_CRITICAL);
