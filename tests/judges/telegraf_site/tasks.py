@@ -47,9 +47,10 @@ def make_scripts():
         start, field = field_source(path)
         return f'{start}|stateDuration(lambda: "{field}" > {limit}).unit(1s)' + alert('"state_duration" >= 60')
 
-    def sigma(path, limit=1000):
+    def sigma(path, limit=1000, floor=0):
+        """In an alert, all groups share one sigma(). If two similar hosts send their backlogs first, the next host is an outlier."""
         start, field = field_source(path)
-        return start + alert(f'sigma(float("{field}")) > {limit}')
+        return start + alert(f'sigma(float("{field}")) > {limit}' + f' AND "{field}" > {floor}' * bool(floor))
 
     main = 'cpu.usage_user mem.used_percent disk.used_percent system.load5'.split()
     container = 'docker_container_cpu.usage_percent docker_container_mem.usage_percent'.split()
@@ -71,7 +72,7 @@ def make_scripts():
     return {
         **{f'{kind}_{i}': script for kind, scripts in quiet.items() for i, script in enumerate(scripts)},
         **{name: f'{source(measurement)}|deadman(0.0, {seconds}s){SENDS}' for name, (measurement, seconds) in DEADMEN.items()},
-        'disk_full': threshold('disk.used_percent', 90), 'net_errors': rate('net.err_in', 10), 'fork_storm': sigma('processes.total', 5),
+        'disk_full': threshold('disk.used_percent', 90), 'net_errors': rate('net.err_in', 10), 'fork_storm': sigma('processes.total', 5, 1000),
         'io_bound': join('system.load1', 'cpu.usage_iowait', 90), 'mem_peak': window('mem.used_percent', '5m', 'max', '> 95'),
         'swapping': lasting('swap.used_percent', 90),
         # These two alert if a point is lost, repeated or out of order.
