@@ -237,10 +237,10 @@ static bool is_task_placed_here(void *ctx, struct kap_str id)
 
 /* Returns true if a task that is about to start has to wait for its state, which is then requested from other
  * members. */
-static bool request_state(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns)
+static bool request_state(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns, bool has_arrived)
 {
     const struct kap_daemon *d = ctx;
-    return kap_transfer_request_state(d->state_transfer, id, run_ns, since_ns);
+    return kap_transfer_request_state(d->state_transfer, id, run_ns, since_ns, has_arrived);
 }
 
 /* Returns true if a task that is no longer placed here has to keep running until other members have received its

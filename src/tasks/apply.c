@@ -48,8 +48,9 @@ static bool should_reload_locally(struct kap_tasks *t, const struct kap_definiti
            (def->template_id.n == 0 || t->opt.are_tasks_divided(t->opt.cluster_ctx));
 }
 
-/* Starts, stops or reloads one task so that this member's replica matches its definition and placement. */
-static void align_replica(struct kap_tasks *t, struct kap_definition *def)
+/* Starts, stops or reloads one task so that this member's replica matches its definition and placement.
+ * `has_arrived` is true if the definition has changed, and false if the placement has. */
+static void align_replica(struct kap_tasks *t, struct kap_definition *def, bool has_arrived)
 {
     assert(kap_lock_is_held(&t->change_lock));
     const struct kap_running_task r = kap_tasks_get_running(t, def->id);
@@ -79,7 +80,7 @@ static void align_replica(struct kap_tasks *t, struct kap_definition *def)
         /* Otherwise a member with a copy of the checkpoint would continue from it when the task is enabled again. */
         kap_tasks_remove_checkpoint(t, def->id);
     if (should_run && r.run_ns != def->run_ns)
-        kap_tasks_start_or_await_state(t, def);
+        kap_tasks_start_or_await_state(t, def, has_arrived);
 }
 
 static enum kap_status parse_definition(void *ctx, struct kap_str id, struct kap_str json, void **ret,
@@ -102,7 +103,7 @@ static enum kap_status apply_task(void *ctx, struct kap_str id, void *parsed, st
     kap_definition_unref(mine);
     kap_tasks_table_put(t, KAP_DEFINITION_TASK, kap_definition_ref(def));
     if (t->is_started)
-        align_replica(t, def);
+        align_replica(t, def, true);
     struct kap_error err;
     if (merged && kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "task_store", "cannot store the versions of a task", kap_kv_n("task", id),
@@ -134,7 +135,7 @@ void kap_tasks_apply_placement(struct kap_tasks *t)
     struct kap_definition **v = kap_tasks_list_matching(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         if (t->is_started) {
-            align_replica(t, v[i]);
+            align_replica(t, v[i], false);
             kap_tasks_apply_quarantine(t, v[i]);
         }
         kap_definition_unref(v[i]);

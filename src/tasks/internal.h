@@ -347,8 +347,8 @@ void kap_tasks_stop_discarding(struct kap_tasks *t, struct kap_str id, bool sett
 /* Marks a task that the engine no longer executes as stopped, and resets its failures. */
 void kap_tasks_note_stopped(struct kap_tasks *t, struct kap_str id);
 /* Makes the task wait for the state of another member if the option `request_state` asks for one. Otherwise starts it
- * with kap_tasks_start_locally(). */
-void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *def);
+ * with kap_tasks_start_locally(). `has_arrived` is passed to that option. */
+void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *def, bool has_arrived);
 /* The engine's callback for a task that a node has ended with an error. Schedules a restart. Runs on a worker, without
  * the change lock. */
 void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason);

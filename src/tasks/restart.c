@@ -146,7 +146,7 @@ static void restart_task(struct kap_tasks *t, struct kap_definition *def, bool w
                 kap_kv_n("task", def->id));
         kap_tasks_remove_checkpoint(t, def->id);
     }
-    kap_tasks_start_or_await_state(t, def);
+    kap_tasks_start_or_await_state(t, def, false);
 }
 
 bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)

@@ -139,7 +139,7 @@ static int64_t get_state_start_time(const struct kap_definition *def)
     return continues && def->last_enabled_ns ? def->last_enabled_ns : def->run_ns;
 }
 
-void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *def)
+void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *def, bool has_arrived)
 {
     assert(kap_lock_is_held(&t->change_lock));
     if (t->opt.request_state && t->opt.engine && t->is_started &&
@@ -148,7 +148,7 @@ void kap_tasks_start_or_await_state(struct kap_tasks *t, struct kap_definition *
         kap_tasks_set_error(t, def->id, NULL);
         /* Mark the task as waiting before the request, because another thread may check that at once. */
         kap_task_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_AWAITING_STATE, def->run_ns);
-        if (t->opt.request_state(t->opt.cluster_ctx, def->id, def->run_ns, get_state_start_time(def)))
+        if (t->opt.request_state(t->opt.cluster_ctx, def->id, def->run_ns, get_state_start_time(def), has_arrived))
             return;
         kap_task_lifecycle_reset_replica(t, def->id, KAP_LIFECYCLE_STOPPED, 0);
     }
@@ -246,7 +246,7 @@ void kap_tasks_request_state_again(struct kap_tasks *t, struct kap_str id)
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     if (t->is_started && def && def->enabled && kap_tasks_get_replica(t, id).status >= KAP_TASK_PRESENT) {
         kap_tasks_stop_and_save(t, id);
-        kap_tasks_start_or_await_state(t, def);
+        kap_tasks_start_or_await_state(t, def, false);
     }
     kap_definition_unref(def);
     kap_unlock(&t->change_lock);

@@ -78,8 +78,9 @@ struct kap_tasks_options {
     bool (*is_placed)(void *ctx, struct kap_str id);
     /* Called when a task is about to start here, unless a request to this member has just enabled it. Returns true if
      * another member may have its state and is being asked for it. The task then waits for kap_tasks_start_waiting().
-     * `since_ns` is the time at which its state began. Must not call this module. May be NULL. */
-    bool (*request_state)(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns);
+     * `since_ns` is the time at which its state began. `has_arrived` is true if the task starts because its definition
+     * has just arrived from another member. Must not call this module. May be NULL. */
+    bool (*request_state)(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns, bool has_arrived);
     /* Called when a running task is no longer placed here. Returns true if other members first fetch its state from
      * here. The task then runs until kap_tasks_release_replica(). Must not call this module. May be NULL. */
     bool (*begin_leaving)(void *ctx, struct kap_str id);

@@ -118,9 +118,10 @@ void kap_transfer_free(struct kap_transfer *transfer); /* Accepts NULL. */
 
 /* --- Callbacks of struct kap_tasks_options --- */
 /* Makes a task await its state. `since_ns` is the wall-clock time at which that state began, which a change of the task
- * keeps. The thread starts the task later with kap_tasks_start_waiting(). Returns false if the server has no other
- * members or is stopping. */
-bool kap_transfer_request_state(struct kap_transfer *transfer, struct kap_str id, kap_run_id run_id, int64_t since_ns);
+ * keeps. `has_arrived` is true if its definition has just arrived from another member. The thread starts the task later
+ * with kap_tasks_start_waiting(). Returns false if the server has no other members or is stopping. */
+bool kap_transfer_request_state(struct kap_transfer *transfer, struct kap_str id, kap_run_id run_id, int64_t since_ns,
+                                bool has_arrived);
 /* Returns true if a task that is no longer placed here is to continue until other members have its state. That holds
  * for any task while the thread runs and the server has other members. */
 bool kap_transfer_can_send_state(struct kap_transfer *transfer, struct kap_str id);

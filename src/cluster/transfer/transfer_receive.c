@@ -26,7 +26,7 @@
 #include <assert.h>
 
 #define FETCH_ROUND_NS (1 * KAP_S) /* How long one round fetches states, before the members are asked again. */
-#define NEW_RUN_NS (2 * KAP_S)     /* A task that was enabled less than this long ago has not run anywhere. */
+#define NEW_RUN_NS (2 * KAP_S)     /* A definition that arrives within this time has not run anywhere. */
 
 /* --- Requests to other members --- */
 
@@ -71,7 +71,8 @@ void transfer_waiting_task_free(struct waiting_task *s)
     kap_free(s);
 }
 
-bool kap_transfer_request_state(struct kap_transfer *transfer, struct kap_str id, kap_run_id run_id, int64_t since_ns)
+bool kap_transfer_request_state(struct kap_transfer *transfer, struct kap_str id, kap_run_id run_id, int64_t since_ns,
+                                bool has_arrived)
 {
     struct kap_peer peers[1];
     if (kap_peers_list(transfer->opts.peers, peers, 1) == 0)
@@ -82,7 +83,7 @@ bool kap_transfer_request_state(struct kap_transfer *transfer, struct kap_str id
                                 .first_run_id = run_id,
                                 .wait.no_donor_since_ns = transfer_now(transfer) };
     s->state_since_ns = since_ns;
-    s->is_new_run = kap_clock_wall(transfer->opts.clock) - since_ns < NEW_RUN_NS;
+    s->is_new_run = has_arrived && kap_clock_wall(transfer->opts.clock) - since_ns < NEW_RUN_NS;
     kap_lock(&transfer->lock);
     const bool is_accepted = !transfer->is_stopping;
     if (is_accepted) {

@@ -30,6 +30,8 @@ struct server {
     struct kap_engine *engine;
     struct kap_tasks *tasks;
     bool placed, seeks, gives;
+    /* The number of requests for a state, and how many of them followed the arrival of a definition. */
+    _Atomic int requests, arrivals;
 };
 
 static bool is_placed(void *ctx, struct kap_str id)
@@ -37,9 +39,12 @@ static bool is_placed(void *ctx, struct kap_str id)
     return ((struct server *)ctx)->placed;
 }
 
-static bool seeks(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns)
+static bool seeks(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns, bool has_arrived)
 {
-    return ((struct server *)ctx)->seeks;
+    struct server *s = ctx;
+    s->arrivals += has_arrived;
+    s->requests++;
+    return s->seeks;
 }
 
 static bool gives(void *ctx, struct kap_str id)
@@ -391,6 +396,7 @@ TEST_WITH(changes_of_other_members_take_effect, setup, teardown)
                             KAP_CHANGED_ELSEWHERE);
     assert_true(wait_executing(s, "far", true));
     check_task(s, "far", "status", "enabled");
+    assert_int_equal(s->arrivals, 1);
     /* this member no longer has a copy; then it has one again */
     s->placed = false;
     kap_tasks_update_placement(s->tasks);
@@ -399,6 +405,9 @@ TEST_WITH(changes_of_other_members_take_effect, setup, teardown)
     s->placed = true;
     kap_tasks_update_placement(s->tasks);
     assert_true(wait_executing(s, "far", true));
+    /* A task that moves here has run elsewhere, however new it is. */
+    assert_int_equal(s->requests, 2);
+    assert_int_equal(s->arrivals, 1);
     OK(kap_definitions_drop(d, KAP_DEFINITION_TASK, KAP_STR("far"), &err), &err);
     kap_definitions_changed(d, KAP_DEFINITION_TASK, KAP_STR("far"), NULL, KAP_CHANGED_ELSEWHERE);
     assert_true(wait_executing(s, "far", false));

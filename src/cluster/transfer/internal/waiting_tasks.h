@@ -45,7 +45,8 @@ struct waiting_task {
     /* A copy of the task's definition. It is valid only if `has_definition` is set. */
     struct kap_task_copy definition;
     bool has_definition;
-    /* The task was enabled a moment ago, and has not run anywhere. */
+    /* The task was enabled a moment ago, and was placed on this member from the beginning. So it is not taken over from
+     * another one, and has no points to replay. */
     bool is_new_run;
     /* The task has been waiting since this process started. */
     bool is_restart;
