@@ -162,9 +162,9 @@ static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *aler
 }
 
 /* Returns the storm of an alert, which is the set of alerts that its task has in the incident of one location (such as
- * a site). The key is 0 if there is none. For an alert that has ended, it also reports whether others are still
- * open. */
-static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *alert)
+ * a site). The key is 0 if there is none. For an ended alert that holds the storm's page, it also reports whether
+ * others are still open. */
+static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *alert, bool holds_page)
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     struct kap_storm ret = { 0 };
@@ -172,8 +172,8 @@ static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *ale
     const struct kap_incident *in = kap_incidents_of(all, alert);
     if (in && in->has_location)
         ret.key = (uint32_t)(kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
-    for (const struct kap_incident_alert *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL;
-         p && !ret.has_others; p = p->next)
+    const bool needs_others = ret.key && holds_page && alert->level == KAP_LEVEL_OK;
+    for (const struct kap_incident_alert *p = needs_others ? in->first : NULL; p && !ret.has_others; p = p->next)
         ret.has_others = !p->ended_ns && kap_str_eq(kap_sym_str(p->task), alert->task) && !kap_str_eq(p->id, alert->id);
     kap_incidents_unlock(all);
     return ret;

@@ -265,6 +265,7 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
                                kap_topic_lacks_inlines(v->alert->topic, kap_rule_read(v->alert->rule).run);
     const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
     const bool needs_storm = d->find_storm && (is_escalating(v->alert) || v->alert->storm_key);
+    const bool holds_page = v->alert->storm_key != 0;
     if (!needs_inlines && !needs_incident && !needs_storm)
         return;
     struct kap_listed_alert alert;
@@ -277,7 +278,7 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     v->nearlier_alerts = needs_incident ? d->find_earlier_alerts(d->ctx, &alert, arena, earlier, EARLIER_ALERTS_MAX)
                                         : 0;
     if (needs_storm)
-        v->storm = d->find_storm(d->ctx, &alert);
+        v->storm = d->find_storm(d->ctx, &alert, holds_page);
     kap_lock(&ts->lock);
     v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
 }

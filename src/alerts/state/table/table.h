@@ -56,7 +56,7 @@ struct kap_task_facts {
 /* A *storm* is the alerts of one task in the incident of one location. People get a single page for it (storms.c). */
 struct kap_storm {
     uint32_t key;    /* Identifies the storm. It is 0 if the alert belongs to none. */
-    bool has_others; /* Other alerts of the storm are still open. This is set only for an alert that has ended. */
+    bool has_others; /* Other alerts of the storm are still open. This is set only for an ended holder of its page. */
 };
 
 /* The callbacks through which the table reaches the rest of the program. Each may be NULL. A table without notify()
@@ -92,8 +92,9 @@ struct kap_alert_table_driver {
      * their number. The strings are allocated in the arena. */
     size_t (*find_earlier_alerts)(void *ctx, const struct kap_listed_alert *a, struct kap_arena *arena,
                                   struct kap_row_name *ret, size_t most);
-    /* Returns the storm that the alert belongs to. */
-    struct kap_storm (*find_storm)(void *ctx, const struct kap_listed_alert *a);
+    /* Returns the storm that the alert belongs to. Its `has_others` takes a search through the incident, so it is set
+     * only if the alert `holds_page` of the storm. */
+    struct kap_storm (*find_storm)(void *ctx, const struct kap_listed_alert *a, bool holds_page);
     /* Asks the driver to acknowledge the alert with this author, note and expiry, because it has joined an incident
      * that is acknowledged. `sent_to` is as in struct kap_silence_alert. */
     void (*copy_acknowledgement)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,

@@ -394,14 +394,14 @@ static inline size_t elders(void *ctx, const struct kap_listed_alert *a, struct 
     return ret->id.n && !kap_str_eq(ret->id, a->id);
 }
 
-static inline struct kap_storm storm(void *ctx, const struct kap_listed_alert *a)
+static inline struct kap_storm storm(void *ctx, const struct kap_listed_alert *a, bool holds_page)
 {
     const struct world *w = ctx;
     bool has_others = false;
     for (char id[] = "x"; id[0] <= 'z'; id[0]++)
         has_others |= kap_topics_get_row_level(leader(w), (struct kap_row_name){ KAP_STR("t"), kap_str(id) }) !=
                       KAP_LEVEL_OK;
-    return (struct kap_storm){ 1, has_others };
+    return (struct kap_storm){ 1, holds_page && has_others };
 }
 
 static inline void cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
