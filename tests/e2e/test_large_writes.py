@@ -14,7 +14,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, free_ports, wait_equal  # noqa: E402
+from cluster import Cluster, free_ports, wait_equal, wait_one_view  # noqa: E402
 
 BUILD, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[-1]).resolve()
 MIB = 1 << 20
@@ -49,16 +49,20 @@ def compress_with_snappy(data):
 
 
 class LargeWrites(unittest.TestCase):
-    def start_server(self, build, config=''):
-        server, = self.enterContext(Cluster(build, ('serverA',), config)).start().members
+    def start_server(self, build, config='', names=('serverA',)):
+        cluster = self.enterContext(Cluster(build, names, config)).start()
+        server = cluster.members[0]
+        if len(names) > 1:
+            cluster.join()
+            wait_one_view(cluster.members)
         server.post('/tasks', {'id': 'count', 'status': 'enabled', 'dbrps': [{'db': 'd', 'rp': 'autogen'}],
                                'script': '''stream|from()|where(lambda: "v" == count())|httpOut('last')'''})
         return server
 
     @contextlib.contextmanager
-    def stay_within_200_mib(self, config=''):
+    def stay_within_200_mib(self, config='', names=('serverA',)):
         """Yields a fresh server under a cap on memory, which must still accept a write afterwards."""
-        server = self.start_server(RELEASE, config)
+        server = self.start_server(RELEASE, config, names)
         resource.prlimit(server.process.pid, resource.RLIMIT_DATA, (read_memory(server, 'VmData') + 200 * MIB,) * 2)
         yield server
         self.assertLess(read_memory(server, 'VmHWM'), 200 * MIB)
@@ -92,6 +96,13 @@ class LargeWrites(unittest.TestCase):
         for shape, (headers, body) in bodies.items():
             with self.subTest(shape=shape):
                 self.check_refusal(REMOTE_WRITE, compress_with_snappy(body), headers)
+
+    def test_so_is_a_point_that_is_too_large_for_a_cluster(self):
+        for filling, size, headers in ((b'x', 120, {}), (b'x', 120, {'Content-Encoding': 'identity'}), (b'\n', 120, GZIP), (b'x', 48, GZIP)):
+            line = b'm s="' + filling * (size * MIB) + b'"\n'
+            with self.subTest(filling=filling, size=size, headers=headers), self.stay_within_200_mib(names=('serverA', 'serverB')) as server:
+                body = gzip.compress(line, 1) if headers == GZIP else line
+                self.assertEqual(server.request('POST', '/write?db=d', body, headers, timeout=120)[0], 413)
 
     def test_so_are_endless_lines_and_bodies_for_graphite_and_opentsdb(self):
         graphite, opentsdb = free_ports(2)

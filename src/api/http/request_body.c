@@ -18,11 +18,13 @@ enum { JOINED_BYTES = 16000 };
 enum { EAGER_BYTES = 1 << 20, DEFERRED_BLOCK_BYTES = (1 << 18) - 64 };
 
 /* Starts the route's intake, if it has one. The body is buffered instead if access has not been granted yet, or if it
- * has a Content-Encoding other than gzip. */
+ * has a compression other than gzip. */
 static void begin_intake(struct kap_request *rq)
 {
     const struct kap_intake *intake = rq->route->intake;
-    if (intake && rq->access == ACCESS_GRANTED && (rq->is_gzipped || !kap_request_header(rq, "Content-Encoding")))
+    const char *encoding = kap_request_header(rq, "Content-Encoding");
+    const bool is_text = rq->is_gzipped || !encoding || strcasecmp(encoding, "identity") == 0;
+    if (intake && rq->access == ACCESS_GRANTED && is_text)
         rq->intake = intake->begin(rq->route_ctx, rq);
 }
 

@@ -221,6 +221,8 @@ static bool is_utf16(struct kap_str s)
 /* --- Parsing a body while it is received --- */
 
 enum { BOM_BYTES = 3 }; /* The number of leading bytes that may be a byte-order mark. */
+/* This much unparsed text means a point that no cluster accepts, even if the text is full of escapes. */
+enum { CLUSTER_UNPARSED_BYTES = 2 * KAP_CLUSTER_POINT_BYTES + (1 << 20) };
 
 /* The state of parsing a body while it is received. It is in the request's arena. */
 struct intake {
@@ -232,6 +234,10 @@ struct intake {
     char start[BOM_BYTES];
     /* The body is UTF-16, so it is not parsed and will be refused. */
     bool is_utf16;
+    /* The points are for a cluster. */
+    bool is_ordered;
+    /* A point is too large for the cluster, so the rest of the body is not parsed, and the write will be refused. */
+    bool has_oversized_point;
 };
 
 /* Returns true if [http] write-tracing is on, which logs the body of each write. */
@@ -261,7 +267,7 @@ void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, 
     if (!input)
         return NULL;
     struct intake *i = KAP_ARENA_NEW(kap_request_arena(rq), struct intake);
-    i->input = input;
+    *i = (struct intake){ .input = input, .is_ordered = w.is_ordered };
     return i;
 }
 
@@ -287,8 +293,10 @@ void kap_write_intake_piece(void *intake, struct kap_str text)
             parse_first_bytes(i);
     }
     i->bytes += text.n;
-    if (!i->is_utf16)
-        kap_input_add_piece(i->input, text);
+    if (i->is_utf16 || i->has_oversized_point)
+        return;
+    kap_input_add_piece(i->input, text);
+    i->has_oversized_point = i->is_ordered && kap_input_count_unparsed_bytes(i->input) > CLUSTER_UNPARSED_BYTES;
 }
 
 size_t kap_write_intake_bytes(void *intake)
@@ -360,6 +368,10 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
                 kap_kv_n("body", w.body));
     if (is_utf16(w.body) || (intake && intake->is_utf16)) {
         responses->on_refused(api, rq, &w, 400, "the text is UTF-16, as Windows saves it: line protocol is UTF-8");
+        return;
+    }
+    if (intake && intake->has_oversized_point) {
+        responses->on_refused(api, rq, &w, 413, KAP_CLUSTER_POINT_TOO_LARGE);
         return;
     }
     struct kap_input *input;

@@ -122,7 +122,7 @@ const char *kap_line_precision_name(int64_t unit_ns);
 enum kap_status kap_line_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                const struct kap_source *source, struct kap_str body,
                                const struct kap_line_options *opts, struct kap_line_batch *out, struct kap_error *err);
-/* The next three functions work like kap_line_parse() for a body that arrives in chunks, which may be cut anywhere.
+/* The next four functions work like kap_line_parse() for a body that arrives in chunks, which may be cut anywhere.
  * Each chunk is parsed at once, while it is in the processor's caches, and an incomplete line is buffered until the
  * next one. The batch's pin exists from the start, so no series that is evicted from the cache meanwhile is freed until
  * the batch is cleared. */
@@ -130,6 +130,9 @@ void kap_line_begin_chunks(struct kap_line_parser *lp, struct kap_series_cache *
                            const struct kap_line_options *opts, struct kap_line_batch *out);
 /* Parses the next chunk into the batch. Bad lines are reported by kap_line_end_chunks(). */
 void kap_line_add_chunk(struct kap_line_parser *lp, struct kap_str text);
+/* Returns the length of the buffered text, which begins with an incomplete line. That line is more than half of it,
+ * apart from the latest chunk. */
+size_t kap_line_count_buffered_bytes(const struct kap_line_parser *lp);
 /* Parses any buffered last line and completes the batch. Returns the same result as kap_line_parse(). */
 enum kap_status kap_line_end_chunks(struct kap_line_parser *lp, struct kap_error *err);
 

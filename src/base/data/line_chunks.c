@@ -102,6 +102,11 @@ void kap_line_add_chunk(struct kap_line_parser *lp, struct kap_str text)
     kap_series_unlock(lp->cache);
 }
 
+size_t kap_line_count_buffered_bytes(const struct kap_line_parser *lp)
+{
+    return lp->chunks ? lp->chunks->rest.n : 0;
+}
+
 void kap_line_read_message(struct kap_line_parser *lp, struct kap_str text, int64_t time_ns)
 {
     lp->default_ns = time_ns;

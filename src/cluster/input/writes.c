@@ -32,8 +32,6 @@
 enum {
     /* Batches are split at this size, as a larger entry would delay the alerts behind it. */
     ENTRY_BYTES = 8 << 20,
-    /* Maximum size of a single point: what a message between members can hold, less space for its head. */
-    POINT_BYTES = 24 << 20,
     /* Once this many bytes of writes are pending, subscriptions wait for their commit too. */
     EARLY_BYTES = 8 << 20,
     /* Once this many bytes of writes are pending, no more lines are accepted. */
@@ -312,8 +310,8 @@ static struct refusal queue_points(struct kap_cluster_input *input, const struct
         /* This refusal is final: a client that repeated the write would never get to its later points. */
         if (kap_is_quarantined(&work))
             refusal = (struct refusal){ KAP_EINVAL, "this write is " KAP_QUARANTINED ": see kapacitor-ctl crash list" };
-        if (w->bytes.n > POINT_BYTES)
-            refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
+        if (w->bytes.n > KAP_CLUSTER_POINT_BYTES)
+            refusal = (struct refusal){ KAP_ELIMIT, KAP_CLUSTER_POINT_TOO_LARGE };
     }
     kap_lock(&input->lock);
     if (refusal.status == KAP_OK && input->refuses_all_writes)
@@ -493,7 +491,7 @@ static bool has_joined_since(const struct kap_cluster_input *input, int64_t wall
 enum kap_status kap_cluster_input_send_lines(struct kap_cluster_input *input, const struct kap_write *w, bool may_wait,
                                              struct kap_error *err)
 {
-    if (w->body.n > POINT_BYTES)
+    if (w->body.n > KAP_CLUSTER_POINT_BYTES)
         return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
     const struct kap_line_batch *scrape = w->is_scraped && w->parsed ? kap_input_points(w->parsed) : NULL;
     const bool has_failed = scrape && cluster_input_is_failed_scrape(scrape, 0);

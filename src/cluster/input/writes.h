@@ -14,6 +14,10 @@ struct kap_write;
 struct kap_cluster_input;
 struct kap_line_batch;
 
+/* The maximum size of a single point is what a message between members can hold, less space for its head. */
+enum { KAP_CLUSTER_POINT_BYTES = 24 << 20 };
+#define KAP_CLUSTER_POINT_TOO_LARGE "in a cluster a point may have 24 MiB at most"
+
 /* Receives the result of a write, on any thread, and possibly before the function that sends the write has returned.
  * `why` explains a failure, and is a string constant. The status is:
  * - KAP_OK if the write is committed, and the tasks of this member have it, or if it is acknowledged early for a

@@ -264,6 +264,8 @@ struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap
 /* Parses the next piece of the body, which may end in the middle of a line. */
 void kap_input_add_piece(struct kap_input *in, struct kap_str text);
 size_t kap_input_bytes(const struct kap_input *in); /* Returns the bytes of memory that the parsed points take. */
+/* Returns the length of the text that is not parsed yet, because its first line is incomplete. */
+size_t kap_input_count_unparsed_bytes(const struct kap_input *in);
 /* Finishes parsing, with the results of kap_engine_parse(). If the call fails and there is no good point, it frees
  * `*in` and sets it to NULL. */
 enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error *err);

@@ -311,7 +311,7 @@ void kap_input_free(struct kap_input *in)
         return;
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
-    const bool keep = kap_line_batch_bytes(&in->batch) <= POOLED_BYTES;
+    const bool keep = kap_line_batch_bytes(&in->batch) + kap_input_count_unparsed_bytes(in) <= POOLED_BYTES;
     kap_lock(&e->pool_lock);
     if (keep && e->npool < POOLED_INPUTS) {
         in->next = e->pool;
@@ -548,6 +548,11 @@ void kap_input_set_bookmark(struct kap_input *in, struct kap_str bookmark)
 size_t kap_input_bytes(const struct kap_input *in)
 {
     return kap_line_batch_bytes(&in->batch);
+}
+
+size_t kap_input_count_unparsed_bytes(const struct kap_input *in)
+{
+    return kap_line_count_buffered_bytes(in->parser);
 }
 
 enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error *err)
