@@ -232,6 +232,24 @@ class Forwarding(unittest.TestCase):
             member.write('m,host=job v=1\nm v=1 6', 'd', 'r')
         self.expect_count(4)
 
+    def test_a_write_whose_response_may_have_been_lost_can_be_repeated(self):
+        """A member cannot tell a frozen peer from the loss of its own network, in which its 204 would not reach the client."""
+        a, b = self.make(names=('serverA', 'serverB'))
+        self.define('sum', "stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')", 2)
+        wait_one_view(self.members)
+        with contextlib.closing(a.connect(30)) as connection:
+            connection.connect()
+            b.kill(signal.SIGSTOP)
+            self.addCleanup(b.kill, signal.SIGCONT)
+            connection.request('POST', '/write?db=d&rp=r&precision=s', 'm v=1 1')
+            self.assertEqual(connection.getresponse().status, 204)
+        wait_for('it misses the other one', lambda: a.statuses() != dict.fromkeys(a.statuses(), 'alive'))
+        # These writes show that the member's network works, so only the first one is a copy.
+        for line in 'm v=1 1', 'm v=1 1', 'm v=10 2', 'm v=10 2', 'm v=1000 3':
+            a.write(line, 'd', 'r', 's')
+        wait_for('the last point', lambda: (self.sum_at(a) or 0) > 1000)
+        self.assertEqual(self.sum_at(a), 1022)
+
     def test_a_point_counts_once_whoever_is_sent_it(self):
         """All members, one, or some; with forwarding and without; and, with `equal-points once`, again to one that has answered."""
         members = self.make()

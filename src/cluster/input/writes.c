@@ -50,11 +50,11 @@ static void write_free(struct cluster_input_write *w)
     kap_free(w);
 }
 
-/* Closes and frees the keys and markers of a client's write. The numbers of its points are released unless the write
- * was committed and the client still waits, as the client will otherwise repeat it. */
-static void close_dedup_write(struct kap_cluster_input *input, struct kap_dedup_write *t, bool is_committed)
+/* Closes and frees the keys and markers of a client's write. The numbers of its points are released unless a
+ * confirmation can be sent and the client still waits for it, as the client will otherwise repeat the write. */
+static void close_dedup_write(struct kap_cluster_input *input, struct kap_dedup_write *t, bool can_confirm)
 {
-    const bool is_confirmed = is_committed && !(t->has_client_left && t->has_client_left(t->ctx));
+    const bool is_confirmed = can_confirm && !(t->has_client_left && t->has_client_left(t->ctx));
     kap_lock(&input->lock);
     kap_arrivals_close_write(&input->arrivals, t, is_confirmed);
     kap_unlock(&input->lock);
@@ -93,7 +93,7 @@ static void complete_client(struct kap_cluster_input *input, struct cluster_inpu
     kap_unlock(&input->lock);
     const bool is_confirmed = !c->is_refused && !c->is_cancelled;
     input->refused += !is_confirmed;
-    close_dedup_write(input, &c->dedup.points, is_confirmed);
+    close_dedup_write(input, &c->dedup.points, is_confirmed && !c->may_repeat);
     if (!c->is_cancelled)
         c->done(c->ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
     kap_free(c);
@@ -109,6 +109,8 @@ void cluster_input_complete_write(struct kap_cluster_input *input, struct cluste
     input->looped_completed += w->proposal.is_looped;
     pthread_cond_broadcast(&input->write_completed);
     kap_unlock(&input->lock);
+    if (c && w->proposal.may_lose_response)
+        c->may_repeat = true;
     write_free(w);
     if (c && !is_committed)
         c->is_refused = true;

@@ -551,6 +551,21 @@ void input_on_write_in_log(struct kap_replog *replog, const struct peer *from, s
         remember_digest(replog, digest);
 }
 
+/* Returns whether the view has other members, and all of them are silent. A leader of two commits alone then, a moment
+ * before it counts as isolated. */
+static bool is_view_silent(const struct kap_replog *replog)
+{
+    bool has_others = false;
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++) {
+        if (!view_has(replog, p->contact.process))
+            continue;
+        if (replog->now - p->contact.received_at <= KAP_WRITE_WAIT_NS)
+            return false;
+        has_others = true;
+    }
+    return has_others;
+}
+
 /* Removes the write after `before` from the queue, or the first one if `before` is NULL, and returns it to the driver
  * as committed or refused. */
 static void finish_write(struct kap_replog *replog, struct kap_replog_write *before, bool is_committed)
@@ -565,6 +580,7 @@ static void finish_write(struct kap_replog *replog, struct kap_replog_write *bef
         replog->input.unlogged = w->next;
     if (replog->input.unsent == w)
         replog->input.unsent = w->next;
+    w->may_lose_response = w->is_before_isolation && (replog->input.isolated_since || is_view_silent(replog));
     replog->input.reader.on_write_done(replog->input.reader.ctx, w, is_committed);
 }
 

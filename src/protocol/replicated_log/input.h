@@ -38,6 +38,10 @@ struct kap_replog_write {
     /* The write is refused if it is not committed within this time. The value 0 means no limit. */
     int64_t timeout_ns;
 
+    /* Is set for `on_write_done` if this member has lost contact with the others since the write arrived. It may have
+     * lost its network, so that its response does not reach the client. */
+    bool may_lose_response;
+
     /* This field and the following ones are private to the log. */
     struct kap_replog_write *next;
     /* When the write was proposed, by the monotonic clock. */

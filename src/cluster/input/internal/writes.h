@@ -18,6 +18,8 @@ struct cluster_input_client {
     _Atomic size_t pending_writes;
     /* At least one write was not committed. */
     _Atomic bool is_refused;
+    /* At least one write has `may_lose_response`, so the client may repeat its points although they are confirmed. */
+    _Atomic bool may_repeat;
     struct cluster_input_dedup_write dedup;
     /* `is_listed` is set while the client is in the list `clients`. After `is_cancelled` is set, `done` must not be
      * called. Both are guarded by `lock`. */
