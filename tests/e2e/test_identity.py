@@ -65,6 +65,30 @@ class Machines(AlertingCase):
         self.assertIn('another process runs as this member', clone.log.read_text())
         self.check_one_cluster(cluster, cluster.members)
 
+    def test_the_original_gets_its_addresses_back_from_a_clone_that_ran_in_its_absence(self):
+        cluster = self.enterContext(Cluster(BUILD, TWO)).start().join()
+        a, b = cluster.members
+        self.define_task(a)
+
+        def wait_until_listed(member):
+            wait_for(f'{member.hostname} is listed', lambda: member.rpc_address in [m['rpc-address'] for m in a.cluster()['members']], 30)
+        b.stop()
+        clone = Member(BUILD, cluster.folder, 'clone')
+        shutil.copytree(b.folder / 'data', clone.folder / 'data', dirs_exist_ok=True)
+        self.addCleanup(clone.start().process.kill)
+        wait_until_listed(clone)
+        clone.stop()
+        b.start()
+        wait_until_listed(b)
+        self.check_one_cluster(cluster, cluster.members)
+
+    def test_a_member_that_hangs_is_not_said_to_answer(self):
+        a, b = self.enterContext(Cluster(BUILD, TWO)).start().join().members
+        wait_one_view([a, b])
+        b.kill(signal.SIGSTOP)
+        self.addCleanup(b.kill, signal.SIGCONT)
+        self.assertIn('it does not answer', wait_for('a problem', lambda: get_problems(a), 30))
+
     def reinstall_second(self, cluster):
         """Empties the second member, and waits until it refuses writes. Returns its former ID, and the command that repairs it."""
         a, b = cluster.start().join().members

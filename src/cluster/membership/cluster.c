@@ -19,6 +19,9 @@
 #define MEMBER_CALL_NS (10 * INT64_C(1000000000))
 /* A link to a member that gossip sees may be missing for this long without a fault. */
 #define LINK_GRACE_NS (5 * INT64_C(1000000000))
+/* A clone that has overwritten our entry in the member list has exited after this time. The pause also keeps two
+ * processes from overwriting each other all the time. */
+#define ID_CONFLICT_NS (3 * KAP_S)
 
 static void run_update(void *arg);
 
@@ -489,7 +492,8 @@ static void run_update(void *arg)
         kap_catalog_tick(c->catalog);
     if (c->check_entry_at_ns <= kap_clock_mono(c->opts.clock)) {
         c->check_entry_at_ns = INT64_MAX;
-        kap_members_start(c->members);
+        if (!c->has_lost_identity && kap_members_is_own_entry_from_clone(c->members))
+            kap_members_start(c->members);
     }
     if (c->grace_until_ns != INT64_MIN && c->grace_until_ns <= kap_clock_mono(c->opts.clock)) {
         c->grace_until_ns = INT64_MIN;
@@ -501,6 +505,8 @@ static void run_update(void *arg)
         c->liveness_dirty = true;
         if (!c->has_lost_identity)
             kap_members_claim_own_entry(c->members);
+        if (c->check_entry_at_ns == INT64_MAX && kap_members_is_own_entry_from_clone(c->members))
+            c->check_entry_at_ns = kap_clock_mono(c->opts.clock) + ID_CONFLICT_NS;
         c->member_file_dirty = true;
         kap_cluster_announce_addresses(c);
         update_links(c);

@@ -40,10 +40,6 @@ static const char *const gossip_texts[] = {
     [KAP_SWIM_EV_LEAVE_DONE] = "left",
 };
 
-/* Another process with our ID is assumed to have ended this long after its last message. Our entry in the member list
- * is then checked. */
-#define ID_CONFLICT_NS (3 * KAP_S)
-
 /* Limits the log messages about refused datagrams and ID conflicts, which may be many, to one a minute for each host
  * and text. */
 static bool may_log_refusal(struct kap_cluster *c, const struct kap_swim_event *ev)
@@ -66,12 +62,8 @@ static void on_gossip_event(void *ctx, const struct kap_swim_event *ev)
         c->io.replaced(c->io.ctx, kap_swim_addr_text(&ev->addr, addr));
         return;
     }
-    if (ev->kind == KAP_SWIM_EV_CONFLICT) {
-        c->check_entry_at_ns = kap_clock_mono(c->opts.clock) + ID_CONFLICT_NS;
-        kap_cluster_schedule_update(c);
-        if (!may_log_refusal(c, ev))
-            return;
-    }
+    if (ev->kind == KAP_SWIM_EV_CONFLICT && !may_log_refusal(c, ev))
+        return;
     if ((size_t)ev->kind < KAP_COUNT(gossip_texts) && gossip_texts[ev->kind])
         kap_log(ev->kind == KAP_SWIM_EV_FAILED || ev->kind == KAP_SWIM_EV_CONFLICT ? KAP_LOG_WARN : KAP_LOG_INFO,
                 "cluster", gossip_texts[ev->kind], kap_kv_s("member", ev->member ? ev->member->name : ""),

@@ -121,8 +121,8 @@ struct kap_cluster {
      * `expected_until_ns`, which is INT64_MAX if there was none. */
     char expected_by[KAP_IP_BYTES];
     int64_t expected_until_ns;
-    /* Time at which our entry in the member list is checked, because another process with our ID may have overwritten
-     * it. INT64_MAX if no check is due. */
+    /* Time at which our entry in the member list is written again, because a clone has overwritten it. INT64_MAX if
+     * that is not due. */
     int64_t check_entry_at_ns;
     /* This member was removed, and gets no tasks until those that it has are disabled. Any thread may read it. */
     _Atomic bool is_disabling_tasks;

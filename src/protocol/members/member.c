@@ -295,6 +295,19 @@ void kap_members_claim_own_entry(struct kap_members *m)
     write_own_entry(m, true);
 }
 
+bool kap_members_is_own_entry_from_clone(const struct kap_members *m)
+{
+    const struct kap_catalog_entry *own = kap_catalog_get(m->catalog, KAP_CATALOG_MEMBER, kap_str(m->self.id));
+    if (!own || !kap_str_is(own->origin, m->self.id))
+        return false;
+    Kap__Rpc__MemberInfo *message = kap__rpc__member_info__unpack(NULL, own->blob.n, (const uint8_t *)own->blob.p);
+    struct kap_member_info info;
+    const bool differs = members_info_decode(message, &info) && !members_info_equal(&info, &m->self);
+    if (message)
+        kap__rpc__member_info__free_unpacked(message, NULL);
+    return differs;
+}
+
 void kap_members_start(struct kap_members *m)
 {
     write_own_entry(m, false);

@@ -129,9 +129,11 @@ struct kap_members_config {
 struct kap_members *kap_members_new(const struct kap_members_config *config, const struct kap_members_io *io);
 /* Frees the state machine, without reporting unfinished adds and removes. The catalog is not freed. Accepts NULL. */
 void kap_members_free(struct kap_members *m);
-/* Writes our own entry if it is missing or outdated, and calls `io.list_changed`. Call it at the start, and whenever
- * another process may have overwritten the entry. */
+/* Writes our own entry if it is missing or outdated, and calls `io.list_changed`. Call it at the start, and to
+ * replace the entry of a clone. */
 void kap_members_start(struct kap_members *m);
+/* Returns true if another process with our ID has overwritten our own entry. */
+bool kap_members_is_own_entry_from_clone(const struct kap_members *m);
 /* Rewrites our own entry if another member wrote it, which shows the others that we have joined. Call it after each
  * change of the list. */
 void kap_members_claim_own_entry(struct kap_members *m);
