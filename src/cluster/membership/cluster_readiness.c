@@ -28,7 +28,7 @@
     "this member there and add it again ('kapacitor-ctl member remove', 'member add')"
 #define WHY_EXPECTED \
     "this server has no tasks or handlers, but %s calls it as a member of its cluster: if this machine was " \
-    "installed again, run 'kapacitor-ctl member add %s' there"
+    "installed again, run 'kapacitor-ctl member add %s' on one of that cluster's members"
 
 bool kap_cluster_has_definitions(const struct kap_cluster *c)
 {

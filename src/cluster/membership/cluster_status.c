@@ -274,7 +274,7 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
     if (strcmp(status, "left") == 0 && !linked)
         raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
                       KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
-    else if (linked)
+    else if (kap_rpc_net_is_responding(c->rpc, kap_str(m->id)))
         raise_problem(
             l, KAP_PROBLEM_MEMBER_DEGRADED, m, is_starting || strcmp(status, "failed") != 0,
             "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",

@@ -468,6 +468,12 @@ bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member)
     return p && p->link;
 }
 
+bool kap_rpc_net_is_responding(const struct kap_rpc_net *net, struct kap_str member)
+{
+    const struct peer *p = kap_rpc_peer_find(net, member);
+    return p && p->link && kap_rpc_now_ns() - p->link->active_ns < KAP_SILENCE_NS;
+}
+
 bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member)
 {
     const struct peer *p = kap_rpc_peer_find(net, member);

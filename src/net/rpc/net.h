@@ -97,6 +97,9 @@ struct kap_rpc_peer {
 void kap_rpc_net_set_peers(struct kap_rpc_net *net, const struct kap_rpc_peer *peers, size_t n);
 /* Returns whether a link to the member is established at the moment. */
 bool kap_rpc_net_is_linked(const struct kap_rpc_net *net, struct kap_str member);
+/* Returns whether there is a link, and the member's heartbeats arrive on it. The link to a member that hangs stays
+ * established for some seconds. */
+bool kap_rpc_net_is_responding(const struct kap_rpc_net *net, struct kap_str member);
 /* Returns true if the latest response at an address of this member came from another server. */
 bool kap_rpc_net_is_address_taken(const struct kap_rpc_net *net, struct kap_str member);
 /* What a member said about its software in its latest hello. */
