@@ -46,7 +46,7 @@ static enum kap_status drop_schedule(void *o, struct kap_str id, struct kap_erro
 
 /* A schedule names people, so schedules are loaded after people and deleted before them. */
 const struct kap_definition_folder oncall_folders[] = {
-    { "people", .load_rank = 3, .drop_rank = 2, .load_tree = load_person, .drop = drop_person },
-    { "schedules", .load_rank = 4, .drop_rank = 1, .load_tree = load_schedule, .drop = drop_schedule },
+    { "people", .load_rank = 1, .drop_rank = 2, .load_tree = load_person, .drop = drop_person },
+    { "schedules", .load_rank = 2, .drop_rank = 1, .load_tree = load_schedule, .drop = drop_schedule },
     { 0 },
 };

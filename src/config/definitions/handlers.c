@@ -173,10 +173,10 @@ static enum kap_status drop_loaded(void *ctx, struct kap_str key, struct kap_err
     return split_key(key, &topic, &id) ? kap_topic_handlers_drop(ctx, topic, id, err) : KAP_OK;
 }
 
-/* Handlers are loaded after the on-call schedules that they refer to, and deleted after the tasks whose alerts they
- * receive. */
+/* Handlers are loaded after the on-call schedules that they refer to, and before the tasks, whose first alerts they
+ * would otherwise miss. They are deleted after those tasks. */
 static const struct kap_definition_folder folders[] = {
-    { "handlers", .load_rank = 5, .drop_rank = 5, .text_has_ids = true, .load_tree = load_file, .drop = drop_loaded },
+    { "handlers", .load_rank = 3, .drop_rank = 5, .text_has_ids = true, .load_tree = load_file, .drop = drop_loaded },
     { 0 },
 };
 

@@ -238,13 +238,13 @@ static enum kap_status delete_task(void *tasks, struct kap_str id, struct kap_er
 
 /* A task needs its template, so the ranks load templates before tasks and delete them after tasks. */
 const struct kap_definition_folder kap_template_folders[] = {
-    { "templates", .load_rank = 1, .drop_rank = 4, .load_script = load_template_script, .drop = delete_template },
+    { "templates", .load_rank = 4, .drop_rank = 4, .load_script = load_template_script, .drop = delete_template },
     { 0 },
 };
 const struct kap_definition_folder kap_task_folders[] = {
-    { "tasks", .load_rank = 2, .drop_rank = 3, .load_script = load_task_script, .load_tree = load_task_file,
+    { "tasks", .load_rank = 5, .drop_rank = 3, .load_script = load_task_script, .load_tree = load_task_file,
       .drop = delete_task },
-    { KAP_RULES_FOLDER, .load_rank = 2, .drop_rank = 3, .text_has_ids = true, .load_tree = load_rule_file,
+    { KAP_RULES_FOLDER, .load_rank = 5, .drop_rank = 3, .text_has_ids = true, .load_tree = load_rule_file,
       .drop = delete_task, .extension = KAP_RULES_EXTENSION },
     { 0 },
 };

@@ -258,8 +258,12 @@ static enum kap_status load_all(struct load *l, struct kap_error *err)
     l->new_manifest = json_object();
     find_folders(l);
     qsort(l->folders, l->n, sizeof *l->folders, compare_load_ranks);
+    /* An unreadable folder, such as that of the handlers, must not keep the tasks from being loaded. */
+    enum kap_status st = KAP_OK;
     for (size_t i = 0; i < l->n; i++)
-        KAP_TRY(load_folder(l, &l->folders[i], err));
+        if (load_folder(l, &l->folders[i], err) != KAP_OK)
+            st = KAP_EIO;
+    KAP_TRY(st);
     qsort(l->folders, l->n, sizeof *l->folders, compare_drop_ranks);
     for (size_t i = 0; i < l->n; i++)
         remove_missing(l, &l->folders[i]);

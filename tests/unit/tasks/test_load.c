@@ -207,6 +207,23 @@ TEST_WITH(a_bad_file_stops_nothing_and_deletes_nothing, setup, teardown)
     load(s, "0 2 0 2");
 }
 
+TEST_WITH(an_unreadable_folder_stops_no_other_and_deletes_nothing, setup, teardown)
+{
+    struct server *s = *cmocka_state;
+    struct kap_load_counts counts;
+    struct kap_error err;
+    KAP_AUTO_FREE char *handlers = kap_asprintf("%s/handlers", s->dir), *moved = kap_asprintf("%s/moved", s->root);
+    file(s, "handlers/h.json", "{\"topic\":\"t\",\"id\":\"h\",\"kind\":\"log\",\"options\":{\"path\":\"/tmp/kap-x\"}}");
+    load(s, "1 0 0 0");
+    assert_int_equal(rename(handlers, moved), 0);
+    file(s, "handlers", "This is no folder.");
+    file(s, "tasks/a.tick", TASK);
+    assert_int_equal(try_load(s, &counts, &err), KAP_EIO);
+    assert_non_null(strstr(err.msg, handlers));
+    check(s, KAP_DEFINITION_TASK, "a", "measurement('m')");
+    check(s, KAP_DEFINITION_HANDLER, "t/h", "kap-x");
+}
+
 TEST_WITH(a_disabled_task_is_enabled_again, setup, teardown)
 {
     struct server *s = *cmocka_state;
