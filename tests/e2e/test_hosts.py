@@ -12,7 +12,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_equal, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 from influxdb import SharedServers  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -316,6 +317,40 @@ class Devices(Site):
             wait_settled(self.members)
         self.wait_levels('a:mnt', 'CRITICAL', 'CRITICAL')
         wait_for('the acknowledgement has ended', lambda: {m.get('/alerts/events/ops/a:mnt')['state'] for m in self.members} == {'free'})
+
+    def test_a_failure_after_no_data_opens_a_new_incident_at_each_service(self):
+        requests, refusals = [], {'jsm': [404], 'victorops': [503]}
+
+        def receive(request):
+            kind, body = request.path.split('/')[1], json.loads(request.body)
+            is_recovery = '/close' in request.path or bool({'RECOVERY', 'resolve', 'ok'} & set(map(str, body.values())))
+            requests.append((kind, 'close' if is_recovery else 'open', request.headers['Idempotency-Key']))
+            return refusals[kind].pop() if is_recovery and refusals.get(kind) else (200, b'{}')
+
+        def list_actions():
+            return {kind: ' '.join(action for of, action, _ in requests if of == kind) for kind in keys}
+        service = Endpoint(receive)
+        self.addCleanup(service.close)
+        keys = {'jsm': 'api-key', 'victorops': 'api-key', 'pagerduty2': 'routing-key', 'alerta': 'token'}
+        sections = ''.join(f'[{kind}]\nenabled = true\nurl = "{service.url}{kind}/"\n{key} = "k"\n' for kind, key in keys.items())
+        self.begin(1, '  end-vanished-alerts = false\n  max-point-age = "0s"\n' + sections)
+        for kind in keys:
+            self.member.post('/alerts/topics/ops/handlers', {'id': kind, 'kind': kind})
+        self.define('disk', DISK)
+        start = int(time.time()) - 3 * 3600
+        *earlier, last = make_volume_story(start)
+        for part in earlier:
+            self.member.write(part, precision='s')
+            wait_settled(self.members)
+            wait_equal('the first incident', list_actions, dict.fromkeys(keys, 'open'))
+        self.member.write(last, precision='s')
+        # A refused recovery does not stop the page, and one that has failed for the moment is retried.
+        expected = dict.fromkeys(keys, 'open close open') | {'victorops': 'open close close open'}
+        wait_equal('the new incident', list_actions, expected)
+        wait_delivered(self.members)
+        self.assertEqual({(action, key is not None) for _, action, key in requests}, {('open', True), ('close', False)})
+        self.member.write(make_disk_lines(start, [180], 'web', root=1, mnt=1), precision='s')
+        wait_equal('the recovery', list_actions, {kind: actions + ' close' for kind, actions in expected.items()})
 
 
 class Rules(Site):

@@ -29,7 +29,6 @@ sources += files(
     'incident_services/alertmanager.c',
     'incident_services/bigpanda.c',
     'incident_services/jsm.c',
-    'incident_services/new_incident.c',
     'incident_services/opsgenie.c',
     'incident_services/opsgenie2.c',
     'incident_services/pagerduty.c',

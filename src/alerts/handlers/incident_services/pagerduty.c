@@ -6,7 +6,6 @@
  * retries it if needed. */
 #include "alerts/handlers/formatting/links.h"
 #include "alerts/handlers/handlers.h"
-#include "alerts/handlers/incident_services/new_incident.h"
 #include "alerts/handlers/util.h"
 #include "alerts/notify/content/problem_report.h"
 
@@ -68,8 +67,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     kap_json_member_str(j, "event_type", kap_str(ev->level == KAP_LEVEL_OK ? "resolve" : open_event_type));
     kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));
     kap_json_member_str(j, "service_key", kap_or(o->service_key, c->service_key));
-    KAP_TRY(kap_body_make_request(&body, arena, c->url, ret));
-    return kap_new_incident_prepare(&kap_handler_pagerduty, options, env, ev, arena, ret, err);
+    return kap_body_make_request(&body, arena, c->url, ret);
 }
 
 /* Retries after 10 s on HTTP 403, which this API returns for its rate limit instead of 429. */
@@ -104,7 +102,6 @@ const struct kap_handler_type kap_handler_pagerduty = {
     .config_props = config_props,
     .tests = test_params,
     .build = build_request,
-    .amend = kap_new_incident_trigger,
     .requires_message = true,
     .max_body_bytes = 512000,
     .rules = response_rules,

@@ -9,7 +9,6 @@
 #include "base/time/gotime.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/formatting/links.h"
-#include "alerts/handlers/incident_services/new_incident.h"
 #include "alerts/handlers/util.h"
 #include "alerts/notify/content/problem_report.h"
 
@@ -263,7 +262,7 @@ static enum kap_status build_request(const void *options, const struct kap_handl
     KAP_TRY(build_with_data(options, env, ev, kap_event_data_text(ev, arena), arena, ret, err));
     if (ret->body.n > EVENT_BYTES)
         KAP_TRY(build_with_data(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err));
-    return kap_new_incident_prepare(&kap_handler_pagerduty2, options, env, ev, arena, ret, err);
+    return KAP_OK;
 }
 
 /* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the
@@ -300,7 +299,6 @@ const struct kap_handler_type kap_handler_pagerduty2 = {
     .config_props = config_props,
     .tests = test_params,
     .build = build_request,
-    .amend = kap_new_incident_trigger,
     .requires_message = true,
     .error_member = "message,errors",
 };

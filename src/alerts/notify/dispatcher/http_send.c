@@ -1,12 +1,16 @@
 /* Sends the HTTP request of an alert handler with libcurl, and evaluates the response. It follows redirects itself, and
  * repeats a request at once if the response says how to correct it. Later retries are up to the dispatcher. http_send.h
- * describes the functions. */
+ * describes the functions.
+ *
+ * A service such as PagerDuty or Opsgenie pages nobody for an event whose incident is acknowledged. If such an event
+ * has to page, its attempt has two requests: a recovery closes the old incident, and the event then opens a new one. */
 #include "alerts/notify/dispatcher/http_send.h"
 
 #include "alerts/notify/content/event_template.h"
 #include "alerts/notify/content/event_fixups.h"
 #include "alerts/notify/content/sent_content.h"
 #include "alerts/notify/service.h"
+#include "alerts/state/table/table.h"
 #include "base/network/address.h"
 #include "base/network/blocked_addresses.h"
 #include "base/time/clock.h"
@@ -145,13 +149,13 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
-/* Adds a header that identifies the event, so that an endpoint can detect a repetition
+/* Returns a header that identifies the event, so that an endpoint can detect a repetition
  * (draft-ietf-httpapi-idempotency-key-header). */
-static void add_idempotency_key(struct kap_http_send *s, const struct kap_event *ev)
+static const char *make_idempotency_header(const struct kap_event *ev, struct kap_arena *arena)
 {
     char key[KAP_EVENT_KEY_LEN + 1];
     kap_event_format_key(ev, key);
-    s->headers = curl_slist_append(s->headers, kap_arena_printf(s->arena, "Idempotency-Key: %s", key));
+    return kap_arena_printf(arena, "Idempotency-Key: %s", key);
 }
 
 /* Sets the URL and the body, which may change when the request is repeated. */
@@ -168,11 +172,17 @@ static void set_url_and_body(struct kap_http_send *s)
     curl_easy_setopt(s->easy, CURLOPT_POSTFIELDS, o->body.n ? o->body.p : "");
 }
 
+/* Makes `s->out` the request of the transfer, in place of any earlier one. */
 static void set_request(struct kap_http_send *s)
 {
     CURL *e = s->easy;
     const struct kap_http_out *o = &s->out;
+    s->first_url = o->url;
+    s->amendments = s->redirects = 0;
     set_url_and_body(s);
+    curl_slist_free_all(s->headers);
+    /* With the key in both requests, an endpoint could drop the event as a repetition of the recovery. */
+    s->headers = s->is_closing_incident ? NULL : curl_slist_append(NULL, s->idempotency_header);
     if (o->method)
         curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, o->method);
     for (size_t i = 0; o->headers && o->headers[i]; i++)
@@ -237,6 +247,25 @@ static enum kap_status build_request(const struct kap_handler_type *type, const 
     return KAP_OK;
 }
 
+/* Puts a recovery before the event's request, if the event has to page and its incident may be acknowledged. A service
+ * with an alert for each level, which is Alertmanager, has no acknowledgements. */
+static void prepare_new_incident(const struct kap_handler_type *type, const void *options,
+                                 const struct kap_handler_env *env, const struct kap_event *ev, struct kap_http_send *s)
+{
+    if (type->deliver != KAP_DELIVER_INCIDENT || type->alert_per_level ||
+        !kap_topics_needs_new_incident(env->topics, ev, env->links.handler))
+        return;
+    struct kap_event recovery = type->requires_message ? kap_event_with_text(ev, s->arena) : kap_event_borrow(ev);
+    struct kap_http_out closing = { 0 };
+    struct kap_error ignored;
+    recovery.level = KAP_LEVEL_OK;
+    if (type->build(options, env, &recovery, s->arena, &closing, &ignored) != KAP_OK)
+        return;
+    s->event_request = s->out;
+    s->out = closing;
+    s->is_closing_incident = true;
+}
+
 enum kap_status kap_http_send_new(const struct kap_handler_type *type, const void *options,
                                   const struct kap_handler_env *env, const struct kap_event *ev, CURL **spare,
                                   struct kap_http_send **ret, struct kap_error *err)
@@ -269,9 +298,9 @@ enum kap_status kap_http_send_new(const struct kap_handler_type *type, const voi
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
     }
     s->env = *env;
-    s->first_url = s->out.url;
+    s->idempotency_header = make_idempotency_header(ev, s->arena);
+    prepare_new_incident(type, rendered, &chosen, ev, s);
     set_transport(s);
-    add_idempotency_key(s, ev);
     set_request(s);
     *ret = s;
     return KAP_OK;
@@ -439,7 +468,9 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
     }
     const struct kap_str body = kap_buf_str(&s->body);
     json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
-    const struct kap_http_rule rule = choose_rule(s, type, tree, body);
+    struct kap_http_rule rule = choose_rule(s, type, tree, body);
+    if (s->is_closing_incident) /* The event itself was not sent, even if a broken response has a good status. */
+        rule.verdict = KAP_RETRY;
     if (rule.verdict != KAP_SENT) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         const struct kap_str why = read_error_message(s, type, tree, &text);
@@ -500,7 +531,7 @@ static bool amend_request(struct kap_http_send *s, const struct kap_handler_type
     if (s->amendments == MOST)
         return false;
     s->amendments++;
-    if (s->status == 413 && s->short_body.n && s->out.body.n > s->short_body.n) {
+    if (s->status == 413 && !s->is_closing_incident && s->short_body.n && s->out.body.n > s->short_body.n) {
         s->out.body = s->short_body;
         return true;
     }
@@ -512,9 +543,26 @@ static bool amend_request(struct kap_http_send *s, const struct kap_handler_type
     return type->amend && type->amend(&s->out, s->status, kap_buf_str(&s->body), s->arena);
 }
 
+/* Continues with the event's request after the response to the closing of its old incident, and returns whether it did.
+ * After a temporary failure both requests are retried later. A refusal, as for an incident that somebody has deleted,
+ * must not keep the event from being sent. */
+static bool continue_with_event(struct kap_http_send *s, const struct kap_handler_type *type)
+{
+    if (!s->is_closing_incident)
+        return false;
+    const struct kap_str body = kap_buf_str(&s->body);
+    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    if (choose_rule(s, type, tree, body).verdict == KAP_RETRY)
+        return false;
+    s->is_closing_incident = false;
+    s->out = s->event_request;
+    set_request(s);
+    return true;
+}
+
 bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code)
 {
-    if (code != CURLE_OK || (!follow_redirect(s) && !amend_request(s, type)))
+    if (code != CURLE_OK || (!follow_redirect(s) && !amend_request(s, type) && !continue_with_event(s, type)))
         return false;
     kap_buf_reset(&s->body);
     s->status = 0;

@@ -16,8 +16,13 @@
 /* One request with its response. */
 struct kap_http_send {
     CURL *easy;
-    /* The request as the handler has built it. */
+    /* The current request, as the handler has built it. */
     struct kap_http_out out;
+    /* The current request is a recovery that closes the event's old incident, and `event_request` follows it. */
+    bool is_closing_incident;
+    struct kap_http_out event_request;
+    /* The header that identifies the event. */
+    const char *idempotency_header;
     /* The URL before any redirect. */
     struct kap_str first_url;
     /* Holds what `out` points to. */
@@ -64,8 +69,9 @@ struct kap_http_send {
 enum kap_status kap_http_send_new(const struct kap_handler_type *type, const void *options,
                                   const struct kap_handler_env *env, const struct kap_event *ev, CURL **spare,
                                   struct kap_http_send **ret, struct kap_error *err);
-/* Checks whether a completed transfer must be repeated at once, because the response is a redirect or says how the
- * request has to change. If so, changes the request and returns true. The caller then runs the handle again. */
+/* Checks whether a completed transfer must be repeated at once, because the response is a redirect, says how the
+ * request has to change, or belongs to the closing of an old incident. If so, changes the request and returns true. The
+ * caller then runs the handle again. */
 bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code);
 /* Tries to cancel a request that was written to its socket. Returns true if it will not arrive once the caller has
  * ended the transfer, and false if the endpoint's host may have received it. */
