@@ -66,6 +66,7 @@ class ByHand(Site):
         name = re.match(r'Raised (schedule:web/page:\w+)\.', text)[1]
         self.expect(self.person, ('CRITICAL', message))
         self.assertEqual(self.list_open_alerts()[0]['tags'], {'raised_by': 'ben', 'severity': 'critical', 'team': 'shop'})
+        self.assertIn(f'CRITICAL  {message}  since', self.run_as('root', 'alert', 'report')[1])
         self.assertIn('alerts raise POST by ben', self.run_as('root', 'audit', 'list')[1])
 
         self.assertEqual(self.server.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Down', 'topic': 'db'}}], ROOT_LOGIN)[0], 200)

@@ -4,6 +4,7 @@
  * grouping (group.c) are put off until a reader takes the lock. */
 #include "alerts/incidents/incidents_impl.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "base/data/binary.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
@@ -11,14 +12,16 @@
 #include <stdlib.h>
 
 /* ENDED_MAX is the number of ended episodes that are kept, and LOOK_BACK the number of one alert's episodes that a
- * search by time visits. The others are the version and the flags of the binary form. */
+ * search by time visits. TITLE_BYTES limits a title. The others are the version and the flags of the binary form. */
 enum {
     ENDED_MAX = 20000,
     LOOK_BACK = 1000,
+    TITLE_BYTES = 130,
     VERSION = 1,
     LEVEL_MASK = 3,
     IS_LOCATED = 1 << 2,
-    IS_ACKNOWLEDGED = 1 << 3
+    IS_ACKNOWLEDGED = 1 << 3,
+    HAS_TITLE = 1 << 4
 };
 
 /* --- The order of episodes --- */
@@ -192,6 +195,7 @@ static void free_episode(struct kap_incidents *x, struct episode *p)
     incidents_drop_traits(x, p);
     kap_free(p->ack_memory);
     kap_free(p->location_memory);
+    kap_free(p->title_memory);
     kap_small_free(p);
 }
 
@@ -284,6 +288,7 @@ static struct episode *add_episode(struct kap_incidents *x, const struct alert_k
                                            .id = kap_strn(p->text, a->id.n),
                                            .host_tag = host_tag,
                                            .host = kap_strn(p->text + host_at, host.n),
+                                           .title = KAP_STR(""),
                                            .by = KAP_STR(""),
                                            .note = KAP_STR(""),
                                            .begun_ns = begun_ns };
@@ -328,6 +333,25 @@ static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap
     p->info.by_ns = by_ns;
 }
 
+/* Stores the beginning of the message's first line as the episode's title, unless that has a host or a title. */
+static void set_title(struct episode *p, struct kap_str message)
+{
+    if (p->info.host_tag->n || p->info.title.n || message.n == 0)
+        return;
+    message = kap_utf8_cut(kap_str_trim(message), TITLE_BYTES);
+    kap_free(p->title_memory);
+    p->title_memory = kap_strndup(message.p, message.n);
+    p->info.title = kap_strn(p->title_memory, strcspn(p->title_memory, "\r\n"));
+}
+
+/* Returns whether the alert was raised by hand or through Opsgenie's API, so that its ID is random or a key of its
+ * sender. The ID decides, because the history does not record the origin. */
+static bool has_opaque_id(const struct kap_listed_alert *a)
+{
+    return kap_str_is(a->node, KAP_POSTED_RUN) && (kap_str_has_prefix(a->id, KAP_STR(KAP_ORIGIN_PERSON ":")) ||
+                                                   kap_str_has_prefix(a->id, KAP_STR(KAP_ORIGIN_OPSGENIE ":")));
+}
+
 /* Returns whether the event ID lists all labels of the alert, as in DiskFull{env="prod"}
  * (alerts/state/events/labels.h). */
 static bool has_labels_in_id(const struct kap_listed_alert *a)
@@ -345,7 +369,8 @@ static size_t rate_host_tag(const struct kap_listed_alert *a, const struct kap_t
         return 0;
     if (kap_str_is(key, "host"))
         return SIZE_MAX;
-    if (!has_labels_in_id(a))
+    /* An opaque ID such as page:3fdb07 may contain the value of a tag such as team=db by chance. */
+    if (!has_labels_in_id(a) && !has_opaque_id(a))
         return memmem(a->id.p, a->id.n, tag->val.p, tag->val.n) != NULL;
     /* The server's own alerts have no labels but their subject, severity and topic. */
     if (a->ntopics && kap_str_is(kap_sym_str(a->topics[0]), "kapacitor"))
@@ -404,6 +429,8 @@ static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a
         const struct kap_sym *tag = find_host(a, &host);
         p = add_episode(x, &alert, a->open_ns, tag, host);
     }
+    if (a->level != KAP_LEVEL_OK && has_opaque_id(a))
+        set_title(p, a->message);
     p->has_opening |= is_opening;
     p->info.level = KAP_MAX(p->info.level, KAP_MAX(a->level, a->worst));
     x->is_counted = false;
@@ -509,7 +536,7 @@ void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf 
     const struct kap_str texts[] = { kap_sym_str(p->topic),    kap_sym_str(p->task),
                                      kap_sym_str(p->node),     p->id,
                                      kap_sym_str(p->host_tag), p->host };
-    size_t size = 2 + 6 * KAP_U64_BYTES + p->by.n + p->note.n;
+    size_t size = 2 + 7 * KAP_U64_BYTES + p->by.n + p->note.n + p->title.n;
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         size += KAP_U64_BYTES + texts[i].n;
     for (size_t i = 0; i < p->nlocations; i++)
@@ -518,7 +545,8 @@ void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf 
     if (!to)
         return;
     *to++ = VERSION;
-    *to++ = (char)((int)p->level | (p->hosts ? IS_LOCATED : 0) | (p->by_ns ? IS_ACKNOWLEDGED : 0));
+    *to++ = (char)((int)p->level | (p->hosts ? IS_LOCATED : 0) | (p->by_ns ? IS_ACKNOWLEDGED : 0) |
+                   (p->title.n ? HAS_TITLE : 0));
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         to = kap_put_str(to, texts[i]);
     to = kap_put_i64(kap_put_i64(to, p->begun_ns), p->ended_ns);
@@ -529,6 +557,8 @@ void kap_incident_alert_pack(const struct kap_incident_alert *p, struct kap_buf 
     for (size_t i = 0; i < p->nlocations && p->hosts; i++)
         to = kap_put_u64(kap_put_str(kap_put_str(to, p->locations[i].tag), p->locations[i].value),
                          p->locations[i].hosts);
+    if (p->title.n)
+        to = kap_put_str(to, p->title);
     *to = '\0';
     out->n = (size_t)(to - out->p);
 }
@@ -568,6 +598,7 @@ static bool unpack_episode(struct kap_incidents *x, struct kap_str packed)
         locations[p.nlocations].value = kap_get_bytes(&r, "value");
         locations[p.nlocations].hosts = get_hosts(&r);
     }
+    p.title = flags & HAS_TITLE ? kap_get_bytes(&r, "title") : KAP_STR("");
     if (r.bad)
         return false;
     a.topic = kap_sym(topic);
@@ -580,6 +611,7 @@ static bool unpack_episode(struct kap_incidents *x, struct kap_str packed)
     if (p.ended_ns)
         end_episode(x, stored, p.ended_ns, false);
     set_acknowledgement(stored, p.by, p.note, p.by_ns);
+    set_title(stored, p.title);
     if (p.hosts) {
         set_located(x, stored);
         if (has_better_locations(&p, &stored->info))

@@ -38,6 +38,9 @@ struct kap_incident_alert {
      * `host` is the event ID. */
     const struct kap_sym *host_tag;
     struct kap_str host;
+    /* The beginning of the message, if the alert has no host and an ID that means nothing to people. Otherwise empty.
+     */
+    struct kap_str title;
     /* The highest level that the episode has reached. */
     enum kap_level level;
     /* Number of all hosts that the task watches, or 0 if it is unknown. */
@@ -108,7 +111,8 @@ const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const
 const struct kap_incident *kap_incidents_at(const struct kap_incidents *x, struct kap_str id, int64_t time_ns);
 /* Returns the incident with this ID, or NULL. The ID of an incident that was merged into another one finds that one. */
 const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, struct kap_str id);
-/* Appends the name of an incident, such as "web1: cpu, disk" or "ping: 22 of 24 hosts in ams". */
+/* Appends the name of an incident, such as "web1: cpu, disk" or "ping: 22 of 24 hosts in ams". An incident whose alert
+ * has a title is named by that. */
 void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out);
 /* Appends a sentence that says why the incident's episodes belong together. Appends nothing if it has only one. */
 void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out);

@@ -64,8 +64,8 @@ struct episode {
     /* Counts the episodes of this alert within the incident, from 1. */
     uint32_t nth;
     struct incident *incident;
-    /* The allocations that hold the acknowledgement's strings and the locations in `info`. */
-    char *ack_memory, *location_memory;
+    /* The allocations that hold the acknowledgement's strings, the locations and the title in `info`. */
+    char *ack_memory, *location_memory, *title_memory;
     /* The traits of the host, of the task on that host, and of the task. NULL until the episode is grouped. */
     struct trait *host, *task_host, *task;
     /* The traits of each location in `info`. */

@@ -105,6 +105,10 @@ static void add_hosts(const struct rules *r, struct kap_buf *out)
 void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
 {
     struct rules r;
+    if (i->nalerts == 1 && i->first->title.n) {
+        kap_buf_add(out, i->first->title);
+        return;
+    }
     collect_rules(x, (const struct incident *)(const void *)i, &r);
     if (r.hosts == 1) {
         kap_buf_add(out, r.host);

@@ -224,6 +224,36 @@ TEST(a_shared_label_is_not_a_host)
     }
 }
 
+TEST(a_page_without_a_host_is_named_by_its_message)
+{
+    /* The first two IDs contain the value of the tag by chance, and must not become one incident. */
+    static const char *const cases[][4] = { { "page:3fdb07", "team", "db", "The shop is down\nsince noon" },
+                                            { "page:db1234", "team", "db", "The backup has failed" },
+                                            { "opsgenie:k1", "team", "db", "Disk full" },
+                                            { "opsgenie:k2", "host", "web1", "Load" } };
+    struct kap_incidents *x = kap_incidents_new(), *copy = kap_incidents_new();
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        const struct kap_tag tag = { kap_sym_c(cases[i][1]), kap_str(cases[i][2]) };
+        struct kap_listed_alert a = alert_of("Rule", cases[i][0], (int64_t)i, kap_tags_new(&tag, 1));
+        a.node = KAP_STR(KAP_POSTED_RUN);
+        a.message = kap_str(cases[i][3]);
+        struct kap_listed_alert recovery = a;
+        recovery.level = KAP_LEVEL_OK;
+        recovery.message = KAP_STR("ended by ben");
+        assert_true(kap_incidents_note(x, &recovery));
+        assert_false(kap_incidents_note(x, &a));
+        KAP_AUTO_BUF struct kap_buf packed = { 0 };
+        kap_incidents_lock(x);
+        kap_incident_alert_pack(kap_incidents_of(x, &a)->first, &packed);
+        kap_incidents_unlock(x);
+        const struct kap_str text = kap_buf_str(&packed);
+        assert_int_equal(kap_incidents_unpack(copy, &text, 1), 1);
+        kap_tags_unref(a.tags);
+    }
+    expect(x, "The shop is down; The backup has failed; Disk full; web1: Rule");
+    expect(copy, "The shop is down; The backup has failed; Disk full; web1: Rule");
+}
+
 TEST(an_alert_that_comes_back_continues_its_incident)
 {
     struct kap_incidents *x = kap_incidents_new();
@@ -578,7 +608,12 @@ TEST(many_alerts_are_no_trouble)
         note(x, "cpu", host, i / 100, i % 2 ? i / 100 + 5 : 0);
         if (i % 1000 == 0) {
             kap_incidents_lock(x);
-            (void)kap_incidents_all(x, &n);
+            const struct kap_incident *const *all = kap_incidents_all(x, &n);
+            size_t nopen = 0;
+            for (size_t k = 0; k < n; k++)
+                nopen += all[k]->nopen;
+            assert_int_equal(n, i + 1);
+            assert_int_equal(nopen, i / 2 + 1);
             kap_incidents_unlock(x);
         }
     }
