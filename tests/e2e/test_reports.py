@@ -207,6 +207,16 @@ class Threads(Case):
         indexes = {m['ts']: i for i, m in enumerate(messages)}
         return [(m['text'].split(':')[0], indexes.get(m.get('thread_ts')), m.get('reply_broadcast', True)) for m in messages]
 
+    def test_a_handover_is_not_announced_as_an_acknowledgement(self):
+        self.start()
+        self.add_rule('cpu')
+        self.add_chat('ops', acknowledgements=True)
+        self.member.post('/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'log', 'options': {'path': '/dev/null'}}]})
+        self.member.write('cpu,host=a v=95')
+        self.slack.read('ops')
+        self.member.client('kapacitor', 'alerts', 'ack', '-to', 'eva', 'ops/cpu:a')
+        self.slack.read('ops', 'Handed over to eva: cpu:a\n')
+
     def test_replies_follow_the_first_message_through_a_failover(self):
         self.start(names=('serverA', 'serverB'))
         self.add_rule('cpu')

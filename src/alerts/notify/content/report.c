@@ -532,7 +532,8 @@ static struct kap_report report_announcement(const struct kap_handler_env *env, 
                            .headline = name,
                            .value = KAP_STR(""),
                            .description = KAP_STR("") } };
-    m.report.state = a.by.n ? kap_arena_printf(arena, "Acknowledged by %s", make_line(a.by, arena).p) : "Acknowledged";
+    const char *words = a.is_handover ? "Handed over to" : "Acknowledged by";
+    m.report.state = a.by.n ? kap_arena_printf(arena, "%s %s", words, make_line(a.by, arena).p) : "Acknowledged";
     if (a.nmore)
         m.report.headline = kap_str(kap_arena_printf(arena, "%.*s and %zu more", KAP_STR_ARG(name), a.nmore));
     add_row(&m, &m.report.facts, KAP_STR("Note"), a.note);

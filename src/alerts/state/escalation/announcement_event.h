@@ -1,5 +1,6 @@
 /* An announcement tells a chat who has acknowledged an alert (announcements.h). Its event is that of the alert, with
- * `nth` set to KAP_NTH_ACKNOWLEDGEMENT and three further fields at the end.
+ * `nth` set to KAP_NTH_ACKNOWLEDGEMENT and three further fields at the end. A handover has a fourth one before them,
+ * where release 0.5.0 ignores it.
  *
  * Ownership and threads are as for any event (event.h). */
 #ifndef KAP_ALERTS_STATE_ANNOUNCEMENT_EVENT_H
@@ -12,6 +13,8 @@ struct kap_announcement {
     struct kap_str by, note;
     /* Number of further alerts that the announcement stands for. */
     size_t nmore;
+    /* Somebody else has handed the alerts over to `by`. */
+    bool is_handover;
 };
 
 /* Returns a new event that announces the acknowledgement of `alert`. The caller owns it. */

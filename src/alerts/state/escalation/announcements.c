@@ -35,6 +35,7 @@ static void copy_acknowledgement(void *ret, const struct kap_silence *s, const s
     struct acknowledgement *ack = ret;
     ack->announcement.by = kap_arena_str(ack->arena, s->author);
     ack->announcement.note = kap_arena_str(ack->arena, s->comment);
+    ack->announcement.is_handover = a->notifies;
     ack->ids = (struct kap_strings){ KAP_ARENA_ARRAY(ack->arena, struct kap_str, s->nalerts + 1), s->nalerts };
     for (size_t i = 0; i < s->nalerts; i++)
         ack->ids.v[i] = kap_arena_str(ack->arena, s->alerts[i].event);
