@@ -180,6 +180,15 @@ class Directories(unittest.TestCase):
         self.assertIn(', 0 removed, 7 unchanged', pruned.stdout)
         self.assertEqual(len(self.a.get('/tasks')['tasks']), 4)
 
+    def test_a_plan_counts_no_failed_file_as_added(self):
+        self.write('people/ann.yaml', 'contacts: [{kind: twilio, options: {to: nobody}}]\n')
+        self.write('schedules/db.yaml', 'rotations: [{people: ann}]\nzone: Mars/Olympus\n')
+        self.write('heartbeats/job.yaml', 'interval: soon\ntopic: cpu\n')
+        self.write('inhibitions/down.yaml', 'source: [alertname=Down]\ntarget: [\'host=~"("\']\n')
+        planned, applied = (self.client('apply', *args, self.dir, code=3).stdout for args in (['-plan'], []))
+        self.assertIn('6 added, 0 changed, 0 removed, 0 unchanged, 4 failed', applied)
+        self.assertEqual(planned.replace('to be ', ''), applied)
+
     def test_export_from_a_server_that_lists_no_templates(self):
         """Kapacitor 1.5 and 1.6 know the template of a task only when that task is asked for."""
         member = self.a
@@ -228,6 +237,9 @@ class Kinds(unittest.TestCase):
             cluster.start()
             wait_for('the directory is loaded', memory.exists)
             registered = sorted(json.loads(memory.read_text()))  # It has each folder of the registry, also an empty one.
+            # What a task's first alerts need exists before the task does.
+            created = [line.split()[1] for line in reversed(server.client('kapacitor', 'audit')[1].splitlines()) if ' created by ' in line]
+            self.assertEqual(created, ['silence', 'inhibition', 'on-call', 'on-call', 'handler', 'template', 'task', 'task', 'heartbeat'])
 
             exported = cluster.folder / 'exported'
             server.client('kapacitor', 'export', str(exported))

@@ -33,16 +33,14 @@ static struct {
 
 /* --- Reporting --- */
 
+static const char *const change_names[APPLY_CHANGE_KINDS] = { "added", "changed", "removed", "left" };
+
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference)
 {
-    static const char signs[] = { '+', '~', '-', '?' };
-    static const char *const names[] = { "added", "changed", "removed", "left" };
-    r->counts[change]++;
-    json_array_append_new(r->changes, json_pack("{s:s, s:s, s:s, s:s}", "change", names[change], "kind", kind, "id", id,
-                                                "difference", difference));
-    kap_buf_addf(&r->out, "%c %s %s%s\n%s", signs[change], kind, id,
-                 change == APPLY_KEPT ? ": is not in the directory and stays" : "", difference);
+    json_array_append_new(r->changes, json_pack("{s:s, s:s, s:o, s:o}", "change", change_names[change], "kind", kind,
+                                                "id", kap_json_tree_str(kap_str(id)), "difference",
+                                                kap_json_tree_str(kap_str(difference))));
 }
 
 void apply_report_failure(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message)
@@ -55,6 +53,16 @@ void apply_report_failure(struct apply_run *r, const char *kind, const char *id,
         fprintf(stderr, "! %s: %s\n", path, explained);
     else
         fprintf(stderr, "! %s %s: %s\n", kind, id, explained);
+}
+
+/* Removes the change of a definition from the report. People and schedules are reported before they are validated. */
+static void withdraw_change(struct apply_run *r, struct kap_str kind, struct kap_str id)
+{
+    for (size_t i = json_array_size(r->changes); i-- > 0;) {
+        const json_t *change = json_array_get(r->changes, i);
+        if (kap_str_eq(kap_json_get_str(change, "kind"), kind) && kap_str_eq(kap_json_get_str(change, "id"), id))
+            json_array_remove(r->changes, i);
+    }
 }
 
 static void report_change(struct apply_run *r, enum apply_change change, const struct definition *d,
@@ -657,9 +665,10 @@ static void validate_definitions(struct kap_client *c, const struct definitions 
             finding_print(finding, d ? d->path : NULL, "warning");
             if (!finding_is_hint(finding))
                 json_array_append(r->warnings, finding);
-        } else if (options.plan && d && d->kind <= DEFINITION_HANDLER && !d->error) {
+        } else if (options.plan && d && d->kind != DEFINITION_PERSON && d->kind != DEFINITION_SCHEDULE && !d->error) {
             d->error = kap_strdup(message);
         } else if (options.plan) {
+            withdraw_change(r, kap_json_get_str(finding, "kind"), kap_json_get_str(finding, "id"));
             apply_report_failure(r, kap_json_get_cstr(finding, "kind"), kap_json_get_cstr(finding, "id"),
                                  d ? d->path : NULL, message);
         }
@@ -700,13 +709,29 @@ static void explain_refused_removal(const struct apply_run *r)
                         "who is still named.\n");
 }
 
-static int print_json_report(const struct apply_run *r)
+/* Appends the lines of the changes to `out`, and adds their numbers to `counts`. */
+static void format_changes(const struct apply_run *r, struct kap_buf *out, size_t counts[APPLY_CHANGE_KINDS])
 {
-    const bool changes = r->counts[APPLY_ADDED] + r->counts[APPLY_CHANGED] + r->counts[APPLY_REMOVED] > 0;
+    static const char signs[APPLY_CHANGE_KINDS] = { '+', '~', '-', '?' };
+    for (size_t i = 0; i < json_array_size(r->changes); i++) {
+        const json_t *change = json_array_get(r->changes, i);
+        size_t k = APPLY_ADDED;
+        while (k < APPLY_KEPT && !kap_str_is(kap_json_get_str(change, "change"), change_names[k]))
+            k++;
+        counts[k]++;
+        kap_buf_addf(out, "%c %s %s%s\n%s", signs[k], kap_json_get_cstr(change, "kind"),
+                     kap_json_get_cstr(change, "id"), k == APPLY_KEPT ? ": is not in the directory and stays" : "",
+                     kap_json_get_cstr(change, "difference"));
+    }
+}
+
+static int print_json_report(const struct apply_run *r, const size_t counts[APPLY_CHANGE_KINDS])
+{
+    const bool changes = counts[APPLY_ADDED] + counts[APPLY_CHANGED] + counts[APPLY_REMOVED] > 0;
     return kap_command_print_json(
         json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O}", "plan", options.plan, "changed", changes,
-                  "added", (json_int_t)r->counts[APPLY_ADDED], "updated", (json_int_t)r->counts[APPLY_CHANGED],
-                  "removed", (json_int_t)r->counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed",
+                  "added", (json_int_t)counts[APPLY_ADDED], "updated", (json_int_t)counts[APPLY_CHANGED], "removed",
+                  (json_int_t)counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed",
                   (json_int_t)r->failed, "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
 }
 
@@ -714,16 +739,17 @@ static int print_json_report(const struct apply_run *r)
 static int finish_run(struct apply_run *r)
 {
     const char *tense = options.plan ? "to be " : "";
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    size_t counts[APPLY_CHANGE_KINDS] = { 0 };
     explain_refused_removal(r);
-    kap_buf_addf(&r->out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n",
-                 r->counts[APPLY_ADDED], tense, r->counts[APPLY_CHANGED], tense, r->counts[APPLY_REMOVED], tense,
-                 r->unchanged, r->failed);
-    if (r->counts[APPLY_KEPT] > 0 && !options.prune)
-        kap_buf_addf(&r->out, "%zu not in the directory: %s\n", r->counts[APPLY_KEPT],
+    format_changes(r, &out, counts);
+    kap_buf_addf(&out, "%zu %sadded, %zu %schanged, %zu %sremoved, %zu unchanged, %zu failed\n", counts[APPLY_ADDED],
+                 tense, counts[APPLY_CHANGED], tense, counts[APPLY_REMOVED], tense, r->unchanged, r->failed);
+    if (counts[APPLY_KEPT] > 0 && !options.prune)
+        kap_buf_addf(&out, "%zu not in the directory: %s\n", counts[APPLY_KEPT],
                      r->has_broken_handler_file ? "nothing can be pruned while a handler file is broken"
                                                 : "-prune removes them, if their folder exists");
-    const int code = kap_command_json ? print_json_report(r) : kap_command_print(&r->out);
-    kap_buf_done(&r->out);
+    const int code = kap_command_json ? print_json_report(r, counts) : kap_command_print(&out);
     json_decref(r->changes);
     json_decref(r->errors);
     json_decref(r->warnings);

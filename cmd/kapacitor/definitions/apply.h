@@ -23,11 +23,9 @@ struct apply_run {
     bool prunes_options;
     /* A handler file is invalid, so it is not known which handlers the directory defines. */
     bool has_broken_handler_file;
-    /* The numbers of definitions for each kind of change, of unchanged definitions, and of failures. */
-    size_t counts[APPLY_CHANGE_KINDS], unchanged, failed;
-    /* The report as text. */
-    struct kap_buf out;
-    /* The report as JSON arrays, for -json. */
+    /* The numbers of unchanged definitions and of failures. */
+    size_t unchanged, failed;
+    /* The report as JSON arrays, which -json prints as they are. */
     json_t *changes, *errors, *warnings;
     /* Maps the ID of each task on the server to the file that it was applied from. It is NULL with -plan, and if the
      * server does not store these files or they could not be fetched. */
@@ -36,7 +34,7 @@ struct apply_run {
     json_t *changed_sections;
 };
 
-/* Counts a change and adds it to the report. `kind` is a word such as "task". `difference` is "", or lines that each
+/* Adds a change to the report. `kind` is a word such as "task". `difference` is "", or lines that each
  * end with a newline. */
 void apply_report(struct apply_run *r, enum apply_change change, const char *kind, const char *id,
                   const char *difference);
