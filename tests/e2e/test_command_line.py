@@ -49,6 +49,7 @@ class Help(unittest.TestCase):
                                  ('kapacitor task lst', 1, 'did you mean task list?'), ('kapacitor silence ad', 2, 'silence add?'),
                                  ('kapacitor alert ack', 2, 'Usage: kapacitor alert ack ALERT...'), ('kapacitor', 1, 'kapacitor help'),
                                  ('kapacitor apply -plna x', 2, 'did you mean -plan?'), ('kapacitor backup', 3, 'backup FILE'),
+                                 ('kapacitor token extend ci 365d', 2, 'NAME and no further argument'),
                                  ('kapacitor-ctl member', 1, 'list|add|remove'), ('kapacitor-ctl status -jsn', 1, '-json?')):
             done = run_program(line)
             self.assertEqual((done.returncode, done.stdout, len(done.stderr.splitlines())), (code, '', 2), line)

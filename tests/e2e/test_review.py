@@ -115,6 +115,11 @@ class Review(History):
         self.assertRegex(text, r'Person or handler +Pages +At night\nann +3 +2\nben +2 +1\n')
         self.assertIn(f'The history begins at {days_ago(20):%F}', text)
 
+    def test_a_chosen_range_is_printed(self):
+        self.start()
+        text = self.server.client('kapacitor', 'alert', 'report', '-zone', 'Asia/Tokyo', '-from', f'{days_ago(3):%F}', '-to', f'{days_ago(2):%F} 09:00')[1]
+        self.assertEqual(text.splitlines()[:2], [f'From {days_ago(3):%F} 00:00 JST to {days_ago(2):%F} 09:00 JST', 'No alerts in this range.'])
+
     def test_printed_times_are_typed_back(self):
         self.write_three_weeks()
         self.write('cpu,host=db-9,team=db v=95', 'cpu,host=db-9,team=db v=1')

@@ -221,6 +221,17 @@ static void add_gaps(struct kap_buf *out, const json_t *response, const struct k
     }
 }
 
+/* Appends the range as the server has understood it, since -from and -to may be relative times such as "mon 09:00". */
+static void add_range(struct kap_buf *out, const json_t *response, const struct kap_tz *zone)
+{
+    const struct kap_str layout = KAP_STR("2006-01-02 15:04 MST");
+    kap_buf_adds(out, "From ");
+    kap_format_zoned_time(out, get_time(response, "from"), zone, layout);
+    kap_buf_adds(out, " to ");
+    kap_format_zoned_time(out, get_time(response, "to"), zone, layout);
+    kap_buf_adds(out, "\n");
+}
+
 static void format_report(const json_t *response, const struct kap_report_flags *flags, const struct kap_tz *zone,
                           struct kap_buf *out)
 {
@@ -229,10 +240,11 @@ static void format_report(const json_t *response, const struct kap_report_flags 
     /* Servers up to 0.5.0 send no "time", and their range always ends now. */
     const struct report_clock clock = { zone, KAP_MAX(get_time(response, "time"), get_time(response, "to")) };
     const json_t *open = json_object_get(response, "open"), *ended = json_object_get(response, "ended");
+    if (!ends_now)
+        add_range(out, response, zone);
     add_section(out, "Open", open, &clock);
     add_section(out, "Ended", ended, &clock);
-    const bool has_incidents = out->n > 0;
-    if (!has_incidents)
+    if (json_array_size(open) + json_array_size(ended) == 0)
         kap_buf_addf(out, "No %salerts in %s%s.\n", flags->filter ? "matching " : "",
                      ends_now ? "the last " : "this range", ends_now ? last : "");
     kap_buf_addf(out, "Failed notifications: %lld.", (long long)kap_json_get_int(response, "failed"));

@@ -183,6 +183,16 @@ static void describe_unknown_noun(const struct kap_invocation *in, struct kap_bu
     json_decref(nouns);
 }
 
+/* Returns whether the invocation has more arguments than its form has placeholders. */
+static bool has_surplus_arguments(const struct kap_invocation *in)
+{
+    const char *placeholders = in->form->arguments;
+    size_t count = 1;
+    for (const char *p = placeholders; *p; p++)
+        count += *p == ' ';
+    return *placeholders && !strstr(placeholders, "...") && in->nwords > in->nspelled + count;
+}
+
 void kap_help_report_mismatch(const struct kap_invocation *in)
 {
     KAP_AUTO_BUF struct kap_buf what = { 0 };
@@ -191,6 +201,7 @@ void kap_help_report_mismatch(const struct kap_invocation *in)
         kap_buf_adds(&what, "Error: Must pass a command.");
     } else if (in->form) {
         kap_buf_addf(&what, "Must specify %s", *in->form->arguments ? in->form->arguments : "no arguments");
+        kap_buf_adds(&what, has_surplus_arguments(in) ? " and no further argument; -help lists the options" : "");
     } else if (json_object_size(verbs) == 0) {
         describe_unknown_noun(in, &what);
     } else if (in->nwords == 1 || json_object_get(verbs, in->words[1])) {
