@@ -7,7 +7,9 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
+#include "lang/lambda/lambda.h"
 #include "stream/nodes/alert/alert_fields.h"
+#include "stream/nodes/nodes.h"
 #include "tasks/offline/backtest/curve.h"
 
 #define ALERTS_MAX 5000 /* Maximum number of alerts that the result lists one by one. */
@@ -225,6 +227,26 @@ static void put_values(json_t *to, const struct kap_outcome *o, const struct kap
 
 /* --- What the backtest did not simulate --- */
 
+/* Sets the bool `ret` if the expression calls a function that remembers earlier values, such as sigma(). */
+static void note_stateful_call(void *ret, const struct kap_expr *e)
+{
+    struct kap_lambda *lambda;
+    struct kap_error ignored;
+    if (kap_lambda_borrow(e, NULL, &lambda, &ignored) != KAP_OK)
+        return;
+    *(bool *)ret |= kap_lambda_stateful(lambda);
+    kap_lambda_free(lambda);
+}
+
+/* Returns whether the node's output depends on all points since the task's start. */
+static bool remembers_all_points(const struct kap_graph_node *n)
+{
+    bool ret = n->type == &kap_node_cumulative_sum && n->edge == KAP_EDGE_STREAM;
+    if (n->type->run && n->type->run->expressions)
+        n->type->run->expressions(n, note_stateful_call, &ret);
+    return ret;
+}
+
 /* Returns a remark on how the node behaved differently from a live task, or NULL if it did not. */
 static const char *why_left_out(const struct kap_graph_node *n)
 {
@@ -238,6 +260,8 @@ static const char *why_left_out(const struct kap_graph_node *n)
             return kinds[i][1];
     if (strcmp(n->type->kind, "alert") == 0 && kap_alert_category(n).n)
         return "alerts of other tasks that inhibit its category were not applied";
+    if (remembers_all_points(n))
+        return "it began without earlier values, which a live task has, so their alerts may differ";
     return NULL;
 }
 

@@ -349,6 +349,23 @@ TEST(alerts_that_come_together_are_one_message_to_a_chat)
     json_decref(r);
 }
 
+TEST(a_node_that_remembers_all_points_gets_a_remark)
+{
+    struct kap_error err;
+    json_t *r;
+    put("one.txt", "cpu,host=a usage=1 1577836800\n");
+    OK(run(usual,
+           CPU "|where(lambda: abs(float(\"usage\")) > 0.0)|eval(lambda: sigma(\"usage\")).as('s')|cumulativeSum('s')"
+               "|alert().crit(lambda: \"cumulativeSum\" > 3)",
+           NULL, "one.txt", &r, &err),
+       &err);
+    const json_t *remarks = json_object_get(r, "left-out");
+    assert_int_equal(json_array_size(remarks), 2);
+    shows(json_array_get(remarks, 0), "node", "\"eval\"");
+    shows(json_array_get(remarks, 1), "node", "\"cumulativeSum\"");
+    json_decref(r);
+}
+
 TEST(a_rule_does_not_read_what_it_loops_back)
 {
     static const char script[] = "var data = stream|from()\n"
