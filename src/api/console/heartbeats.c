@@ -4,6 +4,7 @@
 
 #include "api/console/routes.h"
 #include "api/v1/edits.h"
+#include "api/v1/resource.h"
 #include "api/v1/senders.h"
 #include "api/v1/validation.h"
 #include "base/encoding/json_member.h"
@@ -11,14 +12,6 @@
 
 /* A ping's body is ignored. The limit is generous, because Alertmanager's webhook sends all its alerts there. */
 enum { DEFINITION_BYTES_MAX = 128 << 10, PING_BYTES_MAX = 1 << 20 };
-
-/* Returns a new JSON object with the name and the members of the stored definition. */
-static json_t *read_definition(struct kap_str name, struct kap_str stored)
-{
-    json_t *entry = json_pack("{s:o}", "id", kap_json_tree_str(name));
-    json_object_update_new(entry, json_loadb(stored.p, stored.n, 0, NULL));
-    return entry;
-}
 
 /* Adds the members "state", "pinged" and "due" to the heartbeat's JSON object. */
 static void add_status(const struct kap_api *api, json_t *entry)
@@ -35,33 +28,20 @@ static void add_status(const struct kap_api *api, json_t *entry)
         kap_json_set_time(entry, "due", status.due_ns);
 }
 
-static void reply_with_tree(struct kap_request *rq, const json_t *tree)
-{
-    KAP_AUTO_FREE char *text = json_dumps(tree, JSON_INDENT(4));
-    kap_buf_adds(kap_request_out(rq), text);
-    kap_reply_body(rq, 200, NULL);
-}
-
-static bool append_definition(void *list, struct kap_str name, struct kap_str stored)
-{
-    json_array_append_new(list, read_definition(name, stored));
-    return true;
-}
-
 static void list_heartbeats(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     json_t *list = json_array();
     json_auto_t *response = json_pack("{s:o}", "heartbeats", list);
     struct kap_error err;
-    if (kap_definitions_each(api->heartbeats->definitions, KAP_DEFINITION_HEARTBEAT, append_definition, list, &err) !=
-        KAP_OK) {
+    if (kap_definitions_each(api->heartbeats->definitions, KAP_DEFINITION_HEARTBEAT, kap_api_append_definition, list,
+                             &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
     for (size_t i = 0; i < json_array_size(list); i++)
         add_status(api, json_array_get(list, i));
-    reply_with_tree(rq, response);
+    kap_reply_indented_tree(rq, response);
 }
 
 /* Appends the stored definition of the heartbeat in the request's path to `ret`. Responds with an error and returns
@@ -87,10 +67,10 @@ static void show_heartbeat(void *ctx, struct kap_request *rq)
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
     if (!find_stored(api, rq, &stored))
         return;
-    json_auto_t *entry = read_definition(name, kap_buf_str(&stored));
+    json_auto_t *entry = kap_api_read_definition(name, kap_buf_str(&stored));
     kap_reply_validation(api, rq, "heartbeats", name, json_copy(entry));
     add_status(api, entry);
-    reply_with_tree(rq, entry);
+    kap_reply_indented_tree(rq, entry);
 }
 
 /* Creates or replaces a heartbeat, and responds with what was stored. */

@@ -82,10 +82,8 @@ static void show_definition(const struct kap_api *api, struct kap_request *rq, e
     }
     if (kap_request_is_reader(rq))
         hide_secrets(json);
-    KAP_AUTO_FREE char *text = json_dumps(json, JSON_INDENT(4));
+    kap_reply_indented_tree(rq, json);
     json_decref(json);
-    kap_buf_adds(kap_request_out(rq), text);
-    kap_reply_body(rq, 200, NULL);
 }
 
 /* Responds with the shifts of a schedule between "from" and "to", which default to now and 14 days after "from". */

@@ -18,7 +18,7 @@
 
 enum { BODY_BYTES_MAX = 1 << 20, USER_BYTES_MAX = 100, NOTE_BYTES_MAX = 4000 };
 
-/* One request to these routes. */
+/* The state of a request to Opsgenie's API while a route handles it. */
 struct call {
     const struct kap_api *api;
     struct kap_request *rq;

@@ -93,6 +93,26 @@ void kap_reply_json(struct kap_request *rq, struct kap_json *j)
     kap_json_init(j, kap_request_out(rq), true);
 }
 
+void kap_reply_indented_tree(struct kap_request *rq, const json_t *tree)
+{
+    KAP_AUTO_FREE char *text = json_dumps(tree, JSON_INDENT(4));
+    kap_buf_adds(kap_request_out(rq), text);
+    kap_reply_body(rq, 200, NULL);
+}
+
+json_t *kap_api_read_definition(struct kap_str id, struct kap_str stored)
+{
+    json_t *entry = json_pack("{s:o}", "id", kap_json_tree_str(id));
+    json_object_update_new(entry, json_loadb(stored.p, stored.n, 0, NULL));
+    return entry;
+}
+
+bool kap_api_append_definition(void *list, struct kap_str id, struct kap_str stored)
+{
+    json_array_append_new(list, kap_api_read_definition(id, stored));
+    return true;
+}
+
 void kap_json_link(struct kap_json *j, const char *key, const char *rel, const char *href)
 {
     kap_json_member_object(j, key);

@@ -7,6 +7,8 @@
 #include "api/v1/api.h"
 #include "base/encoding/json.h"
 
+#include <jansson.h>
+
 /* The tables of routes, which the daemon registers with the HTTP server. Each ends with a NULL method. */
 extern const struct kap_route kap_routes_basic[], kap_routes_write[], kap_routes_tasks[], kap_routes_templates[],
     kap_routes_topics[], kap_routes_dead_letters[], kap_routes_cluster[], kap_routes_records[],
@@ -29,6 +31,13 @@ void kap_reply_failure(struct kap_request *rq, enum kap_status st, const struct 
 void kap_json_describe_error(struct kap_str text, struct kap_buf *out);
 /* Sets up `j` to write an indented JSON response. Finish the response with kap_reply_body(). */
 void kap_reply_json(struct kap_request *rq, struct kap_json *j);
+/* Responds with 200 and the tree as indented JSON. The caller keeps the tree. */
+void kap_reply_indented_tree(struct kap_request *rq, const json_t *tree);
+/* Returns a new JSON object with the "id" and the members of a stored definition. */
+json_t *kap_api_read_definition(struct kap_str id, struct kap_str stored);
+/* A callback for kap_definitions_each() that appends the result of kap_api_read_definition() to the JSON array
+ * `list`. */
+bool kap_api_append_definition(void *list, struct kap_str id, struct kap_str stored);
 /* Writes {"rel": REL, "href": HREF} under `key` into the open JSON object. */
 void kap_json_link(struct kap_json *j, const char *key, const char *rel, const char *href);
 /* Writes a "self" link to the object `name` under `key`. `list` is the path of its collection and ends with a slash.

@@ -5,6 +5,7 @@
 #include "api/v1/validation.h"
 
 #include "api/v1/offline/recording.h"
+#include "api/v1/resource.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "config/definitions/overrides.h"
@@ -233,9 +234,7 @@ static void check_definitions(void *ctx, struct kap_request *rq)
     json_auto_t *hints = select_findings(all, true);
     if (json_array_size(hints))
         json_object_set(response, "hints", hints);
-    KAP_AUTO_FREE char *text = json_dumps(response, JSON_INDENT(4));
-    kap_buf_adds(kap_request_out(rq), text);
-    kap_reply_body(rq, 200, NULL);
+    kap_reply_indented_tree(rq, response);
     json_decref(proposal);
 }
 

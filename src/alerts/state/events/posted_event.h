@@ -29,7 +29,7 @@ void kap_posted_event_set_fields(struct kap_event *ev, json_t *alert);
 
 /* The description of an open-ended alert. Everything in it is borrowed. */
 struct kap_open_ended_alert {
-    /* One of the KAP_ORIGIN_ names. */
+    /* The alert's origin, which is one of the KAP_ORIGIN_ names. */
     const char *origin;
     /* `key` distinguishes the alert from the others of its origin. `name` becomes its label `alertname`. */
     struct kap_str topic, key, name;

@@ -18,7 +18,7 @@ struct kap_topics;
 /* The number of open rows from which the API accepts no further open-ended alerts, which would never expire. */
 enum { KAP_OPEN_ENDED_ROWS_MAX = 100000 };
 
-/* One post of an alert, with its `startsAt` and `endsAt`. `starts_ns` is 0 if the sender gave no start. */
+/* A single post of an alert, with its `startsAt` and `endsAt`. `starts_ns` is 0 if the sender gave no start. */
 struct kap_post {
     struct kap_event *ev;
     int64_t starts_ns, ends_ns;

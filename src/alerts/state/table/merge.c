@@ -23,8 +23,9 @@ static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_
     if (ours->level == theirs->level && ours->confirmed_level == ours->level && !kap_nflog_is_pending(ours) &&
         kap_nflog_is_pending(theirs))
         return false;
-    /* Their side has queued an outdated level. The merge drops it if it is unsent, and our pending one follows it. A
-     * pinned destination becomes uncertain instead, and is sent the present level. */
+    /* The other side of the partition has queued an outdated level. The merge drops that notification if it is unsent,
+     * and otherwise our pending one follows it. A pinned destination becomes uncertain instead, and is sent the present
+     * level. */
     if (ours->level != theirs->level && !ours->destination.options && !ours->is_out_of_date &&
         (theirs->result != KAP_RESULT_SENT || kap_nflog_is_pending(ours)))
         return false;

@@ -9,35 +9,14 @@
 #include "api/v1/validation.h"
 #include "base/memory/mem.h"
 
-/* Returns a new JSON object with the ID and the members of the stored definition. */
-static json_t *make_entry(struct kap_str id, struct kap_str stored)
-{
-    json_t *entry = json_pack("{s:s%}", "id", id.p, id.n);
-    json_object_update_new(entry, json_loadb(stored.p, stored.n, 0, NULL));
-    return entry;
-}
-
-/* Responds with 200 and the tree as indented JSON. */
-static void reply_with(struct kap_request *rq, const json_t *tree)
-{
-    KAP_AUTO_FREE char *text = json_dumps(tree, JSON_INDENT(4));
-    kap_buf_adds(kap_request_out(rq), text);
-    kap_reply_body(rq, 200, NULL);
-}
-
-static bool add_entry(void *list, struct kap_str id, struct kap_str stored)
-{
-    json_array_append_new(list, make_entry(id, stored));
-    return true;
-}
-
 static void list_inhibitions(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     json_t *list = json_array(), *response = json_pack("{s:o}", "inhibitions", list);
     struct kap_error err;
-    if (kap_definitions_each(api->inhibitions->definitions, KAP_DEFINITION_INHIBITION, add_entry, list, &err) == KAP_OK)
-        reply_with(rq, response);
+    if (kap_definitions_each(api->inhibitions->definitions, KAP_DEFINITION_INHIBITION, kap_api_append_definition, list,
+                             &err) == KAP_OK)
+        kap_reply_indented_tree(rq, response);
     else
         kap_reply_failure(rq, err.status, &err);
     json_decref(response);
@@ -54,9 +33,9 @@ static void show_inhibition(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    json_auto_t *entry = make_entry(id, kap_buf_str(&stored));
+    json_auto_t *entry = kap_api_read_definition(id, kap_buf_str(&stored));
     kap_reply_validation(api, rq, "inhibitions", id, json_incref(entry));
-    reply_with(rq, entry);
+    kap_reply_indented_tree(rq, entry);
 }
 
 /* Creates or replaces an inhibition, and responds with what was stored. */
