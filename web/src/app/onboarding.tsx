@@ -29,6 +29,12 @@ export function NoDataHelp() {
     <>
       No data have arrived. Add this output to Telegraf:
       <pre>{`[[outputs.influxdb_v2]]\n  urls = ["${location.origin}${BASE_PATH}"]\n  organization = "any"\n  bucket = "telegraf/autogen"${token}`}</pre>
+      {location.protocol === 'https:' && (
+        <p>
+          If the certificate comes from your own authority, as after <code>kapacitord init</code>, give Telegraf a copy of its{' '}
+          <code>ca.pem</code> as <code>tls_ca</code>.
+        </p>
+      )}
       {token && (
         <p>
           Create the token under <a href="/account">Account</a>, with the permission write_points.
