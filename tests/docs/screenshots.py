@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Takes the manual's screenshots of the console, in Chromium, during the example outage of outage.py,
 those of the tutorial for the browser, and those of two mails at the width of a phone.
-The pictures in the manual have the font Inter (Debian: fonts-inter).
+The pictures have the font Inter, which `scripts/install-packages all` installs.
 
 usage: screenshots.py BUILD FOLDER
 """
