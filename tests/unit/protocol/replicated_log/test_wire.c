@@ -107,6 +107,8 @@ TEST(a_core_survives_rubbish)
             kap_buf_addc(&message, (char)kap_random_below(&random, kap_random_below(&random, 2) ? 16 : 256));
         kap_replog_receive(cores[0], KAP_STR("b"), kap_buf_str(&message));
     }
+    assert_int_not_equal(kap_replog_stats(cores[0]).bad_messages, 0);
+    assert_int_equal(kap_replog_stats(cores[0]).pending, 0);
     for (int i = 0; i < 2; i++)
         kap_replog_free(cores[i]);
 }
