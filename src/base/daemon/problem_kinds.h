@@ -229,8 +229,8 @@ KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIE
      "An alert of {subject} [has/had] reached nobody",
      "The [escalation](../guides/oncall.md#escalation) of an open alert has reached nobody, or its schedule does not "
      "exist. Or no handler has the alert, because a [`match`](../guides/routing.md#selecting-events) needs a tag "
-     "that it lacks, or the handler was defined later. The problem alerts at once, and lasts until the alert is "
-     "sent. After `kapacitor alerts end`, the task raises the alert anew.",
+     "that it lacks, or the handler was defined later. The problem lasts until the alert is sent. "
+     "After `kapacitor alerts end`, the task raises the alert anew.",
      "Attend to the alert yourself. Then correct the schedule or the `match`, or add a fallback handler.")
 KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED,
      "No handler of the topic {subject} [matches/matched] an alert",
