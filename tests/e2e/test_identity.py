@@ -87,7 +87,8 @@ class Machines(AlertingCase):
         wait_one_view([a, b])
         b.kill(signal.SIGSTOP)
         self.addCleanup(b.kill, signal.SIGCONT)
-        self.assertIn('it does not answer', wait_for('a problem', lambda: get_problems(a), 30))
+        wait_for('gossip misses it', lambda: set(a.statuses().values()) != {'alive'}, 30)
+        self.assertIn('it does not answer', get_problems(a))
 
     def reinstall_second(self, cluster):
         """Empties the second member, and waits until it refuses writes. Returns its former ID, and the command that repairs it."""
