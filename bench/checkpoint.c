@@ -44,7 +44,7 @@ static struct kap_graph *graph(void)
     static const struct kap_registry registry = { kap_node_types, none };
     const struct kap_tick_options opts = { .registry = &registry, .type = KAP_TASK_STREAM };
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     if (kap_tick_parse(kap_str(script), &s, &err) != KAP_OK || kap_tick_eval(s, &opts, &g, NULL, NULL, &err) != KAP_OK)
         fail(err.msg);

@@ -80,7 +80,7 @@ static void start(struct kap_engine *e, int number, const char *script)
     static const struct kap_registry registry = { kap_node_types, none };
     const struct kap_dbrp dbrp = { KAP_STR("db"), KAP_STR("rp") };
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     char id[16];
     snprintf(id, sizeof id, "t%d", number);

@@ -82,7 +82,7 @@ static void start(struct kap_engine *e, const char *id, const char *script)
 {
     const struct kap_dbrp dbrp = { KAP_STR("db"), KAP_STR("rp") };
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     const struct kap_tick_options opts = { .registry = &registry };
     if (kap_tick_parse(kap_str(script), &s, &err) != KAP_OK || kap_tick_eval(s, &opts, &g, NULL, NULL, &err) != KAP_OK)

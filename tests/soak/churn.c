@@ -53,7 +53,7 @@ static void start(struct kap_engine *e, size_t i)
     const struct kap_dbrp dbrp = { KAP_STR("db"), KAP_STR("rp") };
     char id[16];
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     const struct kap_tick_options opts = { .registry = &registry, .type = KAP_TASK_STREAM };
     snprintf(id, sizeof id, "task%zu", i);

@@ -316,8 +316,8 @@ TEST_WITH(test_both_parsers_agree, set_up, tear_down)
         "cpu,host=a v=1e3 1\n",
         "cpu usage_idle=98.79518072289157,usage_user=0.3012048 1500000000000\n",
         "m,a=b v=1,w=2i 14\nn v=1.5 14\nm,a=b v=1.5,w=3 15\nn v=7i 15\nm,a=b w=1 16\n",
-        "m a_long_name_of_a_field=1.5,b=123456789.12345,c=1234567890123456,d=-1.25,e=.5,"
-        "f=7.,g=12i,h=12345678901234i,i=0.1 1500000000000000000\n"
+        ("m a_long_name_of_a_field=1.5,b=123456789.12345,c=1234567890123456,d=-1.25,e=.5,"
+         "f=7.,g=12i,h=12345678901234i,i=0.1 1500000000000000000\n")
     };
     struct kap_random r;
     kap_random_seed(&r, 42);

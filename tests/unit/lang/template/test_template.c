@@ -263,8 +263,8 @@ TEST(test_limits)
     struct kap_arena *a = kap_arena_new();
     static const char *const hogs[] = {
         "{{ define \"a\" }}{{ template \"a\" }}{{ end }}{{ template \"a\" }}",
-        "{{ define \"a\" }}{{ if . }}{{ template \"b\" . }}{{ template \"b\" . }}{{ end }}{{ end }}"
-        "{{ define \"b\" }}{{ template \"a\" . }}{{ template \"a\" . }}{{ end }}{{ template \"a\" 1 }}",
+        ("{{ define \"a\" }}{{ if . }}{{ template \"b\" . }}{{ template \"b\" . }}{{ end }}{{ end }}"
+         "{{ define \"b\" }}{{ template \"a\" . }}{{ template \"a\" . }}{{ end }}{{ template \"a\" 1 }}"),
         "{{ printf \"%999999d%999999d%999999d%999999d%999999d\" 1 1 1 1 1 }}",
     };
     for (size_t i = 0; i < KAP_COUNT(hogs); i++) {

@@ -64,14 +64,7 @@ TEST(errors_of_the_lexer_are_shown)
 TEST(names_are_letters_as_unicode_has_them)
 {
     static const char *const good[] = { "größe", "λ", "数据", "x٣", "Ⴀ_1", "ªº" };
-    static const char *const bad[] = { "€",
-                                       "٣x",
-                                       "x→",
-                                       "😀",
-                                       "×",
-                                       "x½",
-                                       "\xE2\x80\x83"
-                                       "x\xC2\xAD" };
+    static const char *const bad[] = { "€", "٣x", "x→", "😀", "×", "x½", "\xE2\x80\x83x\xC2\xAD" };
     for (size_t i = 0; i < KAP_COUNT(good); i++) {
         KAP_AUTO_FREE char *text = kap_asprintf("var %s = 1", good[i]);
         kap_tick_script_free(parse(text));

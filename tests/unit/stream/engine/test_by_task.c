@@ -138,7 +138,7 @@ static void start(struct kap_engine *e, size_t task, const char *script, struct 
     const struct kap_registry registry = { .nodes = all_nodes, .defaults.forget_groups_ns = forget_groups_ns };
     KAP_AUTO_FREE char *text = kap_asprintf("var s = stream|from().measurement('m').groupBy('host')\n%s\n", script);
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     char id[8];
     if (kap_tick_parse(kap_str(text), &s, &err) != KAP_OK ||

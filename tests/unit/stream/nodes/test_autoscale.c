@@ -29,7 +29,7 @@ static bool is_first(void *ctx, struct kap_str task)
 static struct kap_graph *graph(const char *script)
 {
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     if (kap_tick_parse(kap_str(script), &s, &err) != KAP_OK ||
         kap_tick_eval(s, &(struct kap_tick_options){ .registry = &script_registry }, &g, NULL, NULL, &err) != KAP_OK)

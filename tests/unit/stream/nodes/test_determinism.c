@@ -292,7 +292,7 @@ static void start(struct kap_engine *e, size_t i)
         "%s\n%s\n",
         strstr(scripts[i], "(t)") ? "var t = stream|from().measurement('k').groupBy('g')" : "", scripts[i]);
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     const struct kap_tick_options opt = { .registry = &registry, .type = KAP_TASK_STREAM };
     if (kap_tick_parse(kap_str(text), &s, &err) != KAP_OK || kap_tick_eval(s, &opt, &g, NULL, NULL, &err) != KAP_OK)

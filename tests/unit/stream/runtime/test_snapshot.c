@@ -49,7 +49,7 @@ enum { NODES_MAX = 100, POINTS = 300 };
 static struct kap_graph *graph(void)
 {
     struct kap_tick_script *s;
-    struct kap_graph *g;
+    struct kap_graph *g = NULL;
     struct kap_error err;
     if (kap_tick_parse(kap_str(script), &s, &err) != KAP_OK ||
         kap_tick_eval(s, &(struct kap_tick_options){ .registry = &script_registry, .type = KAP_TASK_INVALID }, &g, NULL,
