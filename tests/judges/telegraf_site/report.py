@@ -1,9 +1,10 @@
 """The findings and figures of each part of a case."""
 import collections
 import json
-import re
 import statistics
 import time
+
+from members import API
 
 from .data import INTERVAL
 from .notifications import Key
@@ -25,6 +26,13 @@ def judge_notifications(site: Site, part: str, judged: dict[str, list[Key]]) -> 
             find(kind, f'in {part}: {dict(collections.Counter(f"{task} {level}" for task, _, level, _ in keys))}')
 
 
+def list_problems(site: Site) -> list[str]:
+    """The command `status` would also compare all tasks with the recent data, which would count as the cost of the next part's points."""
+    code, text = (0, '') if site.is_reference else site.members[0].call('GET', API + '/cluster/status', timeout=60)
+    status = json.loads(text) if code == 200 else {}
+    return [f'{kind.title()}: {text[:250]}' for kind in ('problem', 'warning') for text in status.get(kind + 's', [])]
+
+
 def report_part(site: Site, part: str) -> None:
     with site.restarting:
         for member in site.members:
@@ -35,12 +43,11 @@ def report_part(site: Site, part: str) -> None:
     if writes.results['timeout']:
         site.verdict.find_delay('no response', f'in {part}: {writes.results["timeout"]} writes')
     counts = {kind: len(keys) for kind, keys in judged.items()}
-    status = '' if site.is_reference else site.members[0].run('kapacitor-ctl', 'status').stdout
     lines = [part, *site.remarks,
              f'{writes.points} points; writes {dict(writes.results)}{format_times(writes.waits)}; {site.fleet.count_behind()} hosts behind',
              f'notifications {counts}{format_times(delays)}; overdue {site.notifications.count_missing(time.time() - 2 * INTERVAL)}',
              *(f'{name}: {format_costs(own, writes.points)}' for name, own in costs.items()),
-             *re.findall(r'(?m)^(?:Problem|Warning).{,250}', status)[:6]]
+             *list_problems(site)[:6]]
     site.remarks.clear()
     site.verdict.notes.append('\n  '.join(lines))
     with open(site.folder / 'report', 'a') as file:
