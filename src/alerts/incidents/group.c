@@ -331,6 +331,7 @@ static void link_episodes(struct kap_incidents *x, size_t from, size_t first_inc
         }
         snprintf(incident->info.id, sizeof incident->info.id, "%016llx",
                  (unsigned long long)x->episodes[incident->order]->number);
+        incident->info.has_location = incident->location != NULL;
         x->incidents[n++] = incident;
     }
     x->nincidents = n;

@@ -173,20 +173,33 @@ static uint64_t make_episode_number(const struct alert_key *a, int64_t begun_ns)
     return kap_str_hash(kap_strn((const char *)parts, sizeof parts));
 }
 
+/* Makes `latest` the latest episode of its alert in place of `former`. One of the two may be NULL. */
+static void replace_latest(struct kap_incidents *x, struct episode *former, struct episode *latest)
+{
+    const struct kap_incident_alert *alert = latest ? &latest->info : &former->info;
+    struct kap_table *const tables[] = { &x->alerts, &x->by_id };
+    const uint64_t hashes[] = { hash_alert(alert->task, alert->id), kap_str_hash(alert->id) };
+    for (size_t i = 0; i < KAP_COUNT(tables); i++) {
+        if (former && latest)
+            kap_table_replace(tables[i], hashes[i], former, latest);
+        else if (latest)
+            kap_table_add(tables[i], hashes[i], latest);
+        else
+            kap_table_remove(tables[i], hashes[i], former);
+    }
+}
+
 /* --- Removing old episodes --- */
 
 /* Removes an episode from the list of its alert's episodes. */
 static void unlink_episode(struct kap_incidents *x, struct episode *p)
 {
-    const uint64_t hash = hash_alert(p->info.task, p->info.id);
     if (p->later)
         p->later->earlier = p->earlier;
     else
-        kap_table_remove(&x->alerts, hash, p);
+        replace_latest(x, p, p->earlier);
     if (p->earlier)
         p->earlier->later = p->later;
-    if (p->earlier && !p->later)
-        kap_table_add(&x->alerts, hash, p->earlier);
 }
 
 static void free_episode(struct kap_incidents *x, struct episode *p)
@@ -252,9 +265,8 @@ static void reopen_episode(struct kap_incidents *x, struct episode *p)
  * assumed to end when that begins. */
 static void link_episode(struct kap_incidents *x, struct episode *p, const struct alert_key *a)
 {
-    const uint64_t hash = hash_alert(a->task, a->id);
     const int64_t begun_ns = p->info.begun_ns;
-    struct episode *later = NULL, *before = find_latest(x, a, hash);
+    struct episode *later = NULL, *before = find_latest(x, a, hash_alert(a->task, a->id));
     p->number = make_episode_number(a, begun_ns);
     p->info.task = a->task;
     p->info.node = a->node;
@@ -266,10 +278,7 @@ static void link_episode(struct kap_incidents *x, struct episode *p, const struc
         later->earlier = p;
         end_episode(x, p, later->info.begun_ns, true);
     } else {
-        if (before)
-            kap_table_replace(&x->alerts, hash, before, p);
-        else
-            kap_table_add(&x->alerts, hash, p);
+        replace_latest(x, before, p);
     }
     if (before) {
         before->later = p;
@@ -640,7 +649,6 @@ static void summarize_incident(struct incident *i)
     in->begun_ns = in->first->begun_ns;
     in->ended_ns = 0;
     in->level = KAP_LEVEL_OK;
-    in->has_location = i->location != NULL;
     in->nepisodes = in->nalerts = in->nopen = in->times = 0;
     for (const struct kap_incident_alert *s = in->first; s; s = s->next) {
         struct episode *p = (struct episode *)(uintptr_t)s;
@@ -655,24 +663,20 @@ static void summarize_incident(struct incident *i)
     in->ended_ns = in->nopen ? 0 : in->ended_ns;
 }
 
-static void index_by_id(struct kap_incidents *x)
-{
-    kap_table_done(&x->by_id);
-    for (size_t i = 0; i < x->n; i++)
-        if (!x->episodes[i]->later)
-            kap_table_add(&x->by_id, kap_str_hash(x->episodes[i]->info.id), x->episodes[i]);
-}
-
-void kap_incidents_lock(struct kap_incidents *x)
+void kap_incidents_lock_uncounted(struct kap_incidents *x)
 {
     kap_lock(&x->lock);
     sort_episodes(x);
     incidents_group(x);
+}
+
+void kap_incidents_lock(struct kap_incidents *x)
+{
+    kap_incidents_lock_uncounted(x);
     if (x->is_counted)
         return;
     for (size_t i = 0; i < x->nincidents; i++)
         summarize_incident(x->incidents[i]);
-    index_by_id(x);
     x->is_counted = true;
 }
 
@@ -696,16 +700,18 @@ const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const
     return p ? &p->incident->info : NULL;
 }
 
+/* If several tasks use the ID, the earliest episode counts, so that all members choose the same one. */
 const struct kap_incident *kap_incidents_at(const struct kap_incidents *x, struct kap_str id, int64_t time_ns)
 {
-    const struct episode *p;
+    const struct episode *p, *earliest = NULL;
     for (size_t at = 0; (p = kap_table_match(&x->by_id, kap_str_hash(id), &at));) {
         for (int steps = 0; p && p->info.begun_ns > time_ns; steps++)
             p = steps < LOOK_BACK ? p->earlier : NULL;
-        if (p && kap_str_eq(p->info.id, id) && (!p->info.ended_ns || time_ns <= p->info.ended_ns))
-            return &p->incident->info;
+        if (p && kap_str_eq(p->info.id, id) && (!p->info.ended_ns || time_ns <= p->info.ended_ns) &&
+            (!earliest || is_before(p, earliest)))
+            earliest = p;
     }
-    return NULL;
+    return earliest ? &earliest->incident->info : NULL;
 }
 
 const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, struct kap_str id)

@@ -102,6 +102,9 @@ size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packe
 /* Takes the lock and brings the incidents up to date. The functions below require this lock, except the last one. What
  * they return is valid until the lock is released. */
 void kap_incidents_lock(struct kap_incidents *x);
+/* Like kap_incidents_lock(), but only the fields `id`, `first` and `has_location` of the incidents are brought up to
+ * date. That saves a pass over all episodes, for callers that run for each alert of a storm. */
+void kap_incidents_lock_uncounted(struct kap_incidents *x);
 void kap_incidents_unlock(struct kap_incidents *x);
 /* Returns all incidents, in the order in which they began. */
 const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *x, size_t *ret_n);

@@ -106,8 +106,7 @@ struct kap_incidents {
     struct kap_table alerts;
     /* All episodes, by topic, event ID and beginning. */
     struct kap_table by_row;
-    /* The same episodes as in `alerts`, by event ID alone, which many tasks may share. Valid while `is_counted` is
-     * set. */
+    /* The same episodes as in `alerts`, by event ID alone, which many tasks may share. */
     struct kap_table by_id;
     /* All traits, by their key. */
     struct kap_table traits;

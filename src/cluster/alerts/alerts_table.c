@@ -149,7 +149,7 @@ static size_t list_earlier_alerts(void *ctx, const struct kap_listed_alert *aler
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     size_t n = 0;
-    kap_incidents_lock(all);
+    kap_incidents_lock_uncounted(all);
     const struct kap_incident *in = kap_incidents_at(all, alert->id, alert->open_ns);
     for (int pass = 0; pass < 2; pass++)
         for (const struct kap_incident_alert *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
@@ -168,7 +168,7 @@ static struct kap_storm find_storm(void *ctx, const struct kap_listed_alert *ale
 {
     struct kap_incidents *all = kap_history_incidents(((const struct kap_alerts *)ctx)->opts.history);
     struct kap_storm ret = { 0 };
-    kap_incidents_lock(all);
+    kap_incidents_lock_uncounted(all);
     const struct kap_incident *in = kap_incidents_of(all, alert);
     if (in && in->has_location)
         ret.key = (uint32_t)(kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
