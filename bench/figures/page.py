@@ -17,12 +17,6 @@ FAULTS_METHOD = '''With the rule file, this server runs once with its default `q
 a third of the interval. The cluster makes each query once, so it then makes as many as the three replicas of Prometheus.
 
 A delay counts for the last fault that began before the notification, and a loss for the last one before its alert began.'''
-# This describes a results.json that lacks the stack fast-rule-files.
-UNFAIR_FAULTS_METHOD = '''The delays with the rule file are not a fair comparison. Our `query-offset` is 0 s, and its default adds 10 s. Each Prometheus has another path for the
-rule file, so the three evaluate at different moments, and the first one counts. With one path, their median delay is about 5.6 s.
-
-A delay or a loss counts for the last fault before its alert began. So the row "when it is cut off" can include an alert that began a minute
-after the cut, just before all nodes were stopped, and had to wait for their restart.'''
 
 
 def compare_columns(columns: dict[str, Figures], titles: dict[str, str]) -> str:
@@ -73,7 +67,7 @@ The first column runs TICKscripts on the arriving samples. The others evaluate o
 ones to compare. The sending node is killed, frozen and cut off; then all nodes are stopped at once, and all are killed at once.
 In a partition both sides send.
 
-{FAULTS_METHOD if 'fast-rule-files' in stacks else UNFAIR_FAULTS_METHOD}
+{FAULTS_METHOD}
 
 {table}'''
 
@@ -162,7 +156,7 @@ def render_page(results: Figures) -> str:
 
     return '\n\n'.join([
         '# Benchmark results',
-        '`bench/run BUILD --reference KAPACITORD` writes this page from one build on one machine: see the [method](#method).',
+        '`bench/run BUILD --reference KAPACITORD` writes this page on one machine. The [method](#method) names the build.',
         '## A site of Telegraf hosts', render_parts(render_site, 'site'),
         '### Basis for sizing', render_parts(render_sizing, *SITES),
         '## Beside Prometheus and VictoriaMetrics',

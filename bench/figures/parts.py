@@ -52,6 +52,7 @@ STAGES: list[dict[str, Callable[[Namespace], Any]]] = [
     {'copying': measure_copying},
 ]
 PARTS = [name for stage in STAGES for name in stage]
+OWN_PARTS = 'faults', 'cost', 'cluster'  # They can be measured alone, and need no Kapacitor 1.5.7.
 
 
 def choose_delay(name: str, together: list[str]) -> int:
