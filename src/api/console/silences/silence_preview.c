@@ -134,14 +134,31 @@ static int compare_items(const void *x, const void *y)
     return kap_str_cmp(a->alert->id, b->alert->id);
 }
 
-/* Writes the open alerts with exactly this kind of match as an array under `rows_key`, and their full number under
- * `count_key`. */
-static void write_rows(const struct kap_silence *s, struct alert_selection *open, enum match match,
+/* Moves the open alerts that the silence matches at any level to the front, in the order of the list. Returns their
+ * number. */
+static size_t sort_matching_first(const struct kap_silence *s, struct alert_selection *open)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < open->n; i++) {
+        if (match_alert(s, open->items[i].alert) == MATCH_NONE)
+            continue;
+        const struct alert_item item = open->items[i];
+        open->items[i] = open->items[n];
+        open->items[n++] = item;
+    }
+    if (n)
+        qsort(open->items, n, sizeof *open->items, compare_items);
+    return n;
+}
+
+/* Writes those of the first `nmatching` open alerts that have exactly this kind of match as an array under `rows_key`,
+ * and their full number under `count_key`. */
+static void write_rows(const struct kap_silence *s, struct alert_selection *open, size_t nmatching, enum match match,
                        const char *count_key, const char *rows_key, struct kap_json *j)
 {
     size_t n = 0;
     kap_json_member_array(j, rows_key);
-    for (size_t i = 0; i < open->n; i++) {
+    for (size_t i = 0; i < nmatching; i++) {
         if (match_alert(s, open->items[i].alert) != match)
             continue;
         if (n++ < OPEN_SHOWN_MAX) {
@@ -151,14 +168,6 @@ static void write_rows(const struct kap_silence *s, struct alert_selection *open
     }
     kap_json_array_end(j);
     kap_json_member_u64(j, count_key, n);
-}
-
-static size_t count_matches(const struct kap_silence *s, const struct alert_selection *open, enum match match)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < open->n; i++)
-        n += match_alert(s, open->items[i].alert) == match;
-    return n;
 }
 
 /* --- Notifications of the last day that the silence would have prevented --- */
@@ -283,7 +292,8 @@ static void write_prevented(const struct kap_api *api, struct kap_request *rq, c
     struct kap_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
     kap_merged_list_cover_absent(api, rq, &q);
     kap_history_read(api->history, &q, &k, collect_matching_alert, NULL);
-    kap_history_read(api->history, &q, &k, NULL, count_prevented);
+    if (json_object_size(k.alerts))
+        kap_history_read(api->history, &q, &k, NULL, count_prevented);
     add_other_members(api, rq, &k);
     kap_json_member_object(j, "kept-back");
     kap_json_member_time(j, "from", k.from_ns);
@@ -320,13 +330,12 @@ void silence_reply_preview(const struct kap_api *api, struct kap_request *rq, js
         return;
     }
     if (alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) == KAP_OK) {
-        if (open.n)
-            qsort(open.items, open.n, sizeof *open.items, compare_items);
+        const size_t nmatching = sort_matching_first(&s, &open);
         kap_reply_json(rq, &j);
         kap_json_object(&j);
-        write_rows(&s, &open, MATCH_FULL, "hits", "events", &j);
-        write_rows(&s, &open, MATCH_EXCEPT_LEVEL, "loud", "loud-events", &j);
-        kap_json_member_u64(&j, "others", count_matches(&s, &open, MATCH_NONE));
+        write_rows(&s, &open, nmatching, MATCH_FULL, "hits", "events", &j);
+        write_rows(&s, &open, nmatching, MATCH_EXCEPT_LEVEL, "loud", "loud-events", &j);
+        kap_json_member_u64(&j, "others", open.n - nmatching);
         alert_select_done(&open);
         write_prevented(api, rq, &s, &j);
         if (!kap_request_is_from_member(rq))
