@@ -29,6 +29,8 @@ struct alert {
     enum kap_level level;
     /* Since when the person on call has been owed this critical alert, or 0. */
     int64_t owed_ns;
+    /* When the alert last ended, or 0. */
+    int64_t ended_ns;
     /* The highest level that each phone has received since the alert began. */
     enum kap_level received[PEOPLE];
     /* Somebody has acknowledged the critical alert, and a problem has said why it is late. */
@@ -98,6 +100,9 @@ static void note_received(struct night *n, const struct message *m)
         if (m->levels[a] == KAP_LEVEL_OK)
             continue;
         TRACE(n, "    alert %d, %s", a, kap_level_name(m->levels[a]));
+        /* An SMS that was only being gathered when its alert ended is still sent, or nobody would hear of a brief alert. */
+        if (!m->is_call && n->alerts[a].level == KAP_LEVEL_OK && n->now_ns - n->alerts[a].ended_ns <= 3 * KAP_S)
+            continue;
         if (n->alerts[a].level == KAP_LEVEL_OK || is_silenced(n, a))
             fail_msg("a phone gets the alert %d, which has ended or is silenced", a);
         if (n->are_attentive && n->fault == NO_FAULT && m->person > get_person_on_call(n))
@@ -124,7 +129,7 @@ static void note_level(struct night *n, int alert, enum kap_level level)
 {
     bool has_open = false;
     if (level == KAP_LEVEL_OK)
-        n->alerts[alert] = (struct alert){ 0 };
+        n->alerts[alert] = (struct alert){ .ended_ns = n->now_ns };
     n->alerts[alert].level = level;
     for (int a = get_rule(alert) * HOSTS; get_rule(a) == get_rule(alert); a++)
         has_open |= n->alerts[a].level != KAP_LEVEL_OK && get_site(a) == get_site(alert);
