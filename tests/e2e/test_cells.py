@@ -196,6 +196,24 @@ class Top(Site):
         self.usage[0] = 95
         self.expect('CRITICAL', 'host_busy', 0)
 
+    def test_an_alert_that_its_cell_keeps_returns_after_it_was_ended_at_the_top(self):
+        self.start(cells=2)
+        self.usage[0] = 95
+        self.expect('CRITICAL', 'host_busy', 0)
+        repetition = [{'labels': alert['labels'] | {'topic': 'site'}, 'annotations': alert['annotations'], 'startsAt': alert['startsAt']}
+                      for alert in json.loads(self.top.request('GET', '/api/v2/alerts')[1])]
+        self.kill_hosts(0)
+        self.cells[0].members[0].stop()
+        self.act_at_top('end', 'host_busy/h0')
+        self.expect('OK', 'host_busy', 0)
+
+        def is_open_after_repetition():
+            self.assertEqual(self.top.request('POST', '/api/v2/alerts', repetition)[0], 200)
+            return 'host_busy/h0' in self.list_open(self.top)
+        self.assertFalse(is_open_after_repetition())
+        wait_for('the alert is open again', is_open_after_repetition, 60, 1)
+        self.expect('CRITICAL', 'host_busy', 0)
+
     def test_a_dead_host_that_is_retired_at_the_top_has_the_same_retirement_in_its_cell(self):
         self.start(cells=2)
         cell = self.cells[0].members[0]
@@ -270,6 +288,19 @@ class Growth(Site):
         self.expect('CRITICAL', 'host_busy', 5)
         self.usage |= {0: 5, 1: 5}
         self.expect('OK', 'host_busy', 0, 1)
+
+    def test_a_host_that_moves_keeps_its_alert_and_its_watch_in_another_database(self):
+        job = make_rule('job', '.crit(lambda: "usage_user" > 90)').replace('"telegraf"', '"jobs"')
+        self.tasks = {'job': job, 'dead': DEAD.replace('"telegraf"', '"jobs"')}
+        self.start(cells=1)
+        cell = self.cells[0].members[0]
+        self.usage |= {1: 95}
+        self.expect('CRITICAL', 'host_busy', 1)
+        cell.write('cpu,cpu=cpu-total,host=h1 usage_user=95', db='jobs')
+        self.expect('CRITICAL', 'job', 1)
+        self.grow(lambda: None)
+        self.expect('CRITICAL', 'dead', 1)
+        wait_equal('the alerts of the old cell', lambda: set(self.list_open(cell)), {'job/h1', 'dead/h1'}, 30)
 
     @soak_only
     def test_one_server_becomes_two_cells_and_then_three(self):

@@ -39,6 +39,8 @@ static struct kap_retirement *read_retirement(struct kap_str text)
         r = KAP_NEW(struct kap_retirement);
         *r = (struct kap_retirement){ kap_retirement_read_tags(tags), kap_sym(kap_json_get_str(body, "task")), terms,
                                       .covers_host = !json_is_false(json_object_get(body, "covers-host")) };
+        if (json_object_get(body, "moved-database"))
+            r->moved_database = kap_sym(kap_json_get_str(body, "moved-database"));
     }
     json_decref(body);
     return r;
@@ -78,6 +80,8 @@ static void delete_expired(struct kap_stored_retirements *st, int64_t now_ns)
 
 static void write_id(const struct kap_retirement *r, struct kap_buf *id)
 {
+    if (r->moved_database)
+        kap_buf_addf(id, "moved:%s/", r->moved_database->s);
     if (r->task->n)
         kap_buf_addf(id, "%s/", r->task->s);
     for (uint32_t i = 0; i < r->tags->n; i++)
@@ -104,6 +108,8 @@ enum kap_status kap_stored_retirements_put(struct kap_stored_retirements *st, co
     kap_json_member_time(&j, "until", r->terms.until_ns);
     if (r->terms.moved_since_ns)
         kap_json_member_time(&j, "moved-since", r->terms.moved_since_ns);
+    if (r->moved_database)
+        kap_json_member_str(&j, "moved-database", kap_sym_str(r->moved_database));
     kap_json_member_bool(&j, "covers-host", r->covers_host);
     kap_json_member_bool(&j, "covers-old-rows", r->terms.covers_old_rows);
     kap_json_object_end(&j);

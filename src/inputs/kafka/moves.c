@@ -110,7 +110,7 @@ void kap_moved_hosts_add_message(struct kap_moved_hosts *hosts, struct kap_str t
 }
 
 bool kap_moved_hosts_retire_next(struct kap_moved_hosts *hosts, struct kap_stored_retirements *retirements,
-                                 int64_t since_ns, int64_t now_ns)
+                                 struct kap_str database, int64_t since_ns, int64_t now_ns)
 {
     const struct kap_retirement_terms terms = { .start_ns = kap_retirement_choose_start(now_ns),
                                                 .until_ns = now_ns,
@@ -122,7 +122,9 @@ bool kap_moved_hosts_retire_next(struct kap_moved_hosts *hosts, struct kap_store
         struct kap_error err;
         if (!kap_map_next(hosts->names, &hosts->cursor, &tag.val, &unused))
             return true;
-        const struct kap_retirement r = { .tags = kap_tags_new(&tag, 1), .task = kap_sym_empty, .terms = terms };
+        const struct kap_retirement r = {
+            .tags = kap_tags_new(&tag, 1), .task = kap_sym_empty, .terms = terms, .moved_database = kap_sym(database)
+        };
         if (kap_stored_retirements_put(retirements, &r, &err) != KAP_OK)
             kap_log_often(KAP_LOG_ERROR, "kafka", "cannot retire a host that has moved to another cell",
                           kap_kv_n("host", tag.val), kap_kv_s("err", err.msg));

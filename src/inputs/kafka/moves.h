@@ -42,10 +42,10 @@ struct kap_moved_hosts *kap_moved_hosts_new(void);
 void kap_moved_hosts_free(struct kap_moved_hosts *hosts); /* Accepts NULL. */
 /* Adds the hosts of the valid lines in a message. */
 void kap_moved_hosts_add_message(struct kap_moved_hosts *hosts, struct kap_str text);
-/* Retires some more of the hosts, which were found in the messages since `since_ns`. Returns true when none is left.
- * Failures are logged. */
+/* Retires some more of the hosts in the tasks of the database. They were found in the messages since `since_ns`.
+ * Returns true when none is left. Failures are logged. */
 bool kap_moved_hosts_retire_next(struct kap_moved_hosts *hosts, struct kap_stored_retirements *retirements,
-                                 int64_t since_ns, int64_t now_ns);
+                                 struct kap_str database, int64_t since_ns, int64_t now_ns);
 
 /* The interval at which the silence must be renewed. It expires soon after, in case no member finishes the move. */
 #define KAP_MOVES_RENEW_NS KAP_MINUTE

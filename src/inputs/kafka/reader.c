@@ -563,8 +563,8 @@ static int64_t release_partitions(struct kap_kafka_reader *r)
             kap_moved_hosts_add_message(r->moved_hosts, m.text);
         return count ? 0 : GATHER_NS;
     }
-    if (!kap_moved_hosts_retire_next(r->moved_hosts, r->opts.retirements, kap_consumer_get_move(r->consumer).since_ns,
-                                     kap_clock_wall(&kap_clock_system)))
+    if (!kap_moved_hosts_retire_next(r->moved_hosts, r->opts.retirements, r->opts.config->database,
+                                     kap_consumer_get_move(r->consumer).since_ns, kap_clock_wall(&kap_clock_system)))
         return 0;
     kap_log(KAP_LOG_INFO, "kafka", "released the partitions that other cells read now", kap_kv_s("input", r->name));
     close_consumer(r);

@@ -231,11 +231,21 @@ static void task_free(struct kap_task *t)
     kap_free(t);
 }
 
+/* Returns the database of a stream task that reads only one, or NULL. */
+static const struct kap_sym *find_sole_database(const struct kap_task_options *opts)
+{
+    for (size_t i = 1; i < opts->ndbrps; i++)
+        if (!kap_str_eq(opts->dbrps[i].db, opts->dbrps[0].db))
+            return NULL;
+    return opts->ndbrps > 0 && opts->graph->type == KAP_TASK_STREAM ? kap_sym(opts->dbrps[0].db) : NULL;
+}
+
 static enum kap_status new_instance(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                     struct kap_error *err)
 {
     t->wall_ahead_ns = kap_engine_wall_ahead(e);
     KAP_TRY(kap_instance_new(opts->graph, t->id, e->services, &t->instance, err));
+    t->instance->sole_database = find_sole_database(opts);
     t->instance->run = t->run; /* An alert node may read it while the snapshot is loaded. */
     return KAP_OK;
 }

@@ -253,6 +253,8 @@ struct kap_instance {
     struct kap_graph *graph;
     /* The ID of the task. Owned. */
     struct kap_str task;
+    /* The database of a live stream task that reads only one, or NULL. The creator of the instance sets it. */
+    const struct kap_sym *sole_database;
     /* The ID of this run: the revision at which the task was enabled, or the ID of a replay. The creator of the
      * instance sets and owns it. */
     struct kap_str run;

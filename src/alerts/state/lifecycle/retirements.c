@@ -99,8 +99,8 @@ bool kap_retirements_is_empty(const struct kap_retirements *all)
     return !all || all->count == 0;
 }
 
-bool kap_retirements_find(struct kap_retirements *all, struct kap_str task, const struct kap_tags *tags,
-                          struct kap_retirement_terms *ret)
+bool kap_retirements_find(struct kap_retirements *all, struct kap_str task, const struct kap_sym *database,
+                          const struct kap_tags *tags, struct kap_retirement_terms *ret)
 {
     const struct kap_retirement *r, *latest = NULL;
     if (kap_retirements_is_empty(all))
@@ -108,7 +108,8 @@ bool kap_retirements_find(struct kap_retirements *all, struct kap_str task, cons
     kap_lock(&all->lock);
     for (uint32_t i = 0; i < tags->n; i++)
         for (size_t at = 0; (r = kap_table_match(&all->by_value, kap_str_hash(tags->v[i].val), &at));)
-            if (applies_to(r, task, tags) && (!latest || r->terms.until_ns > latest->terms.until_ns))
+            if (applies_to(r, task, tags) && (!r->moved_database || r->moved_database == database) &&
+                (!latest || r->terms.until_ns > latest->terms.until_ns))
                 latest = r;
     const bool is_found = latest != NULL;
     if (is_found)

@@ -14,6 +14,8 @@
 
 /* The tag that names a host. */
 #define KAP_HOST_TAG "host"
+/* The elements of an array of the tags that may name a host. The first one that a series has does. */
+#define KAP_HOST_TAGS KAP_HOST_TAG, "instance", "node", "pod"
 /* The reason with which the alerts of a host end when it has moved. Handlers are not sent such a recovery. */
 #define KAP_MOVED_REASON "its host has moved to another cell"
 
@@ -41,6 +43,9 @@ struct kap_retirement {
     struct kap_retirement_terms terms;
     /* If a host is among the tags, a group of that host may lack the others. */
     bool covers_host;
+    /* If the host has moved, the database whose data have. Only tasks that read no other one are affected, because
+     * other data still come to this cell. It is NULL for other retirements. */
+    const struct kap_sym *moved_database;
 };
 
 /* Returns the start for a new retirement. It leaves a second for all members to receive the definition, so that their
@@ -61,9 +66,10 @@ void kap_retirements_free(struct kap_retirements *all); /* Accepts NULL. */
 void kap_retirements_set(struct kap_retirements *all, struct kap_str id, struct kap_retirement *r);
 /* Returns whether there are no retirements, without taking a lock. */
 bool kap_retirements_is_empty(const struct kap_retirements *all);
-/* Gets the terms with the latest `until_ns` that apply to a group of the task. Returns false if none do. */
-bool kap_retirements_find(struct kap_retirements *all, struct kap_str task, const struct kap_tags *tags,
-                          struct kap_retirement_terms *ret);
+/* Gets the terms with the latest `until_ns` that apply to a group of the task. Returns false if none do.
+ * `database` is the only one that the task reads, or NULL. */
+bool kap_retirements_find(struct kap_retirements *all, struct kap_str task, const struct kap_sym *database,
+                          const struct kap_tags *tags, struct kap_retirement_terms *ret);
 /* Returns the first time after `after_ns` at which a retirement starts or stops ignoring data, or INT64_MAX. */
 int64_t kap_retirements_find_next_time(struct kap_retirements *all, int64_t after_ns);
 

@@ -165,15 +165,19 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
 
 /* --- The request --- */
 
+/* The time in which a cell ends an alert that a user has ended at its top. */
+#define FOLLOWING_NS (30 * KAP_S)
+
 /* Returns whether a cell repeats an alert that a user has ended here. The cell needs some seconds to learn of that
- * (server/kafka/top_sync.h). A new failure has a later start. */
-static bool repeats_ended_alert(const struct kap_api *api, const struct posted *alert)
+ * (server/kafka/top_sync.h). A new failure has a later start. A repetition after FOLLOWING_NS shows that the cell has
+ * kept the alert, as it does with its own problems. */
+static bool repeats_ended_alert(const struct kap_api *api, const struct posted *alert, int64_t now_ns)
 {
     const struct kap_event *ev = alert->event;
     struct kap_event_state state;
     return alert->starts_ns && kap_labels_are_from_cell(ev->tags, ev->fields, ev->nfields) &&
            kap_topics_get_state(api->topics, ev->topic, ev->id, &state, ev->arena) && state.level == KAP_LEVEL_OK &&
-           kap_labels_find_ending_user(ev->id, state.message).n &&
+           kap_labels_find_ending_user(ev->id, state.message).n && now_ns - state.time_ns < FOLLOWING_NS &&
            alert->starts_ns <= state.time_ns - state.duration_ns;
 }
 
@@ -183,7 +187,7 @@ static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int
     struct posted alert = { .event = kap_event_new() };
     const enum kap_status st = read_alert(api, json, now_ns, &alert, err);
     KAP_AUTO_BUF struct kap_buf command = { 0 };
-    if (st == KAP_OK && !repeats_ended_alert(api, &alert)) {
+    if (st == KAP_OK && !repeats_ended_alert(api, &alert, now_ns)) {
         kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
         kap_alerts_send_command(api->alerts, kap_buf_str(&command));
     }

@@ -117,7 +117,7 @@ static bool is_valid_name(struct kap_str name)
 /* Adds a host. The name is that of the first of the usual tags for hosts under which a task knows it. */
 static enum kap_status add_host(struct retire_request *r, struct kap_str name, struct kap_error *err)
 {
-    static const char *const keys[] = { KAP_HOST_TAG, "instance", "node", "pod" };
+    static const char *const keys[] = { KAP_HOST_TAGS };
     if (!is_valid_name(name))
         return kap_fail(err, KAP_EINVAL, "the name of a host must be a text of 1 to %d bytes", NAME_BYTES_MAX);
     size_t i = 0;

@@ -69,13 +69,14 @@ static bool is_below_stats(const struct kap_graph_node *node)
     return node->watched != NULL;
 }
 
-/* Returns whether the group is silent and has an open alert. If its host moves, the new cell may never learn of such a
- * group, so it stays until the alert is ended (server/kafka/moved_alerts.h). */
+/* Returns whether the new cell does not read the group's points back, or a deadman has reported it. That cell may never
+ * learn of such a group, so it stays here with its alerts and its watch (server/kafka/moved_alerts.h). */
 static bool stays_after_move(const struct kap_instance *s, const struct kap_group *g, int64_t moved_since_ns)
 {
-    const bool is_unread = kap_lifecycle_get_arrival(s, g) < moved_since_ns;
+    if (kap_lifecycle_get_arrival(s, g) < moved_since_ns)
+        return true;
     for (const struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
-        if (n->run->has_open_alert && kap_node_has_group(n, g) && (is_unread || is_below_stats(n->gn)) &&
+        if (n->run->has_open_alert && kap_node_has_group(n, g) && is_below_stats(n->gn) &&
             n->run->has_open_alert(n->state, kap_node_find_state(n, g), (struct kap_group *)(uintptr_t)g))
             return true;
     return false;
@@ -84,7 +85,7 @@ static bool stays_after_move(const struct kap_instance *s, const struct kap_grou
 /* Finds the retirement that covers all data of the group. Prometheus rules are exempt: their query says what exists. */
 static bool find_retirement(const struct kap_instance *s, const struct kap_group *g, struct kap_retirement_terms *ret)
 {
-    if (!kap_retirements_find(s->services->retirements, s->task, g->tags, ret))
+    if (!kap_retirements_find(s->services->retirements, s->task, s->sole_database, g->tags, ret))
         return false;
     for (size_t i = 0; i < s->n; i++)
         if (s->nodes[i].gn->type->survives_edits)
@@ -105,7 +106,8 @@ void kap_lifecycle_backdate_old_rows(struct kap_node *query, const struct kap_ba
     struct kap_instance *s = query->instance;
     const struct kap_node_run *run = query->gn->type->run;
     struct kap_retirement_terms terms;
-    if (!run->query_range || !kap_retirements_find(s->services->retirements, s->task, b->begin.group->tags, &terms) ||
+    if (!run->query_range ||
+        !kap_retirements_find(s->services->retirements, s->task, s->sole_database, b->begin.group->tags, &terms) ||
         !terms.covers_old_rows || kap_lifecycle_get_arrival(s, b->begin.group) > terms.until_ns)
         return;
     const struct kap_query_range range = run->query_range(query->gn);
