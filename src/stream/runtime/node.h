@@ -249,12 +249,12 @@ struct kap_node_run {
     bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
     /* Returns whether deleting the group would end an alert. If the callback is NULL, it never would. */
     bool (*has_open_alert)(void *state, void *gs, struct kap_group *g);
-    /* The next four are for alert nodes. This one returns a hash of the event ID that the tags of the group give. */
+    /* The next four serve alerts. This one returns a hash of the event ID that the tags of the group give. */
     uint64_t (*hash_event_id)(struct kap_node *n, void *state, struct kap_group *g);
     /* Lets `successor` continue the open alert of `former` if it has the same event ID, and evaluates the message that
      * was waiting for this decision. `former` is NULL if the succession has failed (group_succession.c). */
     void (*settle_succession)(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
-    /* Marks the open alerts of a group that has fallen silent or has returned. */
+    /* Is called when a group has fallen silent or has returned. An alert node marks its open alerts. */
     void (*note_silence)(struct kap_node *n, void *state, struct kap_group *g, const struct kap_group_silence *silence);
     /* Continues the alerts that an equal deadman has left open, and adds their groups to its node `stats`. */
     void (*adopt_alerts)(struct kap_node *n, void *state, struct kap_node *stats);

@@ -3,6 +3,7 @@
  * callbacks are those of stream/runtime/node.h. */
 #include "base/memory/mem.h"
 #include "stream/runtime/columns.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/query.h"
 #include "stream/runtime/snapshot.h"
@@ -165,6 +166,19 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
         kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drop_reason);
 }
 
+/* Lets the next point pass if a group with an open alert falls silent. The alert node would otherwise never learn that
+ * the group has returned in the same bad state. */
+static void note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence)
+{
+    const struct state *s = state;
+    struct group *g = kap_node_find_state(n, kg);
+    if (!silence->since_ns || !g || !g->v || !kap_lifecycle_has_open_alert(n->instance, kg))
+        return;
+    kap_node_prepare_change(n, kg);
+    for (size_t i = 0; i < s->n; i++)
+        g->v[i] = (struct kap_value){ .type = KAP_MISSING };
+}
+
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
@@ -237,6 +251,7 @@ static const struct kap_node_run run = {
     .point = on_point,
     .begin = on_batch_begin,
     .batch_point = on_batch_point,
+    .note_silence = note_silence,
     .save = save_state,
     .load = load_state,
     .lookback = get_lookback,

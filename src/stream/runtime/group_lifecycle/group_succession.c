@@ -1,8 +1,8 @@
 /* Notices that a series has changed a tag, as when a host moves to another team. Its new group is then the *successor*
  * of the old one, the *predecessor*. That is a guess, so it may move an alert or a watch, but never discards one.
  *
- * 1. A succession is *proposed* if a group begins just when a regular one with the same event IDs stops, and the tags
- * in which they differ have never had two values at once.
+ * 1. A succession is *proposed* if a group begins just when a regular one with the same event IDs and host stops, and
+ * the tags in which they differ have never had two values at once.
  * 2. It is *confirmed* when the successor has sent three reports at the same pace, and the predecessor none.
  * 3. Each node then decides for itself, once the successor has reached it. An alert node moves the alert if it has
  * really rendered the same ID (stream/nodes/alert/alert_succession.c). A *watcher*, which is a node that reports
@@ -11,6 +11,7 @@
  * group_tracker.h and group_records.h describe the functions. */
 #include "stream/runtime/group_lifecycle/group_records.h"
 
+#include "alerts/state/lifecycle/retirements.h"
 #include "base/memory/mem.h"
 #include "lang/lambda/expr.h"
 #include "stream/runtime/lookback.h"
@@ -142,6 +143,22 @@ static bool has_had_two_values(const struct tracker *t, const struct siblings *a
     return false;
 }
 
+/* Returns whether the groups name different hosts. A host that begins as another stops has replaced it, as in a
+ * failover, and must not hide its death. */
+static bool are_different_hosts(const struct record *a, const struct record *b)
+{
+    static const char *const names[] = { KAP_HOST_TAGS };
+    for (size_t i = 0; i < KAP_COUNT(names); i++) {
+        const struct kap_sym *key = kap_sym_c(names[i]);
+        const struct kap_str *value = kap_tags_get(get_group(a)->tags, key);
+        if (differ_in_tag(a, b, key))
+            return true;
+        if (value && value->n > 0)
+            return false;
+    }
+    return false;
+}
+
 /* Returns whether the two groups have a tag in common, and differ only in tags that may have changed. */
 static bool may_be_same_series(const struct tracker *t, const struct siblings *all, const struct record *a,
                                const struct record *b)
@@ -155,7 +172,8 @@ static bool may_be_same_series(const struct tracker *t, const struct siblings *a
             else if (has_had_two_values(t, all, tag->key))
                 return false;
         }
-    return has_common_tag && get_group(a)->dims->name == get_group(b)->dims->name && all->n < SIBLINGS_MAX;
+    return has_common_tag && !are_different_hosts(a, b) && get_group(a)->dims->name == get_group(b)->dims->name &&
+           all->n < SIBLINGS_MAX;
 }
 
 /* Returns whether the group has reported regularly until this time. A few retries of a nightly job are not regular, as

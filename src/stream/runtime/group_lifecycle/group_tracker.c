@@ -13,20 +13,29 @@
 
 /* --- Silence --- */
 
-/* Returns after how long without data a group is silent. `r` is NULL for a group that a node below the sources has
- * made, as by deleting a tag. */
-static int64_t get_silence_limit(const struct tracker *t, const struct record *r)
+/* Returns for how long the group may pause according to its interval. `r` is NULL for a group that a node below the
+ * sources has made, as by deleting a tag. */
+static int64_t get_longest_pause(const struct tracker *t, const struct record *r)
 {
     if (!r || !r->interval_ns)
         return KAP_MAX(KAP_HOUR, MISSED_REPORTS * t->period_ns);
     return KAP_MAX(SILENCE_MIN_NS, KAP_MIN(MISSED_REPORTS * r->interval_ns, r->interval_ns + KEPT_NS));
 }
 
+/* Returns after how long without data a group is silent. The interval of a group that reports regularly may stem from
+ * an outage, which must not hide the next one. The hour leaves room for agents that send their points in bursts. */
+static int64_t get_silence_limit(const struct tracker *t, const struct record *r)
+{
+    const int64_t pause_ns = get_longest_pause(t, r);
+    const bool is_regular = r && r->streak >= REGULAR_STREAK;
+    return is_regular ? KAP_MIN(pause_ns, KAP_MAX(KAP_HOUR, MISSED_REPORTS * r->gap_ns)) : pause_ns;
+}
+
 int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g)
 {
     const struct tracker *t = n->state;
-    const int64_t limit_ns = get_silence_limit(t, find_record(n, g));
-    return KAP_MAX(KEPT_NS, KAP_MIN(t->lookback_ns, INT64_MAX / 4) + limit_ns);
+    const int64_t pause_ns = get_longest_pause(t, find_record(n, g));
+    return KAP_MAX(KEPT_NS, KAP_MIN(t->lookback_ns, INT64_MAX / 4) + pause_ns);
 }
 
 static struct kap_group_alerts find_alerts(const struct kap_instance *s, const struct kap_group *g)
@@ -42,7 +51,7 @@ bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g)
     return s->services->alert_find_group ? find_alerts(s, g).last_ns != INT64_MIN : kap_lifecycle_has_open_alert(s, g);
 }
 
-static void notify_alert_nodes(struct kap_instance *s, struct kap_group *g, struct kap_group_silence silence)
+static void notify_nodes(struct kap_instance *s, struct kap_group *g, struct kap_group_silence silence)
 {
     silence.last_event_ns = find_alerts(s, g).last_ns;
     for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
@@ -69,7 +78,7 @@ int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64
         has_changed = kap_lifecycle_has_open_alert(s, g) && find_alerts(s, g).has_silent;
     }
     if (has_changed)
-        notify_alert_nodes(s, g, (struct kap_group_silence){ .since_ns = is_silent ? arrival_ns : 0 });
+        notify_nodes(s, g, (struct kap_group_silence){ .since_ns = is_silent ? arrival_ns : 0 });
     if (r && r->predecessor)
         kap_succession_expire(n, r, now_ns);
     if (is_silent) /* The checks become rarer, so that a task without data is mostly idle. */
@@ -85,8 +94,8 @@ static void report_if_returned(struct kap_node *n, struct record *r, int64_t tim
     if (!r->is_silent && KAP_MIN(time_ns - r->last_ns, t->elapsed_ns - r->seen_ns) < get_silence_limit(t, r))
         return;
     if (!r->is_silent)
-        notify_alert_nodes(n->instance, get_group(r), (struct kap_group_silence){ .since_ns = arrival_ns });
-    notify_alert_nodes(n->instance, get_group(r), (struct kap_group_silence){ .returned_ns = time_ns });
+        notify_nodes(n->instance, get_group(r), (struct kap_group_silence){ .since_ns = arrival_ns });
+    notify_nodes(n->instance, get_group(r), (struct kap_group_silence){ .returned_ns = time_ns });
     r->is_silent = false;
     kap_lifecycle_schedule_check_in(n->instance, SILENCE_MIN_NS);
 }

@@ -110,6 +110,18 @@ TEST(a_host_that_changes_its_team_is_not_dead)
     }
 }
 
+TEST(a_host_that_begins_as_another_dies_does_not_replace_it)
+{
+    begin(FROM("'team', 'host'") "|deadman(0.0, 2m)" TAIL("{{ .Tags.team }}"));
+    EXPECT(HOST_A, 5, "");
+    EXPECT(HOST_B, 9, "CRITICAL db;");
+
+    begin(FROM("'team', 'instance'") LIMIT TAIL("{{ .Tags.team }}"));
+    EXPECT("m,instance=a,team=db v=99", 5, "CRITICAL db;");
+    EXPECT("m,instance=b,team=db v=1", 9, "");
+    assert_int_equal(get_level("db"), KAP_LEVEL_CRITICAL);
+}
+
 TEST(the_new_group_takes_over_the_alert)
 {
     static const char *const scripts[] = {
@@ -308,6 +320,38 @@ TEST(a_silent_alert_stays_open_and_notifies_again_when_it_returns)
     }
 }
 
+TEST(an_earlier_outage_does_not_hide_the_next_one)
+{
+    begin(DISK);
+    EXPECT(ROOT "m,host=a,path=/mnt v=1", 5, "");
+    EXPECT(ROOT, 180, "");
+    EXPECT(ROOT FULL, 15, "CRITICAL a/mnt;");
+    acknowledge("a/mnt");
+    EXPECT(ROOT, 70, "");
+    assert_int_equal(get_no_data_minute("a/mnt"), 199);
+    EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
+    assert_false(is_acknowledged("a/mnt"));
+}
+
+#define CHANGES FROM("'host', 'path'") "|changeDetect('v')"
+
+TEST(change_detect_passes_the_same_bad_state_after_its_alert_has_vanished)
+{
+    begin_with(CHANGES LIMIT TAIL("x"), ENDS_VANISHED, 0);
+    EXPECT(ROOT FULL, 3, "CRITICAL x;");
+    assert_non_null(strstr(report(ROOT, 90), "OK x: no data since"));
+    EXPECT(ROOT FULL, 3, "CRITICAL x;");
+}
+
+TEST(change_detect_remembers_the_value_of_a_silent_group_without_an_alert)
+{
+    begin(CHANGES "|stateCount(lambda: TRUE)|eval(lambda: \"state_count\" * 50).as('v')" LIMIT TAIL("x"));
+    EXPECT(ROOT, 3, "");
+    EXPECT("", 90, "");
+    EXPECT(ROOT, 3, "");
+    EXPECT(FULL "m,host=a,path=/ v=2", 1, "CRITICAL x;");
+}
+
 TEST(an_alert_has_no_data_after_its_limit_was_edited)
 {
     begin(FROM("'path'") LIMIT TAIL("x"));
@@ -324,7 +368,7 @@ TEST(data_that_a_node_drops_are_data)
     EXPECT(FULL, 90, "CRITICAL x;");
     EXPECT("", 9, "");
     assert_int_equal(get_no_data_minute("x"), 89);
-    EXPECT(FULL, 1, "");
+    EXPECT(FULL, 1, "CRITICAL x;");
     assert_int_equal(get_no_data_minute("x"), -1);
 }
 
