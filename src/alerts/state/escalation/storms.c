@@ -4,11 +4,13 @@
  *
  * The first row of the storm that is due sends the page, and becomes its *holder*. The other rows are not sent to the
  * contact, and the holder's recovery waits until they have ended. If the page is closed, is refused or gets a lower
- * level, the next row is sent. The table's driver may regroup the alerts of a storm at any time, but with these rules a
- * wrong grouping costs a further page, and never a missing one. */
+ * level, the next row is sent. So is a row that begins after the holder has lost its data (no_data.h). The table's
+ * driver may regroup the alerts of a storm at any time, but with these rules a wrong grouping costs a further page, and
+ * never a missing one. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/lifecycle/no_data.h"
 #include "base/time/duration.h"
 
 /* How often an ended holder checks whether its storm is over, which the driver does not report. */
@@ -33,7 +35,8 @@ const struct kap_nflog_entry *kap_storm_find_page(const struct kap_reconcile *v,
         return NULL;
     for (size_t at = 0; (holder = kap_table_match(&v->ts->table.by_storm, v->storm.key, &at));) {
         r = holder->storm_key == v->storm.key ? kap_nflog_find(holder, h->name, h->destination.address) : NULL;
-        if (r && r->is_open && r->level >= v->alert->level && r->result != KAP_RESULT_REFUSED)
+        if (r && r->is_open && r->level >= v->alert->level && r->result != KAP_RESULT_REFUSED &&
+            !kap_no_data_is_new_problem(v->alert, holder))
             return r;
     }
     return NULL;

@@ -90,6 +90,9 @@ static void remove_row(struct kap_topics *ts, struct index *x, const struct kap_
     const struct bucket *b = e->bucket;
     LIST_REMOVE(e, link);
     schedule_targets(ts, b, e->role);
+    const struct entry *other = LIST_FIRST(&b->entries[e->role]);
+    if (e->role != TARGET && other && kap_no_data_get_start(other->row))
+        ts->table.inhibition_changed = true; /* The remaining sources may all have stopped inhibiting. */
     if (LIST_EMPTY(&b->entries[SOURCE]) && LIST_EMPTY(&b->entries[TARGET]) && LIST_EMPTY(&b->entries[BOTH]))
         kap_free(kap_map_del(x->buckets, as_key(&b->key)));
 }
@@ -159,24 +162,27 @@ void kap_inhibitions_unindex_row(struct kap_topics *ts, const struct kap_active_
 /* Returns a row in the list that belongs to another alert than `ev`, or NULL. When an alert's level changes, its row in
  * another topic has the former level for a moment, and must not inhibit the alert itself. Skips the rows that have
  * been without data for too long (no_data.h). */
-static const struct kap_active_alert *find_other_alert(const struct entry_list *sources, const struct kap_event *ev)
+static const struct kap_active_alert *find_other_alert(const struct kap_topics *ts, const struct entry_list *sources,
+                                                       const struct kap_event *ev)
 {
     for (const struct entry *e = LIST_FIRST(sources); e; e = LIST_NEXT(e, link))
-        if (e->alert != hash_alert(ev) && kap_no_data_may_inhibit(kap_no_data_get_start(e->row), ev))
+        if (e->alert != hash_alert(ev) && kap_no_data_may_inhibit(ts, kap_no_data_get_start(e->row)))
             return e->row;
     return NULL;
 }
 
 /* Returns a row that inhibits the event under this inhibition, or NULL. */
-static const struct kap_active_alert *find_source(const struct index *x, const struct kap_event *ev)
+static const struct kap_active_alert *find_source(const struct kap_topics *ts, const struct index *x,
+                                                  const struct kap_event *ev)
 {
     if (!kap_matcher_list_matches(&x->inhibition->target, ev))
         return NULL;
     const uint64_t key = hash_equal_labels(x->inhibition, ev);
     const struct bucket *b = kap_map_get(x->buckets, as_key(&key));
-    const struct kap_active_alert *o = b ? find_other_alert(&b->entries[SOURCE], ev) : NULL;
-    return o || !b || kap_matcher_list_matches(&x->inhibition->source, ev) ? o
-                                                                           : find_other_alert(&b->entries[BOTH], ev);
+    const struct kap_active_alert *o = b ? find_other_alert(ts, &b->entries[SOURCE], ev) : NULL;
+    return o || !b || kap_matcher_list_matches(&x->inhibition->source, ev)
+               ? o
+               : find_other_alert(ts, &b->entries[BOTH], ev);
 }
 
 const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topics *ts, const struct kap_event *ev,
@@ -185,7 +191,7 @@ const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topi
     const struct kap_active_alert *o = NULL;
     void *x;
     for (size_t i = 0; !o && kap_map_next(ts->table.inhibitions, &i, ret_id, &x);)
-        o = find_source(x, ev);
+        o = find_source(ts, x, ev);
     return o;
 }
 

@@ -105,7 +105,7 @@ bool kap_inhibitors_mute_event(const struct kap_topics *ts, const struct kap_eve
         const uint64_t hash = hash_inhibit(&table->inhibits[i], ev, false);
         const struct inhibitor_count *n = kap_map_get(table->inhibitor_counts,
                                                       kap_strn((const char *)&hash, sizeof hash));
-        if (n && (n->all > n->silent || kap_no_data_may_inhibit(n->no_data_ns, ev)))
+        if (n && (n->all > n->silent || kap_no_data_may_inhibit(ts, n->no_data_ns)))
             return true;
     }
     return kap_inhibitions_find_source(ts, ev, NULL) != NULL;

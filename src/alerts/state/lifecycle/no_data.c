@@ -6,8 +6,8 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
-/* An outage often stops the data of its cause first, as when a UPS runs empty. Alerts that begin within this time may
- * still be its consequences. */
+/* An outage often stops the data of its cause first, as when a UPS runs empty. So an alert without data still stands
+ * for other alerts for this long. */
 #define CONSEQUENCES_NS KAP_HOUR
 
 /* The counts of the inhibitors depend on the status. */
@@ -23,6 +23,15 @@ static void set_status(struct kap_topics *ts, struct kap_alert_source *s, enum k
 
 /* --- Renewing a row --- */
 
+static bool makes_calls(const struct kap_topic *t, const struct kap_sym *handler)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if (h->name == handler)
+            return kap_handler_makes_calls(h);
+    return false;
+}
+
 /* Ends the row's acknowledgement, and makes the alert due again wherever it is open. */
 static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
@@ -30,18 +39,19 @@ static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t
     o->timestamps.began_ns = o->timestamps.reached_ns[o->level] = renewed_ns;
     o->level_ns = o->state->time_ns;
     /* A paused escalation resumes with a new round, in which each contact waits for its turn. */
-    bool begins_round = false;
     for (size_t i = 0; i < o->nescalations; i++)
-        begins_round |= o->escalations[i].is_paused;
+        o->escalations[i].is_paused = true;
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *entry = &o->nflog[i];
         /* Somebody may have acknowledged the old incident at the service, which would then page nobody. */
         entry->was_acknowledged |= entry->is_open && entry->destination.options;
-        if (!entry->is_open || (begins_round && kap_is_contact(kap_sym_str(entry->handler))))
+        if (!entry->is_open || (o->nescalations && kap_is_contact(kap_sym_str(entry->handler))))
             continue;
         entry->is_uncertain = entry->is_out_of_date = true;
         entry->is_acknowledged = false;
         entry->listed_result = KAP_RESULT_NONE;
+        if (makes_calls(o->topic, entry->handler)) /* Nobody is called twice about one level (pages.h). */
+            entry->confirmed_level = KAP_LEVEL_OK;
     }
     kap_row_set_timer(ts, o, 0);
 }
@@ -57,6 +67,8 @@ static size_t count_silent_sources(const struct kap_active_alert *o)
 void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                             bool is_new_source, int64_t wall_ns)
 {
+    if (ev->level == KAP_LEVEL_OK && kap_no_data_get_start(o)) /* The row may have stopped inhibiting. */
+        kap_row_set_timer(ts, o, 0);
     /* A node begins the alert of a returned group anew. Events with a duration stem from before the silence. */
     if (ev->level == KAP_LEVEL_OK || (is_new_source ? o->nsources == 1 : ev->duration_ns != 0))
         return;
@@ -103,13 +115,25 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
         if (!s || s->time_ns > last_ns || is_silent == (s->status == KAP_SOURCE_SILENT))
             continue;
         set_status(ts, s, is_silent ? KAP_SOURCE_SILENT : KAP_SOURCE_RETURNED, is_silent ? since_s : s->status_s);
-        if (is_silent) { /* Indexing the row anew makes the leader check the alerts that it has inhibited by labels. */
-            kap_inhibitions_unindex_row(ts, o);
-            kap_inhibitions_index_row(ts, o, NULL);
-        }
+        if (is_silent)
+            kap_row_set_timer(ts, o, 0);
         if (is_silent && hides_later_failure(ts, o, wall_ns))
             renew_row(ts, o, wall_ns);
         kap_effects_add_change(ts, effects, o);
+    }
+}
+
+void kap_no_data_reconcile(struct kap_reconcile *v)
+{
+    const struct kap_active_alert *o = v->alert;
+    for (const struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++) {
+        const int64_t since_ns = kap_no_data_get_source_start(s), until_ns = since_ns + CONSEQUENCES_NS;
+        if (!since_ns || !(s->is_inhibiting || kap_map_len(v->ts->table.inhibitions) > 0))
+            continue;
+        if (v->now_ns < until_ns)
+            kap_reconcile_again(v, until_ns);
+        else if (o->wake_ns <= until_ns) /* A later timer means that an earlier run has released the alerts. */
+            v->ts->table.inhibition_changed = true;
     }
 }
 
@@ -132,10 +156,18 @@ int64_t kap_no_data_get_start(const struct kap_active_alert *o)
     return latest_ns;
 }
 
-bool kap_no_data_may_inhibit(int64_t since_ns, const struct kap_event *target)
+bool kap_no_data_may_inhibit(const struct kap_topics *ts, int64_t since_ns)
 {
-    const int64_t limit_ns = since_ns + CONSEQUENCES_NS;
-    return !since_ns || target->time_ns <= limit_ns || target->time_ns - limit_ns <= target->duration_ns;
+    return !since_ns || kap_clock_wall(ts->opts.clock) < since_ns + CONSEQUENCES_NS;
+}
+
+bool kap_no_data_is_new_problem(const struct kap_active_alert *o, const struct kap_active_alert *earlier)
+{
+    /* The page of an ended alert may stay open for alerts that have lost their data since. */
+    const int64_t until_ns = earlier->level == KAP_LEVEL_OK
+                                 ? earlier->timestamps.reached_ns[KAP_LEVEL_OK] + CONSEQUENCES_NS
+                                 : kap_no_data_get_start(earlier);
+    return until_ns && o->timestamps.began_ns > until_ns && !kap_no_data_get_start(o);
 }
 
 struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str group)

@@ -3,8 +3,8 @@
  * A task reports when a group with an open alert falls silent, and when it returns
  * (stream/runtime/group_lifecycle/group_lifecycle.h). The alert stays open. It is *renewed* if the group returns in a
  * bad state, or if another group fails while only silent ones have kept the row open. A renewal ends the
- * acknowledgement, and sends the alert again without a recovery. A silent group also does not inhibit the alerts that
- * begin more than an hour after its last data.
+ * acknowledgement, and sends the alert again without a recovery. A silent group also stops inhibiting other alerts
+ * an hour after its last data.
  *
  * Threads: the caller holds the lock of the topics, except where noted. */
 #ifndef KAP_ALERTS_STATE_NO_DATA_H
@@ -15,6 +15,7 @@
 struct kap_active_alert;
 struct kap_alert_source;
 struct kap_effects;
+struct kap_reconcile;
 struct kap_topics;
 
 /* Says whether a source has data, and gives `status_s` its meaning. The numbers are stored. */
@@ -47,13 +48,18 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
 /* Renews the row if the event, which was just applied to its sources, reports a new problem. */
 void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                             bool is_new_source, int64_t wall_ns);
+/* Sets the row's timer for the time at which its silent sources stop inhibiting. When that has come, it makes the
+ * leader check the inhibited alerts. */
+void kap_no_data_reconcile(struct kap_reconcile *v);
 /* Returns since when all sources of the row have had no data, or 0. It is 0 for a deadman, which still evaluates its
  * silent groups. */
 int64_t kap_no_data_get_start(const struct kap_active_alert *o);
 /* Does the same for one source. */
 int64_t kap_no_data_get_source_start(const struct kap_alert_source *s);
-/* Returns whether an alert that has had no data since `since_ns` may inhibit the alert of `target`. It always may if
- * `since_ns` is 0. The result is the same for all events of one episode, so it needs no timer. */
-bool kap_no_data_may_inhibit(int64_t since_ns, const struct kap_event *target);
+/* Returns whether an alert that has had no data since `since_ns` still inhibits others. It does if `since_ns` is 0. */
+bool kap_no_data_may_inhibit(const struct kap_topics *ts, int64_t since_ns);
+/* Returns whether the row has data, and began or was renewed after the row `earlier` had lost its data or had long
+ * ended. A page for that row then does not stand for this one. */
+bool kap_no_data_is_new_problem(const struct kap_active_alert *o, const struct kap_active_alert *earlier);
 
 #endif

@@ -10,6 +10,7 @@
 #include "alerts/state/escalation/brief_alerts.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/heartbeats.h"
+#include "alerts/state/lifecycle/no_data.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -242,6 +243,7 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_storm_reconcile(v, v->effects->n > 0);
     kap_acknowledgement_reconcile(v);
     kap_announcements_reconcile(v);
+    kap_no_data_reconcile(v);
     log_decisions(v);
     kap_tasks_reconcile(v);
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));
@@ -360,7 +362,7 @@ static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64
         if (is_affected_by_silences ||
             (!o->is_ended && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
             kap_row_set_timer(ts, o, 0);
-        else if (c.inhibition && o->has_category && depends_on_muting(o))
+        else if (c.inhibition && (o->has_category || kap_map_len(table->inhibitions) > 0) && depends_on_muting(o))
             kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
     }
     table->topics_changed = false;

@@ -1,6 +1,7 @@
 /* What people are owed: examples for each rule of alerts/state/escalation/escalation.c. The schedule is that of driver.h. */
 #include "driver.h"
 
+#include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/table/receivers.h"
 
 #define ROUND \
@@ -558,6 +559,37 @@ WORLD_TEST(a_pager_gets_one_page_for_a_storm_and_its_end_with_the_last_alert)
     submit(w, event_now(w, "t", "y", KAP_LEVEL_OK));
     advance(w, 2 * KAP_S);
     SENT(w, "ann/chat:OK ann/pager:OK");
+}
+
+WORLD_TEST(the_page_of_an_alert_without_data_does_not_stand_for_a_later_alert)
+{
+    begin_storm(w);
+    struct kap_event *holder = event_now(w, "t", "x", KAP_LEVEL_WARNING);
+    struct kap_buf command = { 0 };
+    submit(w, kap_event_ref(holder));
+    kap_command_no_data(
+        &(struct kap_alert_lookup){ .task = holder->task, .group = holder->group, .rule = holder->rule }, INT64_MAX,
+        (uint32_t)(w->now_ns / KAP_S), &command);
+    kap_event_unref(holder);
+    execute(w, &command);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    submit(w, event_now(w, "t", "z", KAP_LEVEL_WARNING));
+    advance(w, 3 * KAP_MINUTE);
+    SENT(w, "ann/chat:WARNING ann/pager:WARNING");
+}
+
+WORLD_TEST(the_page_of_an_ended_alert_stands_for_new_alerts_only_for_an_hour)
+{
+    begin_storm(w);
+    raise_level(w, KAP_LEVEL_OK);
+    for (int pages = 0; pages < 2; pages++) {
+        advance(w, 40 * KAP_MINUTE);
+        kap_buf_reset(&w->sent);
+        submit(w, event_now(w, "t", pages ? "late" : "early", KAP_LEVEL_WARNING));
+        advance(w, 3 * KAP_MINUTE);
+        SENT(w, pages ? "ann/chat:WARNING ann/pager:WARNING" : "ann/chat:WARNING");
+    }
 }
 
 WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)

@@ -46,29 +46,46 @@ WORLD_TEST(a_new_leader_sends_a_target_when_its_last_source_stops_matching)
     SENT(w, "chat:WARNING");
 }
 
-WORLD_TEST(a_source_without_data_does_not_inhibit_a_target_that_begins_an_hour_later)
+/* Raises a source whose data then stop, which its task notices after `limit_ns`. */
+static void raise_silent_source(struct world *w, const char *id, int64_t limit_ns)
 {
-    const uint32_t since_s = (uint32_t)(w->now_ns / KAP_S);
-    struct kap_event *source = event_now(w, "u", "ping", KAP_LEVEL_CRITICAL);
+    struct kap_event *source = event_now(w, "u", id, KAP_LEVEL_CRITICAL);
     struct kap_buf command = { 0 };
-    add_handler(w, "chat", "");
-    set_inhibition(w, BY_LEVEL);
+    source->group = kap_str(id);
     submit(w, kap_event_ref(source));
     kap_command_no_data(
         &(struct kap_alert_lookup){ .task = source->task, .group = source->group, .rule = source->rule }, INT64_MAX,
-        since_s, &command);
+        (uint32_t)(w->now_ns / KAP_S), &command);
     kap_event_unref(source);
-    advance(w, 50 * KAP_MINUTE);
-    raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_WARNING);
-    advance(w, 20 * KAP_MINUTE);
-    struct kap_event *late = event_now(w, "t", "disk", KAP_LEVEL_WARNING);
-    late->task = KAP_STR("other");
-    submit(w, late);
-    SENT(w, "");
+    advance(w, limit_ns);
     execute(w, &command);
+}
+
+WORLD_TEST(sources_without_data_inhibit_only_for_an_hour)
+{
+    add_handler(w, "chat", "");
+    set_inhibition(w, BY_LEVEL);
+    raise_silent_source(w, "ping", 5 * KAP_MINUTE);
+    raise_silent_source(w, "power", 5 * KAP_MINUTE);
+    raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_WARNING);
+    advance(w, 54 * KAP_MINUTE);
+    SENT(w, "");
+    advance(w, 2 * KAP_MINUTE);
+    SENT(w, "chat:WARNING");
+}
+
+WORLD_TEST(a_target_is_sent_when_only_a_source_without_data_remains)
+{
+    add_handler(w, "chat", "");
+    set_inhibition(w, BY_LEVEL);
+    raise_silent_source(w, "ping", 2 * KAP_HOUR);
+    raise_at_host(w, "u", "power", "a", KAP_LEVEL_CRITICAL);
+    raise_at_host(w, "t", "cpu", "a", KAP_LEVEL_WARNING);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    raise_at_host(w, "u", "power", "a", KAP_LEVEL_OK);
     advance(w, KAP_S);
     SENT(w, "chat:WARNING");
-    STR_EQ(kap_sym_str(w->last.id), "disk");
 }
 
 WORLD_TEST(a_target_that_ends_with_its_source_is_not_sent)

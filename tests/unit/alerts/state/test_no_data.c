@@ -42,31 +42,31 @@ static struct kap_event *make_inhibitor(struct world *w, const char *host, bool 
                       (struct kap_alert_rule){ .inhibits = kap_buf_str(&inhibits), .watched = is_deadman });
 }
 
-static void raise_target(struct world *w, const char *host, int64_t duration_ns)
+static void raise_target(struct world *w, const char *host)
 {
     struct kap_event *ev = make_event(w, "t", host, (struct kap_alert_rule){ 0 });
     ev->category = KAP_STR("cpu");
-    ev->duration_ns = duration_ns;
     submit(w, ev);
     advance(w, KAP_S);
 }
 
-WORLD_TEST(it_inhibits_only_the_alerts_that_begin_within_an_hour)
+WORLD_TEST(it_inhibits_only_for_an_hour)
 {
     add_handler(w, "chat", "");
     submit(w, make_inhibitor(w, "ups", false));
     fall_silent(w, make_inhibitor(w, "ups", false), 5 * KAP_MINUTE);
     advance(w, 50 * KAP_MINUTE);
-    raise_target(w, "early", 0);
+    raise_target(w, "early");
     change_leader(w);
     restart(w, w->leader);
-    advance(w, 10 * KAP_MINUTE);
-    raise_target(w, "early", 10 * KAP_MINUTE);
+    advance(w, 4 * KAP_MINUTE);
     SENT(w, "");
-    raise_target(w, "late", 0);
+    advance(w, 2 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL");
+    raise_target(w, "late");
     SENT(w, "chat:CRITICAL");
     submit(w, make_inhibitor(w, "ups", false));
-    raise_target(w, "after-the-return", 0);
+    raise_target(w, "after-the-return");
     SENT(w, "");
 }
 
@@ -77,7 +77,7 @@ WORLD_TEST(an_alert_is_sent_when_its_inhibitor_turns_out_to_have_no_data)
     submit(w, make_inhibitor(w, "router", false));
     struct kap_event *job = make_inhibitor(w, "job", false), *router = make_inhibitor(w, "router", false);
     advance(w, 2 * KAP_HOUR);
-    raise_target(w, "a", 0);
+    raise_target(w, "a");
     fall_silent(w, job, KAP_HOUR);
     advance(w, KAP_S);
     SENT(w, "");
@@ -91,7 +91,7 @@ WORLD_TEST(a_deadman_inhibits_for_as_long_as_it_is_open)
     add_handler(w, "chat", "");
     submit(w, make_inhibitor(w, "router", true));
     fall_silent(w, make_inhibitor(w, "router", true), 9 * KAP_HOUR);
-    raise_target(w, "a", 0);
+    raise_target(w, "a");
     SENT(w, "");
 }
 
