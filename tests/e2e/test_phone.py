@@ -8,6 +8,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import time
 import unittest
 import urllib.parse
 
@@ -15,7 +16,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))
 import npm  # noqa: E402
 from browser import Browser  # noqa: E402
-from cluster import Cluster, wait_delivered, wait_for, wait_one_view  # noqa: E402
+from cluster import Cluster, wait_delivered, wait_equal, wait_for, wait_one_view  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from twilio_service import TOKEN, Twilio, compute_signature, post  # noqa: E402
 
@@ -42,9 +43,9 @@ class WithTwilio(unittest.TestCase):
         print(json.dumps([token, url, form]), file=self.signer.stdin, flush=True)
         return self.signer.stdout.readline().strip()
 
-    def start(self, names=('server',), console=None, interval='0s', **people):
+    def start(self, names=('server',), console=None, interval='0s', edition='', **people):
         """`people` has the contacts of each person. Their steps are an hour apart."""
-        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "{interval}"\n'))
+        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "{interval}"\n', edition=edition))
         self.members, self.server = cluster.members, cluster.members[0]
         urls = ', '.join(m.url for m in self.members) if console is None else console
         for member in self.members:
@@ -207,6 +208,35 @@ class Calls(WithTwilio):
         self.assertEqual(call.press('1'), '4 alerts are acknowledged.')
         self.expect('Call', ANN, r'Kapacitor\. CRITICAL: e,')
 
+    def test_a_call_names_every_rule_that_its_key_acknowledges(self):
+        self.start(ann=[make_contact(ANN)])
+        rules = {f'rule{i:02}' for i in range(14)}
+        for name in rules:
+            self.define(name, f".id('{name}').onCall('db')")
+        self.server.write('\n'.join(f'{name},host=db-1 used=97' for name in rules))
+        call = self.expect('Call', ANN, r'Kapacitor\. 14 alerts\..* And 2 more, of the rules rule\d+, rule\d+\. Press 1')
+        self.assertCountEqual(re.findall(r'rule\d+', call.text), rules)
+        self.assertEqual(call.press('1'), '14 alerts are acknowledged.')
+
+    def test_a_series_that_returns_in_a_bad_state_makes_the_phones_ring_again(self):
+        """Ann is on call, but her SMS is undeliverable. Ben has a handler of the topic."""
+        self.start(edition='0.6', ann=[make_contact(ANN, call=False)])
+        self.server.post('/alerts/topics/disk/handlers', make_contact(BEN, id='phone'))
+        start = int(time.time()) - 30 * 60
+
+        def report(host, used, minutes):
+            self.server.write('\n'.join(f'disk,host={host} used={used} {start + 60 * minute}' for minute in minutes), precision='s')
+
+        def list_numbers():
+            return sorted(sent.to for sent in self.twilio.sent)
+        report('db-1', 1, range(5))
+        report('db-1', 97, [5])
+        wait_equal('the first pages', list_numbers, [ANN, BEN])
+        next(sent for sent in self.twilio.sent if sent.to == ANN).end('undelivered')
+        report('db-2', 1, range(30))
+        report('db-1', 97, [30])
+        wait_equal('the second pages', list_numbers, [ANN, ANN, BEN, BEN])
+
     def test_a_silence_drops_waiting_calls_until_it_ends(self):
         self.start(interval='6s', ann=[make_contact(ANN)])
         self.server.post('/alerts/topics/disk/handlers', make_contact(BEN, id='phone'))
@@ -238,6 +268,13 @@ class Calls(WithTwilio):
         self.expect('Call', BEN, r'Handed over to ben\. CRITICAL: db-1').end('no-answer')
         self.expect('Message', BEN, r'^Handed over to ben\. CRITICAL: db-1')
         self.assertIn('which is still named by handler', self.server.client('kapacitor', 'oncall', 'delete', 'schedule', 'db')[1])
+
+    def test_a_handover_does_not_wait_for_the_delay_of_the_first_contact(self):
+        self.start(ann=[make_contact(ANN)], ben=[make_contact(BEN, after='1h')])
+        self.write(97, 'db-1')
+        self.expect('Call', ANN, 'db-1')
+        self.server.client('kapacitor', 'alert', 'ack', '-to', 'ben', 'disk/db-1')
+        self.expect('Call', BEN, r'Handed over to ben\. CRITICAL: db-1')
 
     def test_the_handler_of_a_topic_does_not_call_for_each_point(self):
         self.start(console='')

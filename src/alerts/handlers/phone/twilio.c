@@ -17,6 +17,7 @@
 #include "alerts/state/escalation/pages.h"
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
+#include "base/containers/map.h"
 #include "base/encoding/percent.h"
 #include "base/logging/log.h"
 #include "base/text/text.h"
@@ -297,6 +298,25 @@ static void add_sms(struct kap_buf *form, struct kap_buf *plain_form, const stru
 
 /* --- Calls --- */
 
+/* Appends the names of the rules that none of the `n` named alerts has, since the key acknowledges their alerts too. */
+static void add_further_rules(struct kap_buf *speech, const struct kap_link_env *links, struct kap_event *const *named,
+                              size_t n)
+{
+    struct kap_map *rules = kap_map_new();
+    const char *separator = ", of the rules ";
+    for (size_t i = 0; i < n; i++)
+        (void)kap_map_put(rules, *kap_event_get_alertname(named[i]), rules);
+    for (size_t i = 0; i < links->nevents; i++) {
+        const struct kap_str rule = *kap_event_get_alertname(links->events[i]);
+        if (links->events[i]->level == KAP_LEVEL_OK || kap_map_put(rules, rule, rules))
+            continue;
+        kap_buf_adds(speech, separator);
+        kap_text_add_valid(speech, rule);
+        separator = ", ";
+    }
+    kap_map_free(rules);
+}
+
 /* Appends the number of the alerts in a combined call, and some of them. */
 static void add_spoken_list(struct kap_buf *speech, const struct kap_handler_env *env, struct kap_arena *arena)
 {
@@ -309,6 +329,7 @@ static void add_spoken_list(struct kap_buf *speech, const struct kap_handler_env
     }
     if (env->links.nevents > n)
         kap_buf_addf(speech, ". And %zu more", env->links.nevents - n);
+    add_further_rules(speech, &env->links, named, n);
 }
 
 static void add_speech(struct kap_buf *form, const struct kap_handler_env *env, struct kap_str speech,

@@ -220,9 +220,12 @@ static void notify_new_shift(struct kap_reconcile *v, const struct kap_escalatio
 /* Notifies the person to whom the alert was handed over, and returns whether a response may still come. */
 static bool notify_assignee(struct kap_reconcile *v, const struct kap_escalation *e, struct kap_str id)
 {
-    const struct kap_turn turn = { e->acknowledged_ns, e->acknowledged_ns, .is_acknowledged = true };
     struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, id);
-    const bool may_respond = person->v[0].n && kap_contacts_notify_person(v, &person->v[0].v[0], turn);
+    const struct kap_step_person *p = person->v[0].n ? &person->v[0].v[0] : NULL;
+    /* The first contact is tried at once, whatever its own delay is. */
+    const int64_t start_ns = e->acknowledged_ns - (p && p->n ? p->contacts[0].after_ns : 0);
+    const struct kap_turn turn = { start_ns, e->acknowledged_ns, .is_acknowledged = true };
+    const bool may_respond = p && kap_contacts_notify_person(v, p, turn);
     kap_steps_free(person);
     return may_respond;
 }
