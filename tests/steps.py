@@ -183,12 +183,14 @@ def list_current_peer_steps(b: Builds) -> list[Step]:
 
 
 def list_distribution_steps() -> list[Step]:
-    """Builds the archive and the container image, and runs them on minimal systems."""
+    """Builds the archive, the Debian package and the container image, and runs them on minimal systems."""
     roots = Step('build/roots', Load.COMPUTES, 'scripts/install-root bookworm trixie', features=('root',))
     archive = Step('build/dist', Load.COMPUTES, 'make dist', slots=CORES, features=('conda-forge',))
     image = Step('image.build', Load.COMPUTES, f'rm -rf build/image && {PYTHON} tests/soak/image.py build Building', (roots.name,),
                  slots=CORES, features=('root',))
-    return [roots, archive, image,
+    package = Step('build/package', Load.COMPUTES, 'make deb', slots=CORES, features=('root',))
+    return [roots, archive, package, image,
+            Step('package', Load.WAITS, f'{PYTHON} tests/soak/package.py build', (roots.name, package.name), features=('root', 'namespaces')),
             Step('archive', Load.WAITS, f'scripts/isolate {PYTHON} tests/soak/archive.py build', (roots.name, archive.name),
                  features=('root', 'conda-forge', 'namespaces')),
             # The Kerberos server of this test comes from the environment of the archive.

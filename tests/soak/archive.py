@@ -11,7 +11,6 @@ import re
 import shutil
 import signal
 import ssl
-import subprocess
 import sys
 import tempfile
 import time
@@ -23,17 +22,13 @@ import test_tutorials  # noqa: E402
 from cluster import Cluster, Sink, self_signed, wait_for  # noqa: E402
 from endpoint import Server  # noqa: E402
 from kafka_logins import SCRAM_SETTINGS, LoginBroker, Realm  # noqa: E402
+from minimal_system import NOBODY, MinimalSystem, run  # noqa: E402
 
 FOLDER = pathlib.Path(sys.argv[1]).resolve()
 ARCHIVE, = FOLDER.glob('kapacitor-*-linux-*.tar.gz')
 UNPACKED = 'home/any folder'
-NOBODY = 65534
 RULE = '''dbrp "machine"."autogen"
 stream|from().measurement('cpu')|alert().crit(lambda: "used" > 90)'''
-
-
-def run(*command, **options):
-    return subprocess.check_output(command, text=True, **options)
 
 
 class OnSystem:
@@ -43,21 +38,11 @@ class OnSystem:
     @classmethod
     def setUpClass(cls):
         cls.base = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.root, shared = cls.base / 'root', cls.base / 'shared'
-        run('cp', '-a', FOLDER / cls.system, cls.root)
+        system = MinimalSystem(FOLDER / cls.system, cls.base, programs=f'/{UNPACKED}/bin')
+        cls.root = system.root
         shutil.rmtree(cls.root / 'usr/share/zoneinfo', ignore_errors=True)
-        for folder in shared, cls.base / 'cmd', *(cls.root / name for name in (UNPACKED, 'proc', 'dev', f'.{shared}')):
-            folder.mkdir(parents=True, exist_ok=True)
         run('tar', '-xf', ARCHIVE, '--strip-components=1', '-C', cls.root / UNPACKED)
-        for program in 'kapacitord', 'kapacitor', 'kapacitor-ctl', 'tickfmt':
-            script = cls.base / 'cmd' / program
-            script.write_text(f'''#!/bin/sh
-case $PWD in {shared}/*) ;; *) cd / ;; esac
-exec unshare --mount sh -ec 'for folder in /proc /dev {shared}; do mount -n --rbind $folder {cls.root}$folder; done; exec "$@"' sh \\
-    env -i TZ="${{TZ:-UTC}}" unshare --root {cls.root} --wd "$PWD" --setuid {NOBODY} --setgid {NOBODY} "/{UNPACKED}/bin/{program}" "$@"
-''')
-            script.chmod(0o755)
-        cls.enterClassContext(unittest.mock.patch.object(tempfile, 'tempdir', str(shared)))
+        cls.enterClassContext(unittest.mock.patch.object(tempfile, 'tempdir', str(system.shared)))
         cls.enterClassContext(unittest.mock.patch.object(test_tutorials, 'BUILD', cls.base))
 
     def start_server(self):
