@@ -335,10 +335,10 @@ static int play_cell(uint64_t seed)
 }
 
 /* A follower of the majority must not join the member behind the narrow link, although that one has more data. And a
-* leader must not stand back with the unsent events of writes that only it has. */
+* leader must not stand back with the unsent events of writes that only it has, or because of series that it has passed on itself. */
 TEST(rare_courses_of_a_narrow_link_keep_the_properties)
 {
-    assert_int_equal(play_cell(1541) + play_cell(2811), 0);
+    assert_int_equal(play_cell(1541) + play_cell(2811) + play_cell(27100363), 0);
 }
 
 TEST(random_cells_keep_the_properties)

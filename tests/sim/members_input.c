@@ -86,7 +86,7 @@ struct input {
             int64_t apart_ns;
         } members[MEMBERS_MAX];
         uint64_t views;
-        kap_position view_position; /* The log's position when the view last changed. */
+        kap_position view_position; /* Series count as received after this position of the log. */
         int64_t stepped_at;
         struct {
             int64_t position_ns, clock_ns, ahead_ns, at;
@@ -621,7 +621,10 @@ static void on_ticked(void *node)
         return;
     note_view(n, is_in_sync(n, NULL));
     n->input->run.views = views;
-    n->input->run.view_position = kap_replog_position(n->core);
+    /* As in cluster_input_restart_series_watch(), a view of all members records no series. */
+    struct kap_str ids[MEMBERS_MAX];
+    const bool has_all = kap_replog_view(n->core, ids, MEMBERS_MAX) == (size_t)n->m->n;
+    n->input->run.view_position = has_all ? INT64_MAX : kap_replog_position(n->core);
 }
 
 static bool receives_series(void *node, uint32_t series)
