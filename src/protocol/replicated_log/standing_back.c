@@ -236,7 +236,7 @@ void standing_back_tick(struct kap_replog *replog)
     const bool decides = replog->view.role == ROLE_LEADER || replog->view.role == ROLE_OUTSIDE;
     const bool defers = decides && standing_back_defers_to_majority(replog);
     /* After a suspension of this member, its round trips briefly look as long as on a broken link. */
-    if (replog->health.has_paused)
+    if (replog->now - replog->ticked_at >= KAP_SILENCE_NS)
         s->waits_until = replog->now + KAP_FRESH_NS;
     if (defers && !s->is_active && replog->now >= s->waits_until && !has_own_events(replog))
         begin_if_separated(replog);
