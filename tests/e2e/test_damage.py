@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, SOAK, Cluster, Sink, wait_for  # noqa: E402
+from cluster import ROOT, SOAK, Cluster, Sink, wait_delivered, wait_for, wait_one_view  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 SCRIPT = '''dbrp "d"."r"
@@ -200,6 +200,14 @@ class Damage(unittest.TestCase):
             self.assertIn('`' + re.sub(r'(?<=/).*|(?<=\.db)-.*', '', kind), page)
         return running - stopped, stopped
 
+    def make_hurt_member_lead(self):
+        for member in self.members:
+            if member is not self.hurt:
+                wait_delivered(self.members)
+                self.assertEqual(member.stop(), 0)
+                member.start()
+                wait_one_view(self.members)
+
     def test_files(self):
         crashed, stopped = self.kinds()
         if not SOAK:
@@ -218,6 +226,8 @@ class Damage(unittest.TestCase):
             if kind in crashed:
                 self.crash_with({kind})
             else:
+                if kind.startswith('history/sent/'):  # Only the member that sends notifications writes their texts.
+                    self.make_hurt_member_lead()
                 self.work()
                 wait_for('the file is written', lambda k=kind: k in self.files() or k.endswith('.checkpoint'))
                 self.hurt.stop()
