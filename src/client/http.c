@@ -20,6 +20,7 @@ struct kap_client {
     char *base, *query; /* The server's URL up to its query, and the query including the '?', or "" if there is none. */
     char *public_url;   /* The base URL without credentials, for error messages. */
     long timeout_ms;    /* Time limit of a request, or 0 for none. */
+    char release[16];   /* The server's release, such as "0.5.0", if a response has named one of ours. */
 };
 
 /* Returns an allocated copy of the URL without trailing slashes and without a trailing /kapacitor/v1. Each request adds
@@ -141,6 +142,11 @@ static enum kap_status report_unreachable(const struct kap_client *c, CURLcode c
                     choose_advice(c, code, reason));
 }
 
+static bool is_server_older(const struct kap_client *c)
+{
+    return c->release[0] && strverscmp(c->release, KAP_VERSION) < 0;
+}
+
 /* Converts an error response to a status and a message. The message is the "error" of a JSON body, or else the body's
  * readable text. */
 static enum kap_status report_error_response(const struct kap_client *c, long status, const struct kap_buf *response,
@@ -154,6 +160,9 @@ static enum kap_status report_error_response(const struct kap_client *c, long st
                  "the server requires a login: set KAPACITOR_TOKEN, or set KAPACITOR_URL or -url to "
                  "%s://USER:PASSWORD@HOST:PORT (%s)",
                  uses_https(c) ? "https" : "http", text);
+    else if (text && (status == 400 || status == 405 || strcmp(text, "Not Found") == 0) && is_server_older(c))
+        kap_fail(err, st, "%s (the server runs %s, and may lack what this client of " KAP_VERSION " asks for)", text,
+                 c->release);
     else if (text)
         kap_fail(err, st, "%s", text);
     else if (response->n > 0)
@@ -269,12 +278,17 @@ enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, s
     return stream_response(c, path, &body, 0, fn, ctx, err);
 }
 
-/* libcurl's header callback, which prints the server's X-Kapacitor-Warning headers to standard error. */
+/* libcurl's header callback, which prints the server's X-Kapacitor-Warning headers to standard error, and records its
+ * release in the client `ctx`. */
 static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
 {
     static const char name[] = "X-Kapacitor-Warning:";
     const struct kap_str line = kap_strn(p, size * n);
-    (void)ctx;
+    static const char version[] = "X-Kapacitor-Version: 1.5.7-c";
+    struct kap_client *c = ctx;
+    if (line.n > sizeof version && strncasecmp(line.p, version, sizeof version - 1) == 0)
+        snprintf(c->release, sizeof c->release, "%.*s",
+                 KAP_STR_ARG(kap_str_trim(kap_strn(line.p + sizeof version - 1, line.n - sizeof version + 1))));
     if (kap_str_has_prefix(line, KAP_STR("X-Kapacitor-Warning: validation: ")))
         /* Skip validation warnings. Commands request them later, once all their definitions are stored. */
         return line.n;
@@ -309,6 +323,7 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, receive_body);
     curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &response);
     curl_easy_setopt(c->curl, CURLOPT_HEADERFUNCTION, receive_header);
+    curl_easy_setopt(c->curl, CURLOPT_HEADERDATA, c);
     curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, curl_error);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body ? body->p : NULL);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)(body ? body->n : 0));

@@ -315,6 +315,28 @@ class Upgrade(unittest.TestCase):
         self.assertNotIn('snapshot cannot be used', old.log.read_text())
         self.assertEqual(list_levels(self.chat), {'a': ['WARNING']})
 
+    def test_what_release_5_would_misread_is_refused(self):
+        self.begin(RELEASE_5)
+        new, old, _ = self.cluster.members
+        for name in 'ann', 'ben':
+            old.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'log', 'options': {'path': '/dev/null'}}]})
+        old.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        self.assertEqual(new.stop(), 0)
+        new.build = BUILD
+        self.wait_healthy(new.start())
+        weekends = {'id': 'weekends', 'rotations': [{'people': ['ann'], 'hours': ['wed 01:00-02:00', 'Fri 18:00 - Mon 08:00']}]}
+        override = {'person': 'ben', 'to': '2100-01-01T00:00:00Z', 'away': 'ann'}
+        for path, body in (('schedules', weekends), ('overrides', override | {'schedule': 'db'}),
+                           ('shift-changes', {'schedule': 'db', 'overrides': [override]})):
+            self.assertIn('works once all members are upgraded', new.request('POST', f'/kapacitor/v1/oncall/{path}', body)[1])
+        new.post('/oncall/schedules', {'id': 'days', 'rotations': [{'people': ['ann'], 'hours': 'mon-fri 08:00-18:00'}]})
+
+        for command in 'heartbeat list', 'alert retire -dry-run web1':
+            done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', old.url, *command.split()], capture_output=True, text=True, check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn('the server runs 0.5.0', done.stderr)
+        self.assertEqual(new.get('/alerts/retire')['retirements'], [])
+
     def set_level(self, member, id, level):
         """Writes a point, and waits for its notification."""
         self.sent += 1

@@ -125,6 +125,10 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
         return kap_command_usage_error(
             "Each argument would be retired by itself. Join the tags of one thing by commas, "
             "as in host=a,path=/mnt, or use one command for each kind of thing.");
+    /* A server of 0.5.0 would ignore "dry-run", and really retire the hosts. It also lacks this route. */
+    if (flags.is_dry_run &&
+        kap_client_call_json(c, "GET", "/alerts/retire?from=2200-01-01T00:00:00Z", NULL, NULL, &err) != KAP_OK)
+        return kap_program_report_error(&err);
     const json_t *retired = json_object_get(all, "retired"), *unknown = json_object_get(all, "unknown");
     if (post_in_parts(c, "hosts", hosts, flags, all, &err) != KAP_OK ||
         post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {

@@ -198,6 +198,17 @@ static size_t take_span(struct kap_str *s, struct kap_window ret[SPAN_WINDOWS])
     return n;
 }
 
+bool kap_windows_have_span(struct kap_str text)
+{
+    struct kap_window ignored[SPAN_WINDOWS];
+    for (; text.n > 0; text.p++, text.n--) {
+        struct kap_str rest = text;
+        if (first_word(rest).n > 0 && take_span(&rest, ignored) > 0)
+            return true;
+    }
+    return false;
+}
+
 /* Fails with a message that quotes the text, and the `rest` of it that was not understood. */
 static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
 {

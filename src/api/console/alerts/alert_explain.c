@@ -230,7 +230,7 @@ static void explain_alert(void *ctx, struct kap_request *rq)
     else
         kap_reply_error(rq, 404,
                         "no alert \"%.*s\" in topic \"%.*s\" is open or ended within the last hour: "
-                        "add the time",
+                        "add the time, as with -at",
                         KAP_STR_ARG(id), KAP_STR_ARG(topic));
     alert_select_done(&s);
 }

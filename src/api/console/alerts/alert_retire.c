@@ -41,7 +41,10 @@ static enum kap_status check_members(const struct kap_api *api, int protocol, st
     for (size_t i = 0; i < json_array_size(members); i++)
         has_old_member |= json_integer_value(json_object_get(json_array_get(members, i), "protocol")) < protocol;
     json_decref(status);
-    return has_old_member ? kap_fail(err, KAP_ESTATE, "hosts can be retired once all members are upgraded") : KAP_OK;
+    if (has_old_member)
+        return kap_fail(err, KAP_ESTATE, "%s can be retired once all members are upgraded",
+                        protocol == PART_OF_HOST_PROTOCOL ? "a part of a host" : "hosts");
+    return KAP_OK;
 }
 
 static struct kap_retirement_terms make_terms(const struct kap_api *api, struct kap_str by, int64_t for_ns)
