@@ -230,7 +230,8 @@ class StandingBack(Base):
         net.network.lose_large_packets(leader.hostname)
         for member in net.hosts:
             member.request('POST', '/write?db=machine&rp=autogen', f'filler text="{os.urandom(4000).hex()}"')
-        wait_for('it stands back', lambda: stands_back(leader), 60, every=0.5)
+        # If the leader drops one follower just before it stands back, all three are without a view for some seconds.
+        wait_for('it stands back for the others', lambda: stands_back(leader) and any(map(leads, others)) and all(map(is_ready, others)), 60, every=0.5)
         wait_for('the cause is named', lambda: 'keeps breaking' in list_problems(others[0]), 60, every=0.5)
         for _ in range(15):
             time.sleep(1)
