@@ -97,6 +97,9 @@ static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
         const bool is_pending = kap_nflog_is_pending(entry);
         entry->thread = 0;
         entry->announced_by = 0;
+        /* A contact that has refused the recovery is tried again, also if the escalation continues its round. */
+        if (entry->result == KAP_RESULT_REFUSED && kap_is_contact(kap_sym_str(entry->handler)))
+            entry->handler_version = 0;
         if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
             (entry->is_from_reconcile && is_pending))
             continue;

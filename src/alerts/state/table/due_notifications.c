@@ -722,6 +722,8 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
     if (r->result == KAP_RESULT_REFUSED) {
         r->result = KAP_RESULT_NONE;
         r->is_out_of_date = true;
+        /* An equal level may have been confirmed by a former address, or before a renewal. */
+        r->is_uncertain |= level != KAP_LEVEL_OK && r->level == level;
     }
     /* The call was dropped because the row was muted meanwhile (pages.h), so it is due when that ends. */
     r->is_uncertain |= kap_handler_makes_calls(h) && r->is_open && r->tag && r->result == KAP_RESULT_NONE &&

@@ -33,6 +33,8 @@ struct row {
     enum kap_level groups[GROUPS], level, latest;
     enum kap_level acknowledged; /* OK: it is not */
     int64_t began_ns;
+    /* When the alert last became OK, and when it began if brief recoveries do not count. */
+    int64_t recovered_ns, first_began_ns;
     bool people_refused; /* in this occurrence */
     struct kap_listed_escalation escalation;
     /* The escalation at the latest recovery that ended one, and the time of that recovery. */
@@ -182,7 +184,7 @@ static void on_queued(struct world *w, const struct notification *n)
         check_end(n);
     if (n->level != KAP_LEVEL_OK) {
         const bool is_new_shift = strchr(n->url->s, '/') && is_among(n->url, people[on_call_at(w->now_ns)]) &&
-                                  KAP_MAX(r->began_ns, at->queued_ns) / SHIFT_NS < w->now_ns / SHIFT_NS;
+                                  KAP_MAX(r->first_began_ns, at->queued_ns) / SHIFT_NS < w->now_ns / SHIFT_NS;
         assert_false(is_silenced(w, topic_of(n)));
         assert_true(r->acknowledged == KAP_LEVEL_OK || n->level > r->acknowledged || is_new_shift);
     }
@@ -299,7 +301,12 @@ static void raise_event(struct world *w, size_t topic, size_t id, size_t group, 
     ev->group = group ? KAP_STR("host=b") : KAP_STR("host=a");
     if (r->level == KAP_LEVEL_OK)
         r->began_ns = w->now_ns;
+    if (r->level == KAP_LEVEL_OK && w->now_ns - r->recovered_ns > 2 * KAP_MINUTE)
+        r->first_began_ns = w->now_ns;
+    const bool was_open = r->level != KAP_LEVEL_OK;
     note_level(r, group, level, w->now_ns);
+    if (was_open && r->level == KAP_LEVEL_OK)
+        r->recovered_ns = w->now_ns;
     submit(w, ev);
     assert_int_equal(m.audited - audited, level != KAP_LEVEL_INFO);
     assert_true(level == KAP_LEVEL_INFO || m.audited_level == level);
@@ -530,6 +537,18 @@ static void one_history(struct kap_random *random)
 TEST(random_histories)
 {
     for_seeds(100, one_history);
+}
+
+/* A contact refuses a recovery, and its alert returns at once. A handler is corrected after it has refused the level that its former
+ * address had. */
+TEST(histories_that_lost_a_notification)
+{
+    static const uint64_t seeds[] = { 27100341, 27104407 };
+    for (size_t i = 0; i < KAP_COUNT(seeds); i++) {
+        struct kap_random random;
+        kap_random_seed(&random, seeds[i]);
+        one_history(&random);
+    }
 }
 
 int main(void)
