@@ -1200,9 +1200,12 @@ bool members_are_linked(const struct members *m)
 
 bool members_are_whole(const struct members *m)
 {
+    struct kap_str view[MEMBERS_MAX];
     bool whole = members_view(m) == (size_t)m->n;
+    /* A leader that has just woken still has all members in its view, although they have left it. */
     for (int i = 0; i < m->n; i++)
-        whole &= members_is_up(m, i) && !members_seeks(m, i);
+        whole &= members_is_up(m, i) && !members_seeks(m, i) &&
+                 kap_replog_view(m->nodes[i].core, view, MEMBERS_MAX) == (size_t)m->n;
     return whole;
 }
 
