@@ -190,12 +190,19 @@ static int post_message(struct kap_records *r, const char *member, struct kap_st
     return status;
 }
 
+/* Returns false during the pause after a failed call, and once a stop has taken STOP_NS. */
+static bool may_call(const struct kap_records *r, const struct member *m)
+{
+    const int64_t now_ns = get_mono_time(r);
+    return now_ns >= m->retry_ns && !(r->stop_ns && now_ns > r->stop_ns + STOP_NS);
+}
+
 /* Sends a message to a member, and pauses the calls to it after a failure. Returns false if the call has failed, or was
  * not made. */
 static bool call_member(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
 {
     struct kap_error err = { 0 };
-    if (get_mono_time(r) < m->retry_ns || (r->stop_ns && get_mono_time(r) > r->stop_ns + STOP_NS))
+    if (!may_call(r, m))
         return false;
     const int status = post_message(r, m->id, kap_buf_str(message), ret, &err);
     if (status == 200)
@@ -211,14 +218,14 @@ static bool needs_page(const struct kap_records *r, const struct member *m, enum
                        struct kap_journal_position from)
 {
     const struct kap_journal_position sent = m->kinds[kind].sent;
-    return m->is_reachable && get_mono_time(r) >= m->retry_ns && sent.file == from.file && sent.offset == from.offset;
+    return m->is_reachable && may_call(r, m) && sent.file == from.file && sent.offset == from.offset;
 }
 
 /* Sends new records to `m`. Members usually lack the same records, so each page is read once, and also sent to the
  * later members that are at the same position. Returns true if more records are waiting. */
 static bool send_new_records(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
-    for (int i = 0; i < PAGES_A_ROUND && get_mono_time(r) >= m->retry_ns; i++) {
+    for (int i = 0; i < PAGES_A_ROUND && may_call(r, m); i++) {
         KAP_AUTO_BUF struct kap_buf message = { 0 };
         const struct kap_journal_position from = m->kinds[kind].sent;
         struct kap_journal_position to = from;
@@ -236,7 +243,7 @@ static bool send_new_records(struct kap_records *r, struct member *m, enum kap_r
         if (is_last)
             return false;
     }
-    return get_mono_time(r) >= m->retry_ns;
+    return may_call(r, m);
 }
 
 /* Fetches the records of a time range from a member's own journal or from its copies, and stores those that are not in
