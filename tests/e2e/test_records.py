@@ -6,13 +6,14 @@ usage: test_records.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 import json
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, soak_only, wait_delivered, wait_for, wait_one_view  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
@@ -95,6 +96,22 @@ class EveryMember(WithMembers):
         a.stop()
         self.check(b, 'first-host', 'second-host')
         self.assertIn(f'the latest records of member {a.folder.joinpath("data/server.id").read_text().strip()} may be missing', b.client('kapacitor', 'audit')[1])
+
+    @soak_only
+    def test_a_stop_ends_although_a_hanging_member_has_used_up_the_time_for_the_last_records(self):
+        members = self.members('serverA', 'serverB', 'serverC')
+        wait_one_view(self.cluster.start().join().members)
+        self.define(members[0])
+        self.alert(members, 'first-host')
+        leader = next(m for m in members if m.hostname == self.sink.all()[-1].member)
+        hanging = min((m for m in members if m is not leader), key=lambda m: m.member_id)
+        for first in range(0, 10000, 500):
+            leader.write('\n'.join(f'm,host=h{i},padding={"x" * 1000} v=2' for i in range(first, first + 500)))
+        wait_for('the deliveries have begun', lambda: len(self.sink.all()) > 2000, 60)
+        hanging.kill(signal.SIGSTOP)
+        self.addCleanup(hanging.kill, signal.SIGCONT)
+        leader.process.terminate()
+        self.assertEqual(leader.process.wait(60), 0)
 
 
 class Incidents(WithMembers):
