@@ -201,10 +201,12 @@ static size_t take_span(struct kap_str *s, struct kap_window ret[SPAN_WINDOWS])
 bool kap_windows_have_span(struct kap_str text)
 {
     struct kap_window ignored[SPAN_WINDOWS];
-    for (; text.n > 0; text.p++, text.n--) {
-        struct kap_str rest = text;
-        if (first_word(rest).n > 0 && take_span(&rest, ignored) > 0)
+    for (size_t at = 0; at < text.n;) {
+        struct kap_str rest = kap_strn(text.p + at, text.n - at);
+        const size_t letters = first_word(rest).n;
+        if (letters > 0 && take_span(&rest, ignored) > 0)
             return true;
+        at += KAP_MAX(letters, (size_t)1);
     }
     return false;
 }
