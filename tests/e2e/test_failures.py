@@ -16,8 +16,8 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import (SOAK, Cluster, Failed, Sink, duplicates, make_random, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
-                     wait_probes, wait_settled)
+from cluster import (SOAK, Cluster, Failed, Sink, duplicates, kill_together, make_random, soak_only, wait_delivered, wait_for,  # noqa: E402
+                     wait_one_view, wait_probes, wait_settled, wait_stored)
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '5'))
@@ -187,6 +187,33 @@ class Failures(unittest.TestCase):
         other.write('m,id=held v=0 2', 'd', 'r', 's')
         wait_for('the recovery', lambda: self.sink.all()[-1].event['level'] == 'OK', 30)
         self.assertEqual([d.event['level'] for d in self.sink.all() if d.event['id'] == 'held'], ['CRITICAL', 'OK'])
+
+    @soak_only
+    def test_an_event_that_a_killed_member_had_muted_is_sent_by_one_that_raises_it_later(self):
+        """The killed member returns with nothing pending, which does not mean that it has delivered the event."""
+        self.send()
+        self.wait_all()
+        wait_delivered(self.cluster.members)
+        late, *others = self.cluster.members
+        late.stop()
+        others[0].post('/alerts/silences', {'id': 'work', 'topic': 't', 'duration': '1h', 'comment': 'maintenance'})
+        wait_for('both have the silence', lambda: others[1].get('/alerts/silences')['silences'])
+        others[0].write('m,id=held v=20 100', 'd', 'r', 's')
+        for member in others:
+            wait_for('the event is muted', lambda m=member: m.stats('kapacitor_alerts')['silenced'] == 1)
+        wait_stored(others)
+        kill_together(others)
+        refused = []
+        self.sink.admits = lambda _, event: refused.append(event['id'])
+        late.start()
+        wait_for('it takes the repeated write', lambda: late.request('POST', '/write?db=d&rp=r&precision=s', 'm,id=held v=20 100')[0] == 204, 60)
+        wait_for('the endpoint has refused the event', lambda: 'held' in refused, 60)
+        for member in others:
+            member.start()
+        wait_one_view(self.cluster.members)
+        late.request('DELETE', '/kapacitor/v1/alerts/silences/work')
+        del self.sink.admits
+        wait_for('the event', lambda: 'held' in self.ids(), 60)
 
     def unmatched(self, kills):
         """Duplicates that no kill explains: all deliveries of an event but the last must have been under way when their

@@ -1119,6 +1119,35 @@ TEST(newest_again_only_if_the_order_is_unknown)
     assert_int_equal(repeated_after_return(10 * KAP_S), 0);
 }
 
+/* While the leader is suspended, the other member mutes the last events, and is killed. The leader raises them after the
+ * silences have ended, and the endpoint refuses them. When the killed member returns, it has nothing pending, which must
+ * not be mistaken for a delivery. */
+TEST(events_that_a_restarted_member_had_muted_are_still_sent)
+{
+    struct members *m = members_new(sim_seed(), &(struct members_options){ .members = 2, .silences = true });
+    members_run(m, 8 * KAP_S);
+    const int leader = members_leader(m), other = 1 - leader;
+    members_feed(m, SOURCES, EVERY, 10 * KAP_S);
+    members_run(m, 2 * KAP_S);
+    members_freeze(m, leader, true);
+    for (int id = 0; id < SOURCES; id++)
+        members_silence(m, id, 12 * KAP_S);
+    members_run(m, 10 * KAP_S);
+    members_kill(m, other);
+    members_run(m, 3 * KAP_S);
+    members_refuse(m, true);
+    members_freeze(m, leader, false);
+    members_run(m, 8 * KAP_S);
+    members_start(m, other);
+    members_run(m, 5 * KAP_S);
+    members_refuse(m, false);
+    members_run(m, 60 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    assert_int_equal(v.stale, 0);
+    assert_int_equal(v.lost + v.differ, 0);
+    members_free(m);
+}
+
 static uint64_t messages_of_ten_seconds(struct members *m)
 {
     const uint64_t before = members_messages(m);

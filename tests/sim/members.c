@@ -368,6 +368,12 @@ static void release(void *ctx, void *form)
     kap_free(form);
 }
 
+static bool is_held_back(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    const struct node *n = ctx;
+    return n->states[id_number(id)] & UNSENT;
+}
+
 static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct node *n = ctx;
@@ -761,6 +767,7 @@ static void start(struct node *n)
                                       .accept = accept,
                                       .decode = decode,
                                       .latest_event = latest,
+                                      .is_held_back = is_held_back,
                                       .accept_repetition = accepted_again,
                                       .release = release,
                                       .deliver = deliver,

@@ -174,6 +174,12 @@ static bool is_alert_open(void *ctx, struct kap_str topic, struct kap_str id)
     return kap_topics_get_row_level(a->topics, (struct kap_row_name){ topic, id }) != KAP_LEVEL_OK;
 }
 
+static bool is_alert_held_back(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_is_level_held_back(a->topics, (struct kap_row_name){ topic, id });
+}
+
 static bool get_row(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct kap_alerts *a = ctx;
@@ -543,6 +549,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .set_previous = set_previous,
                                       .latest_event = get_latest_event,
                                       .is_open = is_alert_open,
+                                      .is_held_back = is_alert_held_back,
                                       .is_superseded = is_superseded,
                                       .is_recomputed = is_raised_by_winner,
                                       .is_local = is_local_handler,

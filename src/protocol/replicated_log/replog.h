@@ -226,6 +226,9 @@ struct kap_replog_io {
     struct kap_replog_event (*latest_event)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether the alert's level is other than OK. May be NULL. */
     bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id);
+    /* Returns whether the alert has a level that was muted, and has not been sent since. Unlike the log, the state
+     * knows that after a restart too. May be NULL. */
+    bool (*is_held_back)(void *ctx, struct kap_str topic, struct kap_str id);
     /* Returns whether `ev` is out of date, because another run of the same task and group has raised the alert's latest
      * event. A run lasts from a start of the task to its stop, and has its own sources, so the log cannot compare the
      * two events itself. Normally the other run must have started later, and its event must have the same or a later

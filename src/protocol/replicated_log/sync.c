@@ -79,6 +79,13 @@ static bool may_have_ended_unnoticed(const struct kap_replog *replog, const stru
            replog->io.is_open(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq));
 }
 
+/* Returns whether the alert's latest event was muted, so that it is not pending although no handler was sent it. */
+static bool is_muted(const struct kap_replog *replog, const struct alert_queue *aq)
+{
+    return aq->is_muted || (replog->io.is_held_back &&
+                            replog->io.is_held_back(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq)));
+}
+
 /* Sends the state of an alert if it has changed since the common entry, or if this side has delivered an event of
  * it. */
 static void send_state(struct kap_replog *replog, struct peer *to, const struct alert_queue *aq)
@@ -110,7 +117,7 @@ static void send_state(struct kap_replog *replog, struct peer *to, const struct 
     put_number(&b, was_delivered);
     put_number(&b, aq->delivered_key);
     put_number(&b, aq->index);
-    put_number(&b, aq->is_muted);
+    put_number(&b, is_muted(replog, aq));
     link_add_part(to, PART_STATE, kap_buf_str(&b));
 }
 

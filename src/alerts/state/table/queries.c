@@ -122,6 +122,18 @@ const _Atomic uint32_t *kap_topics_get_end_counter(const struct kap_topics *ts)
     return &ts->table.end_count;
 }
 
+/* --- Queries for the replicated log --- */
+
+bool kap_topics_is_level_held_back(struct kap_topics *ts, struct kap_row_name row)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, row.topic);
+    const struct kap_state *st = t ? kap_state_find(t, row.id) : NULL;
+    const bool is_held_back = st && st->sent_level != st->level;
+    kap_unlock(&ts->lock);
+    return is_held_back;
+}
+
 /* --- Queries for `aggregate` handlers --- */
 
 enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_name row)

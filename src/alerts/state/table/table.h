@@ -258,6 +258,8 @@ const _Atomic uint32_t *kap_topics_get_end_counter(const struct kap_topics *ts);
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev);
 /* Returns the level of the row, or OK if it does not exist. */
 enum kap_level kap_topics_get_row_level(struct kap_topics *ts, struct kap_row_name row);
+/* Returns whether the row's level differs from that of its latest event that was not muted. */
+bool kap_topics_is_level_held_back(struct kap_topics *ts, struct kap_row_name row);
 /* Calls `fn` with each open alert of the topic that was sent to the handler with this `options` pointer. `fn` must not
  * call the registry. */
 void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const void *options,
