@@ -362,8 +362,6 @@ void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason);
 enum kap_status kap_tasks_start_instance(struct kap_tasks *t, struct kap_definition *def,
                                          const struct kap_task_start_params *from, bool *ret_is_pending,
                                          struct kap_error *err);
-/* Returns whether a slow start of the task is still in progress in the background. */
-bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id);
 /* Waits a limited time for a pending start, so that the user who changed the task learns its result. Returns the task's
  * error if the start has failed, and KAP_OK if it has succeeded or is still pending. The caller holds the change lock,
  * which is released during the wait. */

@@ -174,6 +174,8 @@ struct kap_task_replica {
 };
 /* Returns the present status of this member's replica of the task `id`. */
 struct kap_task_replica kap_tasks_get_replica(struct kap_tasks *t, struct kap_str id);
+/* Returns whether a slow start of the task is still in progress in the background. */
+bool kap_tasks_has_background_start(struct kap_tasks *t, struct kap_str id);
 /* Returns the position of this member's checkpoint of the task. Returns 0 if there is none, or only one from before the
  * task was enabled. A checkpoint from before a reload counts, because a reload keeps the state. */
 int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id);

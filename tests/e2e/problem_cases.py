@@ -213,8 +213,15 @@ def kill_the_server(scene):
 
 @case('ReplaySkipped')
 def kill_starts_that_restore_a_large_state(scene):
+    """The second of these starts is so slow that it continues in the background, as one with a very large checkpoint does."""
+    def respond(_):
+        time.sleep(source.delay)
+        return 200, b'{"a": {"limit": 2}}'
+    source = Endpoint(respond)
+    source.delay = 0
+    scene.callback(source.close)
     scene.start()
-    scene.define('t', HOURLY_MEAN)
+    scene.define('t', HOURLY_MEAN.replace('|window', f"|sideload().source('{source.url}').order('a').field('limit', 1)|window"))
     scene.first.write('\n'.join(f'm,id={i} v=1' for i in range(50000)))
     scene.first.get('/input/schema')
     note = next(scene.first.config.parent.rglob('running.checkpoint'))
@@ -222,6 +229,8 @@ def kill_starts_that_restore_a_large_state(scene):
         scene.first.kill()
         scene.first.start()
         wait_for('the start is noted', lambda n=ends: note.read_bytes().endswith(bytes([n]) + b't'))
+        source.delay = 1.5
+    assert 'is set aside' in scene.first.log.read_text()
     scene.first.kill()
     scene.first.start()
     yield

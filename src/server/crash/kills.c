@@ -152,16 +152,18 @@ static void find_starting(void *search, const struct kap_task_input *task)
 {
     struct search *s = search;
     s->is_found = s->is_found || task->status == KAP_TASK_AWAITING_STATE ||
+                  kap_tasks_has_background_start(s->tasks, task->id) ||
                   kap_tasks_get_replica(s->tasks, task->id).is_starting;
 }
 
-/* Returns true while any task is still starting, waiting for its state, or catching up. */
+/* Returns true while any task is still starting, waiting for its state, or catching up. The checks have the order
+ * of these phases, so that a task is not missed while it passes from one to the next. */
 static bool is_restoring(const struct kap_kills *k)
 {
-    struct search s = { k->opts.tasks, !k->has_started || kap_engine_is_restoring(k->opts.engine) };
+    struct search s = { k->opts.tasks, !k->has_started };
     if (!s.is_found)
         kap_tasks_each_enabled(s.tasks, find_starting, &s);
-    return s.is_found;
+    return s.is_found || kap_engine_is_restoring(k->opts.engine);
 }
 
 /* Counts a kill in the file in advance, once the states or the process have become large. The file is written again
