@@ -752,6 +752,8 @@ struct run {
     int64_t up_at[MEMBERS_MAX], thaws_at[MEMBERS_MAX], bright_at[MEMBERS_MAX];
     int64_t whole_at; /* since when all members are in one view */
     int faults;       /* each may repeat deliveries that were in progress */
+    /* The next fault may begin before a woken member has met the others. That may repeat events, but must lose none. */
+    bool may_overlap;
 };
 
 static int64_t soon(struct run *c, int64_t most_ms)
@@ -784,7 +786,7 @@ static void end_faults(struct run *c, bool all)
 static bool is_whole(struct run *c)
 {
     const int64_t now = members_sim(c->m)->now_ns;
-    bool whole = members_are_whole(c->m);
+    bool whole = c->may_overlap ? members_seem_whole(c->m) : members_are_whole(c->m);
     for (int i = 0; i < c->n; i++)
         whole &= !c->thaws_at[i] && !c->bright_at[i];
     c->whole_at = !whole ? 0 : c->whole_at ? c->whole_at : now;
@@ -828,7 +830,7 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
                                        .silences = more->silences,
                                        .without = more->without,
                                        .leaves_at_once = more->leaves_at_once };
-    struct run c = { .m = members_new(seed, &o), .n = o.members };
+    struct run c = { .m = members_new(seed, &o), .n = o.members, .may_overlap = o.silences };
     members_sim(c.m)->only = verbose ? getenv("KAP_ONLY") : NULL;
     members_sim(c.m)->silent = !verbose;
     members_run(c.m, 8 * KAP_S);

@@ -1205,14 +1205,20 @@ bool members_are_linked(const struct members *m)
     return linked;
 }
 
+bool members_seem_whole(const struct members *m)
+{
+    bool whole = members_view(m) == (size_t)m->n;
+    for (int i = 0; i < m->n; i++)
+        whole &= members_is_up(m, i) && !members_seeks(m, i);
+    return whole;
+}
+
 bool members_are_whole(const struct members *m)
 {
     struct kap_str view[MEMBERS_MAX];
-    bool whole = members_view(m) == (size_t)m->n;
-    /* A leader that has just woken still has all members in its view, although they have left it. */
-    for (int i = 0; i < m->n; i++)
-        whole &= members_is_up(m, i) && !members_seeks(m, i) &&
-                 kap_replog_view(m->nodes[i].core, view, MEMBERS_MAX) == (size_t)m->n;
+    bool whole = members_seem_whole(m);
+    for (int i = 0; i < m->n && whole; i++)
+        whole = kap_replog_view(m->nodes[i].core, view, MEMBERS_MAX) == (size_t)m->n;
     return whole;
 }
 

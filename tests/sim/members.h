@@ -122,11 +122,13 @@ int members_count_hand_overs(const struct members *m); /* Returns how often an i
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
-bool members_decides(const struct members *m, int member);    /* see kap_replog_may_decide() */
-bool members_seeks(const struct members *m, int member);      /* it is not in step, or its replica looks for a state */
-size_t members_logged(const struct members *m, int member);   /* the points of its input log */
-bool members_are_united(const struct members *m);             /* all listed members are in one view */
-bool members_are_whole(const struct members *m);              /* all are in one view, and their replicas run */
+bool members_decides(const struct members *m, int member);  /* see kap_replog_may_decide() */
+bool members_seeks(const struct members *m, int member);    /* it is not in step, or its replica looks for a state */
+size_t members_logged(const struct members *m, int member); /* the points of its input log */
+bool members_are_united(const struct members *m);           /* all listed members are in one view */
+bool members_are_whole(const struct members *m);            /* all are in one view, and their replicas run */
+/* The same, but only as far as the leader knows. One that has just woken still lists the members that have left it. */
+bool members_seem_whole(const struct members *m);
 bool members_are_linked(const struct members *m);             /* all have connected again after their faults */
 size_t members_view(const struct members *m);                 /* size of the largest view */
 bool members_is_in_view(const struct members *m, int member); /* the largest one */
