@@ -101,6 +101,32 @@ class Volumes(Site):
         self.member.write(parts[3], precision='s')
         self.wait_levels('a:mnt', 'CRITICAL', 'OK', 'CRITICAL')
 
+    def check_return_behind_change_detect(self, write_backlog):
+        """Three hours of data arrive at once, so no timer finds a volume silent. The alerts of mnt and cleaned end, and only mnt returns
+        full. brief returns full before its alert would end, which notifies again too. steady is never away, and notifies once."""
+        self.begin(1, '  end-vanished-alerts = true\n')
+        self.define('disk', DISK.replace('|alert()', "|changeDetect('v')|alert()"))
+        start = int(time.time()) - 3 * 3600
+        self.member.write(make_disk_lines(start, range(5), 'db', steady=99, brief=99, mnt=99, cleaned=99), precision='s')
+        for volume in 'steady', 'brief', 'mnt', 'cleaned':
+            self.wait_levels(f'a:{volume}', 'CRITICAL')
+        wait_settled(self.members)
+        gap = make_disk_lines(start, range(5, 45), 'db', steady=99) + make_disk_lines(start, range(45, 170), 'db', steady=99, brief=99)
+        write_backlog(gap, make_disk_lines(start, range(170, 180), 'db', steady=99, brief=99, mnt=99, cleaned=1))
+        self.member.write(make_disk_lines(start, [180], 'db', marker=99), precision='s')
+        self.wait_levels('a:marker', 'CRITICAL')
+        wait_settled(self.members)
+        wait_equal('the notifications', lambda: {volume: self.levels(f'a:{volume}') for volume in ('mnt', 'cleaned', 'brief', 'steady')},
+                   {'mnt': ['CRITICAL', 'OK', 'CRITICAL'], 'cleaned': ['CRITICAL', 'OK'], 'brief': ['CRITICAL'] * 2, 'steady': ['CRITICAL']})
+        self.assertEqual({alert['id'] for alert in self.member.get('/alerts/events')['events']}, {'a:mnt', 'a:brief', 'a:steady', 'a:marker'})
+
+    def test_change_detect_notifies_again_if_a_volume_returns_full_after_a_gap_in_a_backlog(self):
+        def write_apart(gap, rest):
+            self.member.write(gap, precision='s')
+            self.wait_levels('a:mnt', 'CRITICAL', 'OK')
+            self.member.write(rest, precision='s')
+        self.check_return_behind_change_detect(write_apart)
+
     @soak_only
     def test_a_problem_names_the_hosts_without_the_field(self):
         self.begin(1)
