@@ -127,6 +127,9 @@ class Volumes(Site):
             self.member.write(rest, precision='s')
         self.check_return_behind_change_detect(write_apart)
 
+    def test_change_detect_notifies_again_if_the_gap_and_the_return_are_in_one_write(self):
+        self.check_return_behind_change_detect(lambda gap, rest: self.member.write(gap + rest, precision='s'))
+
     @soak_only
     def test_a_problem_names_the_hosts_without_the_field(self):
         self.begin(1)
