@@ -240,3 +240,27 @@ enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path,
 {
     return kap_db_copy(db->db, path, err);
 }
+
+/* A few members are enough to recognize their cluster. Damaged entries keep their wrong checksums. */
+enum kap_status kap_catalog_db_mark_restored(const char *path, int member_kind, struct kap_error *err)
+{
+    sqlite3 *db = NULL;
+    KAP_AUTO_FREE char *origin = kap_asprintf(
+        "(SELECT '<' || group_concat(id) || '>' FROM (SELECT id FROM entry WHERE kind = %d AND NOT deleted LIMIT 8)) "
+        "|| CASE WHEN origin LIKE '%%?' THEN '?' ELSE '' END",
+        member_kind);
+    int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
+    if (code == SQLITE_OK)
+        code = kap_db_define_sum(db);
+    const bool has_sums = code == SQLITE_OK &&
+                          sqlite3_exec(db, "SELECT sum FROM entry LIMIT 1", NULL, NULL, NULL) == SQLITE_OK;
+    KAP_AUTO_FREE char *sum = kap_asprintf(", sum = CASE WHEN sum IS " ENTRY_SUM
+                                           " THEN kap_sum(kind, id, blob, deleted, is_foreign, stamp, %s) END",
+                                           origin);
+    KAP_AUTO_FREE char *sql = kap_asprintf("UPDATE entry SET origin = %s%s WHERE NOT deleted AND %s IS NOT NULL",
+                                           origin, has_sums ? sum : "", origin);
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, sql, NULL, NULL, NULL);
+    sqlite3_close(db);
+    return code == SQLITE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "cannot change %s: %s", path, sqlite3_errstr(code));
+}

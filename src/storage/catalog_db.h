@@ -65,4 +65,8 @@ enum kap_status kap_catalog_db_flush(struct kap_catalog_db *db, struct kap_error
 /* Writes a consistent copy of the database to a new file, as for a backup. */
 enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path, struct kap_error *err);
 
+/* Sets the origin of each entry in the backup at `path` to the IDs of the backup's members (struct kap_catalog_entry).
+ * These are its entries of the kind `member_kind`. The file still counts as an unopened backup afterwards. */
+enum kap_status kap_catalog_db_mark_restored(const char *path, int member_kind, struct kap_error *err);
+
 #endif

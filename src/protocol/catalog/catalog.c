@@ -764,6 +764,20 @@ static void mark_inherited(struct kap_catalog *c, struct entry *e, struct kap_st
     catalog_store_version(c, e, KAP_MAX(e->e.stamp, (uint64_t)FOREIGN_STAMP), kap_str(origin));
 }
 
+void kap_catalog_inherit_restored(struct kap_catalog *c, struct kap_str member, struct kap_str cluster)
+{
+    for (int k = 0; k < KAP_CATALOG_KINDS; k++) {
+        size_t i = 0;
+        void *p;
+        while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
+            struct entry *e = p;
+            const struct kap_str origin = e->e.origin;
+            if (kap_str_has_prefix(origin, KAP_STR("<")) && memmem(origin.p, origin.n, member.p, member.n))
+                mark_inherited(c, e, cluster);
+        }
+    }
+}
+
 void kap_catalog_detach(struct kap_catalog *c, struct kap_str cluster)
 {
     c->missed_watermark = 0;

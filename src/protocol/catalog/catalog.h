@@ -71,7 +71,8 @@ struct kap_catalog_entry {
     /* Time of the change, by the hybrid logical clock (hlc.h). */
     uint64_t stamp;
     /* The ID of the member that wrote this version. On a removed member, an entry that it has kept ("inherited") from
-     * its former cluster has "<CLUSTER-ID>" instead. A '?' follows if the entry is provisional
+     * its former cluster has "<CLUSTER-ID>" instead. One that was restored on a new server has
+     * "<MEMBER-ID,MEMBER-ID>", with members of the backup. A '?' follows if the entry is provisional
      * (kap_catalog_put_provisional()). */
     struct kap_str origin;
 };
@@ -213,6 +214,9 @@ void kap_catalog_tick(struct kap_catalog *c);
 /* Returns the monotonic time at which kap_catalog_tick() is due, or INT64_MAX if no timer runs. */
 int64_t kap_catalog_deadline(const struct kap_catalog *c);
 
+/* Marks the entries that were restored from a backup with this member as inherited from the member's cluster. Call it
+ * for each member of that cluster before kap_catalog_rebase(). */
+void kap_catalog_inherit_restored(struct kap_catalog *c, struct kap_str member, struct kap_str cluster);
 /* Prepares the catalog when this member is added to the cluster with the ID `cluster`. Its tombstones, member list and
  * gossip keys are removed. Its definitions become older than all of the cluster's, and are stored again. They also
  * become foreign (`is_foreign`), unless they are provisional or inherited from that cluster. So the cluster's versions

@@ -648,6 +648,16 @@ static void seed_members(struct kap_members *m, const Kap__Rpc__MemberCall *call
     }
 }
 
+/* Recognizes the definitions that this server has restored from a backup of the cluster that adds it. */
+static void inherit_restored(struct kap_members *m, const Kap__Rpc__MemberCall *call)
+{
+    for (size_t i = 0; i < call->n_members; i++) {
+        struct kap_member_info info;
+        if (members_info_decode(call->members[i], &info))
+            kap_catalog_inherit_restored(m->catalog, kap_str(info.id), kap_str(m->cluster_id));
+    }
+}
+
 /* Returns true if the list in an ADOPT call has the caller with the key of its connection. The keys of the other
  * members are taken on its word. */
 static bool is_caller_listed(const struct kap_members *m, const Kap__Rpc__MemberCall *call, struct kap_str from,
@@ -678,6 +688,7 @@ static enum kap_status handle_adopt(struct kap_members *m, const Kap__Rpc__Membe
     m->io.set_cluster_id(m->io.ctx, kap_str(m->cluster_id));
     m->n_adopting = 0;
     members_join_note_added(m);
+    inherit_restored(m, call);
     kap_catalog_rebase(m->catalog, kap_str(m->cluster_id));
     if (members_join_is_requesting(m))
         kap_catalog_prefer_own(m->catalog);

@@ -17,6 +17,7 @@
 #include "storage/backup_alerts.h"
 #include "storage/backup_audit.h"
 #include "storage/damage.h"
+#include "storage/catalog_db.h"
 #include "storage/restore.h"
 
 #include <errno.h>
@@ -265,6 +266,9 @@ static enum kap_status delete_membership(const char *catalog, bool is_own, const
     /* Version 0 of that file has no gossip keys. */
     if (!is_own || !has_others || present->nrows > present->nmembers)
         KAP_TRY(kap_restore_delete_kind(catalog, KAP_CATALOG_KEYRING, false, err));
+    /* If this server joins the backup's cluster, it must not bring back what was deleted there, such as a silence. */
+    if (!is_own && !has_others)
+        KAP_TRY(kap_catalog_db_mark_restored(catalog, KAP_CATALOG_MEMBER, err));
     /* With the watermark of another cluster, the members would take the backup's definitions for deleted ones. */
     return kap_restore_delete_kind(catalog, KAP_CATALOG_MEMBER, has_others && !is_own, err);
 }
