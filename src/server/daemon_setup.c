@@ -51,7 +51,10 @@ static size_t load_directory(const struct kap_load_options *options)
 static int64_t run_setup(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    if (kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS)
+    /* A reinstalled machine that its former cluster calls is not ready until it has tasks, which the files may give it.
+     */
+    const bool is_on_its_own = !kap_cluster_is_initialized(d->cluster) && !kap_cluster_has_join(d->cluster);
+    if (!is_on_its_own && kap_cluster_readiness(d->cluster, NULL) != KAP_CLUSTER_WORKS)
         return KAP_TIMER_IDLE; /* kap_daemon_on_ready() schedules the next run. */
     const bool is_start = !atomic_exchange(&d->has_loaded, true);
     const struct kap_config_load *load = kap_config_section(d->config, "load");

@@ -33,9 +33,12 @@ class AlertingCase(unittest.TestCase):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
 
+    def make_script(self):
+        return f"""dbrp "machine"."autogen"
+            stream|from().groupBy('host')|alert().id('{{{{ .Tags.host }}}}').crit(lambda: TRUE).post('{self.sink.url}')"""
+
     def define_task(self, member, name='t'):
-        member.post('/tasks', {'id': name, 'status': 'enabled', 'script': f"""dbrp "machine"."autogen"
-            stream|from().groupBy('host')|alert().id('{{{{ .Tags.host }}}}').crit(lambda: TRUE).post('{self.sink.url}')"""})
+        member.post('/tasks', {'id': name, 'status': 'enabled', 'script': self.make_script()})
 
     def check_one_cluster(self, cluster, members):
         """Checks that the members list exactly each other, and that a point which is written to all pages once."""
@@ -112,6 +115,17 @@ class Machines(AlertingCase):
         self.check_one_cluster(cluster, cluster.members)
         self.assertIn('removed already', a.client('kapacitor-ctl', 'member', 'remove', former_id)[1])
 
+    def test_an_empty_machine_loads_the_files_that_arrive_after_its_start(self):
+        cluster = self.enterContext(Cluster(BUILD, TWO))
+        b = cluster.members[1]
+        tasks = b.folder / 'load/tasks'
+        tasks.mkdir(parents=True)
+        b.config.write_text(b.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{tasks.parent}"'))
+        self.reinstall_second(cluster)
+        (tasks / 't.tick').write_text(self.make_script())
+        b.kill(signal.SIGHUP)
+        self.check_one_cluster(cluster, [b])
+
     def test_a_server_with_a_task_works_although_it_is_called_as_a_member(self):
         cluster = self.enterContext(Cluster(BUILD, TWO))
         a, b = cluster.members
@@ -184,6 +198,27 @@ class Restores(AlertingCase):
             add_setting(member, 'cluster', f'join = {[m.rpc_address for m in cluster.members]}')
             self.restore(member, backup)
         self.check_one_cluster(cluster, cluster.start().members)
+
+    def test_a_replacement_with_a_backup_does_not_bring_back_a_deleted_silence(self):
+        cluster = self.enterContext(Cluster(BUILD, TWO)).start().join()
+        a, b = cluster.members
+        self.define_task(b)
+        for name, host in ('ended', 'web1'), ('lasts', 'web2'):
+            b.post('/alerts/silences', {'id': name, 'tags': {'host': host}, 'duration': '168h', 'comment': 'maintenance'})
+        b.client('kapacitor', 'backup', cluster.folder / 'backup')
+
+        def list_silences(member):
+            return sorted(silence['id'] for silence in member.get('/alerts/silences')['silences'])
+        b.request('DELETE', '/kapacitor/v1/alerts/silences/ended')
+        wait_for('the deletion is forgotten', lambda: list_silences(a) == ['lasts'] and a.stats('kapacitor_cluster')['tombstones'] == 0)
+        b.kill()
+        shutil.rmtree(b.folder / 'data')
+        self.restore(b, cluster.folder / 'backup')
+        b.start().post('/alerts/silences', {'id': 'new', 'tags': {'host': 'web3'}, 'duration': '1h', 'comment': 'made after the restore'})
+        self.assertEqual(list_silences(b), ['ended', 'lasts', 'new'])
+        a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
+        wait_for('both have the same silences', lambda: list_silences(a) == list_silences(b) == ['lasts', 'new'])
+        self.check_one_cluster(cluster, cluster.members)
 
     def test_one_member_brings_the_backup_into_a_new_cluster(self):
         cluster = self.enterContext(Cluster(BUILD, TWO))
