@@ -387,6 +387,17 @@ class Sms(WithTwilio):
         self.expect('Message', ANN, 'CRITICAL: db-1')
         self.expect('Message', ANN, 'Resolved: db-1')
 
+    def test_a_call_and_an_sms_to_one_number_do_not_count_for_each_other_after_an_edit(self):
+        """The contact that remains takes the place of the deleted one."""
+        self.start(ann=[make_contact(ANN, call=False), make_contact(ANN, after='1h')])
+        self.write(97, 'db-1')
+        self.expect('Message', ANN, 'CRITICAL: db-1')
+        for kind in 'Call', 'Message':
+            wait_delivered(self.members)
+            self.server.post('/oncall/people', {'id': 'ann', 'contacts': [make_contact(ANN, call=kind == 'Call')]})
+            self.expect(kind, ANN, 'db-1')
+        self.assertEqual(len(self.twilio.sent), 3)
+
     def test_repeated_contacts_share_the_recovery(self):
         self.start(ann=[make_contact(ANN, call=False), make_contact(ANN, call=False, after='2s')])
         self.write(97, 'db-1')

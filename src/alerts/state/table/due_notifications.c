@@ -200,6 +200,20 @@ static struct kap_nflog_entry *find_in_pass(const struct kap_active_alert *o, st
     return NULL;
 }
 
+/* Returns whether the entry is that of an SMS and the contact makes calls, or the other way round. Both have the same
+ * address, and a contact gets the ID of the one before it when that is deleted. */
+static bool is_of_other_medium(const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    struct kap_handler *former;
+    struct kap_error ignored;
+    if (!kap_handler_uses_phone(h) || !r->destination.options || r->destination.options == h->destination.options ||
+        kap_destination_open(r->destination.options, h->type, h->id, NULL, &former, &ignored) != KAP_OK)
+        return false;
+    const bool differs = kap_handler_makes_calls(former) != kap_handler_makes_calls(h);
+    kap_handler_unref(former);
+    return differs;
+}
+
 /* Returns the existing entry for the handler and destination, even after a rename or a change of address, or NULL. */
 static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, struct kap_nflog_pass *pass,
                                           const struct kap_handler *h, struct kap_destination to)
@@ -212,6 +226,8 @@ static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, stru
         r = adopt_orphan(o, h, to.address);
     if (!r && (may_use_orphan || kap_is_contact(h->id)))
         r = readdress_entry(o, h, to);
+    if (r && is_of_other_medium(r, h))
+        *r = (struct kap_nflog_entry){ .handler = h->name };
     if (r)
         r->destination = to;
     return r;
