@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The files of docs/examples/cells, with cells that are added under data, and a person who works at the top.
 
-usage: test_cells.py DEBUG_BUILD [RELEASE_BUILD]
+usage: test_cells.py BUILD
 """
 import itertools
 import json
@@ -11,7 +11,6 @@ import sys
 import threading
 import time
 import unittest
-import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cells_example import install_cell, start_top  # noqa: E402
@@ -20,8 +19,6 @@ from kafka_broker import Broker  # noqa: E402
 from problem_scene import Scene, edit_config  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-PLAIN = pathlib.Path(sys.argv[1:3][-1]).resolve()  # libfaketime does not work with sanitizers.
-FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
 
 
 class Example(unittest.TestCase):
@@ -97,7 +94,6 @@ stream|from().measurement('cpu'){source}{nodes}|alert().id('{name}/{{{{ .Tags.ho
 class Site(unittest.TestCase):
     """Host N writes to partition N % 6 twice a second, with its value in `usage`, which may be a function."""
     tests_per_part = 1
-    build = BUILD  # The cells run this build.
     tasks = {'dead': DEAD}
 
     def start(self, cells, members_of_first=1):
@@ -120,7 +116,7 @@ class Site(unittest.TestCase):
 
     def add_cell(self, cells, members=1):
         number = len(self.cells)
-        self.cells.append(self.enterContext(Cluster(self.build, [f'cell{number}-{i}' for i in range(members)], edition='0.6')))
+        self.cells.append(self.enterContext(Cluster(BUILD, [f'cell{number}-{i}' for i in range(members)], edition='0.6')))
         if members > 1:  # They join before they have an admin, who would have to consent.
             for member in self.cells[number].start().join().members:
                 member.stop()
@@ -307,12 +303,11 @@ class Growth(Site):
         wait_equal('the alerts of the old cell', lambda: set(self.list_open(cell)), {'job/h1', 'dead/h1'}, 30)
 
     @soak_only
-    @unittest.skipUnless(FAKETIME, 'needs the package faketime')
     def test_the_old_cell_keeps_watching_a_rare_job_that_the_new_cell_does_not_read_back(self):
-        """The hosts 1, 3 and 5 move, and each has a job. That of host 1 has reported too long ago to be read back, and that of host 5
-        recently. Only the job of host 3 goes on reporting. The deadman's interval is long enough for the move to end first."""
+        """The hosts 1, 3 and 5 move, and each has a job. That of host 1 has reported too long ago to be read back, although its
+        report has only just arrived. That of host 5 has reported recently.
+        Only the job of host 3 goes on reporting. The deadman's interval is long enough for the move to end first."""
         self.tasks = {'job': DEAD.replace("'cpu'", "'job'").replace('dead/', 'job/').replace('8s', '30s')}
-        self.build = PLAIN
         self.start(cells=1)
         old = self.cells[0].members[0]
 
@@ -322,17 +317,8 @@ class Growth(Site):
         def report_job_with_usage():
             report_job(3)
             return 5
-        # A cell remembers when it has received a point, so an old message would not do. The cell's clock is set back instead.
-        self.assertEqual(old.stop(), 0)
-        command = old.command()
-        with unittest.mock.patch.object(old, 'command', lambda: ['env', f'LD_PRELOAD={FAKETIME}', 'FAKETIME=-9000s',
-                                                                 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', *command]):
-            old.start()
         wait_for('the deadman runs', lambda: 'job' in old.running())
-        old.write('job,host=h1 v=1', db='telegraf')
-        wait_for('the deadman has the report', lambda: old.get('/tasks/job')['stats']['node-stats']['from1']['emitted'] == 1)
-        self.assertEqual(old.stop(), 0)
-        old.start()
+        old.write(f'job,host=h1 v=1 {int(time.time()) - 9000}', db='telegraf', precision='s')
         report_job(5)
         self.usage |= {1: 95, 3: report_job_with_usage, 5: 95}
         self.expect('CRITICAL', 'host_busy', 1, 5)

@@ -73,7 +73,8 @@ static bool is_below_stats(const struct kap_graph_node *node)
  * learn of such a group, so it stays here with its alerts and its watch (server/kafka/moved_alerts.h). */
 static bool stays_after_move(const struct kap_instance *s, const struct kap_group *g, int64_t moved_since_ns)
 {
-    if (kap_lifecycle_get_arrival(s, g) < moved_since_ns)
+    const struct record *r = find_record(s->tracker, g); /* An old message may have arrived late, in a backlog. */
+    if (kap_lifecycle_get_arrival(s, g) < moved_since_ns || (r && r->last_ns < moved_since_ns))
         return true;
     for (const struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
         if (n->run->has_open_alert && kap_node_has_group(n, g) && is_below_stats(n->gn) &&
