@@ -175,6 +175,9 @@ struct state {
     uint64_t sequence;
     /* A cache of the events that the node has sent last, by hash. It is NULL before the first event. */
     struct latest_event *latest;
+    /* The node has asked the alert table to end alerts of deleted groups, whose events had at most this data time. It
+     * is 0 if it has not. The table ends them a moment later. */
+    int64_t ending_until_ns;
     struct other_ids other_ids;
     struct period_warmup period_warmup;
     struct count_warmup count_warmup;

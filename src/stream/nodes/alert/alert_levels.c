@@ -424,6 +424,14 @@ static bool has_same_alert(const struct kap_node *n, const struct group *g, cons
            g->alerted->seen_ns >= known->time_ns;
 }
 
+/* Returns true if the topic's event is that of a deleted group, whose alert the table has not ended yet. A group that
+ * returns meanwhile must not continue that alert, or it would end although the problem is back. */
+static bool is_about_to_end(const struct state *s, const struct latest_event *known)
+{
+    return known->is_of_run && known->level != KAP_LEVEL_OK && s->ending_until_ns &&
+           known->time_ns <= s->ending_until_ns;
+}
+
 /* Returns the data time at which the alert of the event began, or INT64_MIN if it is unknown. */
 static int64_t get_alert_begin(const struct latest_event *known)
 {
@@ -468,6 +476,10 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
         return false;
     if (is_other_replica_ahead(n, s, g, &known, time_ns) || has_same_alert(n, g, &known))
         return true;
+    if (!g->is_restored && is_about_to_end(s, &known)) {
+        alert_ensure_alerted(n, s, g)->was_ended = true;
+        return true;
+    }
     if (!is_behind_topic(g, &known)) {
         /* Events were lost. With the topic's level here, the next message raises an event that makes up for them. */
         if (differs_from_topic(g, &known)) {
@@ -673,6 +685,7 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
             alert_compile(n, s);
         const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));
         sv->alert_end_group(sv->ctx, &who, last_ns, n->instance->gone_reason);
+        s->ending_until_ns = KAP_MAX(s->ending_until_ns, last_ns);
     }
     /* Without a stored topic, as in a backtest, nothing else would show that the alert has ended. */
     if (gs && (n->instance->gone_reason || (sv->alert_end_group && sv->is_fast_forward)))
