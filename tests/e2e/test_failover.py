@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view, wait_settled  # noqa: E402
@@ -22,6 +23,22 @@ MOVE_SECONDS = 15  # KAP_MOVE_NS
 SUM = "stream|from()|cumulativeSum('v').as('v')|httpOut('out')"
 HOSTS = ('steady', 'before', 'during')
 DEADMAN = """stream|from().measurement('m').groupBy('host')|deadman(0.0, 1s).id('{{ index .Tags "host" }}').message('%s').post('%s')"""
+
+
+class PunctualWriter:
+    """Begins each write at once, even if earlier ones still wait for their responses.
+
+    A write waits for a leader that was killed until its connections close, which can take over a second on a busy machine.
+    A client that sent nothing meanwhile would leave a real gap for a deadman with an interval of one second."""
+
+    def __init__(self, member):
+        self.member, self.pool = member, ThreadPoolExecutor(max_workers=50)
+
+    def write(self, lines):
+        self.pool.submit(self.member.write, lines)
+
+    def close(self):
+        self.pool.shutdown()
 
 
 class Failover(unittest.TestCase):
@@ -220,7 +237,9 @@ class Failover(unittest.TestCase):
         sink, hosts = Sink(), set(HOSTS)
         self.addCleanup(sink.close)
         other, restarts = sorted(self.start(2, lambda task: DEADMAN % (task, sink.url), without_log=1), key=lambda m: m.hostname)
-        feeder = Feeder([other], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
+        writer = PunctualWriter(other)
+        self.addCleanup(writer.close)
+        feeder = Feeder([writer], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), 0.1)
         self.addCleanup(feeder.stop)
         wait_for('the tasks know the hosts', lambda: feeder.sent >= 3 * 30)
         restarts.kill()
