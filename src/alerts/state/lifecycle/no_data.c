@@ -126,7 +126,8 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
 void kap_no_data_reconcile(struct kap_reconcile *v)
 {
     const struct kap_active_alert *o = v->alert;
-    for (const struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++) {
+    for (size_t i = 0; i < o->nsources; i++) {
+        const struct kap_alert_source *s = &o->sources[i];
         const int64_t since_ns = kap_no_data_get_source_start(s), until_ns = since_ns + CONSEQUENCES_NS;
         if (!since_ns || !(s->is_inhibiting || kap_map_len(v->ts->table.inhibitions) > 0))
             continue;
@@ -177,7 +178,8 @@ struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, stru
     const struct kap_active_alert *o;
     kap_lock(&ts->lock);
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));)
-        for (const struct kap_alert_source *s = o->sources; s < o->sources + o->nsources; s++) {
+        for (size_t i = 0; i < o->nsources; i++) {
+            const struct kap_alert_source *s = &o->sources[i];
             if (s->key != key || o->is_published)
                 continue;
             ret.last_ns = KAP_MAX(ret.last_ns, s->time_ns);
