@@ -385,7 +385,8 @@ void kap_topics_apply_as_follower(struct kap_topics *ts, struct kap_event *ev, s
     ev->level_before = (enum kap_level)(levels >> 2 & 3);
     a.state->sent_level = (enum kap_level)(levels >> 4 & 3);
     for (size_t left = kap_get_count(&r, "handlers"); left > 0 && !r.bad; left--) {
-        struct kap_handler *h = kap_topic_find_handler(t, get_sym(&r));
+        const struct kap_sym *id = get_sym(&r);
+        struct kap_handler *h = id ? kap_topic_find_handler(t, id) : NULL;
         if (h && h->type->internal && in.n < INTERNALS_MAX)
             in.v[in.n++] = kap_handler_ref(h);
     }
