@@ -1022,6 +1022,26 @@ TEST(a_member_that_is_left_alone_sends_its_retracted_events)
         assert_true(run_stalled_with_feed(27010596, feeds_s[i], false));
 }
 
+/* A member discards its undelivered events for a join, which is then interrupted. It joins a third view instead. */
+TEST(an_interrupted_join_does_not_make_events_count_as_delivered)
+{
+    assert_true(run_stalled(27120747, false));
+    assert_true(run_stalled(27120813, false));
+}
+
+/* Two members lose their events in this way, and form a view. Its follower is the first to join the complete view. */
+TEST(the_follower_of_an_incomplete_leader_is_incomplete_too)
+{
+    assert_true(run_stalled(27120078, false));
+    assert_true(run_stalled(27120087, false));
+}
+
+/* A member receives the view that leaves it out. It then sends old events, after the leader has sent the newest. */
+TEST(the_newest_event_is_repeated_after_a_member_was_left_out)
+{
+    assert_true(run_stalled(27120245, false));
+}
+
 TEST(stalled_runs)
 {
     run_many(run_stalled);

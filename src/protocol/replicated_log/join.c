@@ -150,6 +150,17 @@ static void rebase_indexes(struct kap_replog *replog, uint64_t last)
     }
 }
 
+/* Discards a pending event, and the record of its source. The leader sends its records only after its events. If the
+ * join is interrupted, a record without its event would make another view take that event for a delivered one. */
+static void discard_pending(struct kap_replog *replog, struct pending_event *e)
+{
+    if (retraction_covers_event(replog, e))
+        retracted_events_keep_pending(replog, e);
+    if (!e->ev.is_repetition)
+        source_set_record(source_get(replog, e->ev.source), &(struct source_record){ 0 }, 0);
+    pending_drop(replog, e);
+}
+
 /* Discards our log and pending events when the leader begins to send its own. It has merged our changes, so each of
  * these events is pending there, was delivered, or is retracted. */
 static void on_welcome(struct kap_replog *replog, struct reader *r)
@@ -164,11 +175,8 @@ static void on_welcome(struct kap_replog *replog, struct reader *r)
     if (replog->config.persist_states)
         /* Store the flag first. After a crash, the dropped events must not look as if they had been delivered. */
         store_progress(replog);
-    while (replog->pending.oldest) {
-        if (retraction_covers_event(replog, replog->pending.oldest))
-            retracted_events_keep_pending(replog, replog->pending.oldest);
-        pending_drop(replog, replog->pending.oldest);
-    }
+    while (replog->pending.oldest)
+        discard_pending(replog, replog->pending.oldest);
     rebase_indexes(replog, last);
     /* The log has no terms until all changes have arrived, so an interrupted join leaves nothing in common with
      * others. */
@@ -187,7 +195,8 @@ bool join_may_follow(struct kap_replog *replog, uint64_t number, const struct vi
     for (size_t i = 0; i < n; i++) {
         if (members[i].process != replog->process)
             continue;
-        log_set_terms(replog, replog->join.terms, replog->join.nterms, false);
+        const struct peer *leader = peer_by_process(replog, replog->join.asked_leader);
+        log_set_terms(replog, replog->join.terms, replog->join.nterms, leader && leader->contact.status.is_incomplete);
         replog->join.is_welcomed = false;
         return true;
     }

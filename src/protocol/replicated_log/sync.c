@@ -52,11 +52,12 @@ static void send_record(struct peer *to, const struct source *s)
 }
 
 /* Returns the log entry at which our side of a partition began, or UINT64_MAX. Deliveries before that entry were made
- * while both sides had one leader. So they arrived before all later deliveries of other members. */
+ * while both sides had one leader. So they arrived before all later deliveries of other members. The last
+ * common entry counts too, as it may be the view that has left the other member out. */
 uint64_t sync_partition_index(const struct kap_replog *replog, uint64_t common_index)
 {
     for (size_t i = 0; i < replog->log.nterms; i++)
-        if (replog->log.terms[i].first_index > common_index)
+        if (replog->log.terms[i].first_index >= common_index)
             return replog->log.terms[i].first_index;
     return UINT64_MAX;
 }

@@ -819,6 +819,17 @@ static void extend_timeouts(struct kap_replog *replog)
     replog->view.observing_since = replog->view.changed_at;
 }
 
+/* A leader's log is complete once no member is missing, as none can have more then. A follower has its leader's log,
+ * and so lacks the same events. */
+static void update_completeness(struct kap_replog *replog)
+{
+    const struct peer *leader = view_leader(replog);
+    if (leader && leader->contact.status.role == ROLE_LEADER)
+        log_set_incomplete(replog, leader->contact.status.is_incomplete);
+    else if (replog->view.role == ROLE_LEADER && !view_has_missing_peers(replog))
+        log_set_incomplete(replog, false);
+}
+
 void view_tick(struct kap_replog *replog)
 {
     if (replog->now - replog->ticked_at > KAP_S)
@@ -830,8 +841,7 @@ void view_tick(struct kap_replog *replog)
     update_slow_peers(replog);
     if (replog->view.role == ROLE_LEADER)
         remove_gone_members(replog);
-    if (replog->view.role == ROLE_LEADER && !view_has_missing_peers(replog))
-        log_set_incomplete(replog, false); /* No member is missing, so none can have more than this log. */
+    update_completeness(replog);
     if (replog->view.role == ROLE_FOLLOWER)
         claim_if_next(replog);
     if (replog->view.role == ROLE_CANDIDATE)

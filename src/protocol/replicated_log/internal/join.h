@@ -140,8 +140,8 @@ void sync_tick(struct kap_replog *replog);
 void sync_cancel(struct peer *p);
 /* Returns the current time if a running sync can send more, and otherwise INT64_MAX. */
 int64_t sync_deadline(const struct kap_replog *replog);
-/* Returns the first entry of the first view that began here after `common_index`, which is where our side of a
- * partition began. Returns UINT64_MAX if there is no such view. */
+/* Returns the first entry of the first view that began here at or after `common_index`, which is where our side
+ * of a partition began. Returns UINT64_MAX if there is no such view. */
 uint64_t sync_partition_index(const struct kap_replog *replog, uint64_t common_index);
 /* Returns whether a sync is running. Sources and alert queues must not be freed meanwhile. */
 bool sync_is_running(const struct kap_replog *replog);

@@ -50,8 +50,9 @@ struct log {
     size_t nterms;
     /* This member has not been in a view since its start, so all that it knows comes from its disk. */
     bool is_restarted;
-    /* Events or points may be missing here: a join or the merge of the input after it was interrupted, or the others
-     * continued when this member stopped. An incomplete view loses against a complete one. */
+    /* Events or points may be missing here: a join or the merge of the input after it was interrupted, the others
+     * continued when this member stopped, or its leader's log is incomplete. An incomplete view loses against a
+     * complete one. */
     bool is_incomplete;
     /* First entry whose pending event was dropped when this member left, or 0 if none was. */
     uint64_t lacks_from;
