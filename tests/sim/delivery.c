@@ -1042,6 +1042,12 @@ TEST(the_newest_event_is_repeated_after_a_member_was_left_out)
     assert_true(run_stalled(27120245, false));
 }
 
+/* The leader has missed events, so it has counted fewer than a joining member whose own events ended earlier. */
+TEST(later_events_with_the_level_of_a_joining_member_are_delivered)
+{
+    assert_true(run_stalled(27120026, false));
+}
+
 TEST(stalled_runs)
 {
     run_many(run_stalled);

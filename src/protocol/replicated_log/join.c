@@ -276,6 +276,8 @@ struct progress {
     /* Our last pending event before that one, if it has the same level. It may be the same event, seen at another data
      * time. */
     struct pending_event *maybe_same;
+    /* One of our pending events is new for the member. So are all later ones, even those with the record's level. */
+    bool is_behind;
 };
 
 /* Returns the peer's progress in a source, which is created if necessary. */
@@ -350,7 +352,8 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
     }
     struct progress *progress = get_progress(from, e->ev.source);
     const bool has_pending = progress->first_pending.output_id.n > 0;
-    if (!record_covers(&progress->record, &e->report) ||
+    progress->is_behind |= !record_covers(&progress->record, &e->report);
+    if (progress->is_behind ||
         (has_pending && !output_is_before(e->report.output_id, progress->first_pending.output_id)))
         return;
     struct pending_event *before = KAP_STEAL(progress->maybe_same);
