@@ -39,3 +39,8 @@ class Verdict:
             self.find(kind, text)
         else:
             self.notes.append(f'{kind}: {text}')
+
+    def format_report(self, title: str) -> str:
+        lines = [f'{"FAIL" if self.findings else "ok  "} {title}']
+        lines += [f'{name_property(kind)}: {text}'.removesuffix(': ') for kind, text in self.findings] + [f'({note})' for note in self.notes]
+        return '\n'.join(lines).replace('\n', '\n    ') + '\n'

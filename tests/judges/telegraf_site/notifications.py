@@ -1,5 +1,6 @@
 """Receives the site's notifications, and compares them with the planted problems and the pauses of the hosts."""
 import collections
+import itertools
 import json
 import re
 import threading
@@ -10,10 +11,11 @@ from typing import NamedTuple
 
 from endpoint import Request
 
-from .data import INTERVAL
+from .data import INTERVAL, PROBLEMS
 from .tasks import DEADMEN
 
 AUDIT_REACH = 240  # seconds for which a gap shows in the windows of the audit
+NO_DATA_AFTER = 300  # An open alert is sent again if its series returns in a bad state after a pause of so many seconds.
 Key = tuple[str, int, str, int]  # task, host, level, time
 
 
@@ -22,6 +24,11 @@ class Pause(NamedTuple):
     begin: float
     end: float
     loses_points: bool
+
+    def predict_return(self, task: str) -> tuple[float, float]:
+        """Returns the earliest and the latest time that the task's first result after this pause can have."""
+        first = self.end if self.loses_points else self.begin
+        return first - INTERVAL, first + INTERVAL + 60 * (task == 'mem_peak')
 
 
 class Notifications:
@@ -32,6 +39,7 @@ class Notifications:
         self.lock = threading.Lock()  # Protects all that follows.
         self.expected: set[Key] = set()
         self.seen: set[Key] = set()
+        self.returns: set[tuple[str, int, float]] = set()  # alerts that were sent again: task, host and the begin of the pause
         self.latest: dict[tuple[str, int], tuple[int, str]] = {}  # by task and host: time and level
         self.judged: dict[str, list[Key]] = collections.defaultdict(list)  # by the result of judge_event()
         self.delays: list[float] = []
@@ -66,13 +74,34 @@ class Notifications:
         if task in DEADMEN:
             was_quiet = any(at <= pause.end + 2 * INTERVAL for pause in pauses)
             return 'false' if level == former_level else 'right' if was_quiet or level == 'OK' else 'falsely dead'
+        if task in PROBLEMS and level == former_level == 'CRITICAL':
+            return self.judge_return(task, host, at)
         has_gap = any(pause.loses_points and at <= pause.end + AUDIT_REACH for pause in pauses)
         return 'right' if task.startswith('audit') and has_gap else 'false'
+
+    def judge_return(self, task: str, host: int, at: int) -> str:
+        """An open alert may be sent once more, with the first result after a long pause of its host."""
+        for pause in self.pauses:
+            earliest, latest = pause.predict_return(task)
+            is_first = (task, host, pause.begin) not in self.returns
+            if host in pause.hosts and pause.end - pause.begin + INTERVAL >= NO_DATA_AFTER and earliest <= at <= latest and is_first:
+                self.returns.add((task, host, pause.begin))
+                return 'right'
+        return 'false'
+
+    def list_missing_returns(self, pause: Pause) -> list[str]:
+        """Returns the task of each alert that was certainly open before and after the pause, and was not sent again."""
+        return [task for (task, host, level, opened), (_, _, _, closed) in itertools.pairwise(sorted(self.expected, key=lambda k: (k[:2], k[3])))
+                if level == 'CRITICAL' and host in pause.hosts and opened < pause.begin - 2 * INTERVAL
+                and closed > pause.predict_return(task)[1] and (task, host, pause.begin) not in self.returns]
 
     def count_missing(self, due: float) -> dict[str, int]:
         """By task: the notifications for times up to `due` that have not arrived."""
         with self.lock:
             missing = collections.Counter(task for task, _, _, at in self.expected - self.seen if at <= due)
+            for pause in self.pauses:
+                if pause.begin + NO_DATA_AFTER + INTERVAL <= pause.end < due - 60:
+                    missing.update(self.list_missing_returns(pause))
             for task, (_, seconds) in DEADMEN.items():
                 for hosts, begin, end, _ in self.pauses:
                     if min(end, due) - begin >= 2 * seconds + INTERVAL:
