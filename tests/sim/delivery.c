@@ -1042,10 +1042,40 @@ TEST(the_newest_event_is_repeated_after_a_member_was_left_out)
     assert_true(run_stalled(27120245, false));
 }
 
-/* The leader has missed events, so it has counted fewer than a joining member whose own events ended earlier. */
-TEST(later_events_with_the_level_of_a_joining_member_are_delivered)
+/* A member has missed events, so it has counted fewer than the other side, whose own events ended earlier. */
+TEST(an_incomplete_log_loses_no_event_with_the_level_of_the_other_side)
 {
     assert_true(run_stalled(27120026, false));
+    assert_true(run_stalled(27131332, false));
+}
+
+/* In a partition, the data first reach only the smaller side, and then only the larger one, which cannot send.
+ * The order is not checked: unlike an `alert` node, the simulated task also alerts on old resubmitted points. */
+TEST(later_events_with_the_level_of_a_joining_member_are_delivered)
+{
+    struct members *m = members_new(1, &(struct members_options){ .members = 3, .feed = MEMBERS_SUBSCRIPTION });
+    members_run(m, 8 * KAP_S);
+    members_partition(m, 1U << 2);
+    members_run(m, 10 * KAP_S);
+    members_feed(m, 1, KAP_S, 20 * KAP_S);
+    for (int i = 0; i < 3; i++) {
+        members_deafen(m, i, i != 2);
+        members_bar(m, i, i != 2);
+    }
+    members_run(m, 9500 * KAP_MS);
+    for (int i = 0; i < 3; i++)
+        members_deafen(m, i, i == 2);
+    members_run(m, 12 * KAP_S);
+    members_bar(m, 2, true);
+    members_partition(m, 0);
+    members_run(m, 10 * KAP_S);
+    for (int i = 0; i < 3; i++)
+        members_bar(m, i, false);
+    members_run(m, 10 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    assert_true(v.events >= 20);
+    assert_int_equal(v.lost, 0);
+    members_free(m);
 }
 
 TEST(stalled_runs)

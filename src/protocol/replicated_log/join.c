@@ -332,6 +332,15 @@ static bool knows_deliveries(const struct peer *p)
     return p->join.has_kept_running || p->join.has_stored_all;
 }
 
+/* Returns whether one side's record covers an event of the other side. An incomplete log has not counted all events,
+ * so an equal level does not show that both sides have seen the same change. */
+static bool is_covered(const struct kap_replog *replog, const struct peer *from, const struct source_record *record,
+                       const struct event_report *report)
+{
+    const bool are_counts_known = !replog->log.is_incomplete && !from->join.is_incomplete;
+    return are_counts_known ? record_covers(record, report) : record_has_event(record, report);
+}
+
 /* Ends the deliveries of one of our pending events if the joining member has made them. Call it in the order of the
  * log. The last event before the member's first pending one stays if both have the same level, as they may be the same
  * event. */
@@ -352,7 +361,7 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
     }
     struct progress *progress = get_progress(from, e->ev.source);
     const bool has_pending = progress->first_pending.output_id.n > 0;
-    progress->is_behind |= !record_covers(&progress->record, &e->report);
+    progress->is_behind |= !is_covered(replog, from, &progress->record, &e->report);
     if (progress->is_behind ||
         (has_pending && !output_is_before(e->report.output_id, progress->first_pending.output_id)))
         return;
@@ -412,7 +421,7 @@ static void merge_event(struct kap_replog *replog, struct peer *from, struct rea
         return;
     }
     struct source *s = source_get(replog, ev.source);
-    if (record_covers(&s->record, &report)) {
+    if (is_covered(replog, from, &s->record, &report)) {
         struct progress *progress = get_progress(from, ev.source);
         if (!progress->first_pending.output_id.n)
             progress->first_pending = report;
