@@ -1049,6 +1049,12 @@ TEST(an_incomplete_log_loses_no_event_with_the_level_of_the_other_side)
     assert_true(run_stalled(27131332, false));
 }
 
+/* Two members of different views each still find the other in its own, when one of them needs a state. */
+TEST(a_state_is_taken_only_from_the_own_view)
+{
+    assert_true(run_stalled(27132737, false));
+}
+
 /* In a partition, the data first reach only the smaller side, and then only the larger one, which cannot send.
  * The order is not checked: unlike an `alert` node, the simulated task also alerts on old resubmitted points. */
 TEST(later_events_with_the_level_of_a_joining_member_are_delivered)

@@ -294,6 +294,12 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
     save_checkpoint(n);
 }
 
+static bool have_same_leader(const struct node *a, const struct node *b)
+{
+    struct kap_str of_a, of_b;
+    return kap_replog_view(a->core, &of_a, 1) && kap_replog_view(b->core, &of_b, 1) && kap_str_eq(of_a, of_b);
+}
+
 static void look_for_state(struct node *n)
 {
     struct process *run = &n->input->run;
@@ -310,7 +316,7 @@ static void look_for_state(struct node *n)
     const enum kap_state_source source = s->donor ? KAP_STATE_FROM_REPLICA : choose_source(n, &donor);
     if (!donor || now(n) < s->takes_at || !s->asked_ns)
         s->asked_ns = run->applied_ns;
-    if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
+    if (donor && have_same_leader(n, donor) && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
         s->donor = donor;
         copy_replica(&donor->input->run, &s->state);
         s->position_ns = donor->input->run.applied_ns;

@@ -292,6 +292,12 @@ static bool is_in_sync(void *cluster_input, struct kap_str with)
            (with.n == 0 || cluster_input_find_member(cluster_input, with, &member));
 }
 
+static void copy_leader(void *cluster_input, kap_uuid ret)
+{
+    kap_uuid view[KAP_MEMBERS_MAX];
+    snprintf(ret, sizeof *view, "%s", cluster_input_copy_view(cluster_input, view) > 0 ? view[0] : "");
+}
+
 static kap_position get_position(void *cluster_input)
 {
     return ((const struct kap_cluster_input *)cluster_input)->applied_position;
@@ -321,6 +327,7 @@ struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *in
 {
     return (struct kap_transfer_feed){ input,
                                        is_in_sync,
+                                       copy_leader,
                                        get_position,
                                        get_first_position,
                                        get_merged_position,

@@ -37,6 +37,8 @@ struct kap_transfer_feed {
     /* Returns true if this member has all input of its view, and the view contains the member `with`. An empty ID skips
      * the second check. */
     bool (*is_in_sync)(void *ctx, struct kap_str with);
+    /* Copies the member ID of this member's leader, or an empty string if it is in no view. */
+    void (*copy_leader)(void *ctx, kap_uuid ret);
     /* Returns the position of the latest entry that was passed to the engine. */
     kap_position (*position)(void *ctx);
     /* Returns the position of the first entry that this process has received from a leader, or 0. */

@@ -252,6 +252,9 @@ static enum kap_status fetch_pieces(struct kap_transfer *transfer, struct waitin
     task.graph = s->definition.fingerprint;
     request.task = &task;
     request.wants_read = true;
+    kap_uuid leader;
+    transfer->opts.feed.copy_leader(transfer->opts.feed.ctx, leader);
+    request.leader = kap_pb(kap_str(leader));
     /* The state must reach this position, as the buffer here has the later entries. */
     request.position_ns = transfer->opts.feed.position(transfer->opts.feed.ctx);
     request.transfer = s->incoming.number;

@@ -244,6 +244,17 @@ static enum kap_status check_in_sync(struct kap_transfer *transfer, struct kap_s
                : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
 }
 
+/* Fails if the caller has named a leader that is not ours. After stalled links, two members of different views may
+ * each still find the other in its own. */
+static enum kap_status check_leader(struct kap_transfer *transfer, struct kap_str callers_leader, struct kap_error *err)
+{
+    kap_uuid leader;
+    transfer->opts.feed.copy_leader(transfer->opts.feed.ctx, leader);
+    return callers_leader.n == 0 || kap_str_is(callers_leader, leader)
+               ? KAP_OK
+               : kap_fail(err, KAP_ESTATE, "this member has another leader than the caller");
+}
+
 /* Appends the keys of the points that the state has from a backfill, which the receiver must not count again. Returns
  * the number of bytes. */
 static size_t add_backfilled_keys(struct producer *g)
@@ -392,6 +403,7 @@ static enum kap_status handle_piece_request(void *ctx, struct kap_str from, cons
     uint64_t number = request->transfer;
     if (number == 0) {
         KAP_TRY(check_in_sync(transfer, from, err));
+        KAP_TRY(check_leader(transfer, kap_pb_str(request->leader), err));
         if (!transfer_await_position(transfer, request->position_ns))
             return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
         KAP_TRY((is_input ? begin_sending_input : begin_sending_state)(transfer, from, request, &number, err));
