@@ -36,6 +36,13 @@ class Returns(unittest.TestCase):
         notifications.judge_event(CLOSES)
         self.assertEqual(notifications.count_missing(2000)['disk_full'], 1)
 
+    def test_a_return_in_a_good_state_needs_only_the_recovery(self):
+        notifications = self.open_alert(600)
+        rate = [('net_errors', 1, 'CRITICAL', 970), ('net_errors', 1, 'OK', 1010)]
+        notifications.expect(rate)
+        self.assertEqual([notifications.judge_event(key) for key in rate], ['right', 'right'])
+        self.assertNotIn('net_errors', notifications.count_missing(2000))
+
     def test_other_repetitions_are_false(self):
         self.assertEqual(self.open_alert(120).judge_event(RETURNS), 'false')
         self.assertEqual(self.open_alert(600, hosts=(2,)).judge_event(RETURNS), 'false')

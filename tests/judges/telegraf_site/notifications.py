@@ -16,6 +16,8 @@ from .tasks import DEADMEN
 
 AUDIT_REACH = 240  # seconds for which a gap shows in the windows of the audit
 NO_DATA_AFTER = 300  # An open alert is sent again if its series returns in a bad state after a pause of so many seconds.
+# Seconds between the last bad result and the recovery, if that is more than one round. A rate skips the reset of its counter.
+RECOVERY_LAG = {'mem_peak': 60, 'net_errors': 2 * INTERVAL}
 Key = tuple[str, int, str, int]  # task, host, level, time
 
 
@@ -90,10 +92,10 @@ class Notifications:
         return 'false'
 
     def list_missing_returns(self, pause: Pause) -> list[str]:
-        """Returns the task of each alert that was certainly open before and after the pause, and was not sent again."""
+        """Returns the task of each alert that was open before the pause, had a bad result after it, and was not sent again."""
         return [task for (task, host, level, opened), (_, _, _, closed) in itertools.pairwise(sorted(self.expected, key=lambda k: (k[:2], k[3])))
-                if level == 'CRITICAL' and host in pause.hosts and opened < pause.begin - 2 * INTERVAL
-                and closed > pause.predict_return(task)[1] and (task, host, pause.begin) not in self.returns]
+                if level == 'CRITICAL' and host in pause.hosts and opened < pause.begin - INTERVAL
+                and closed - RECOVERY_LAG.get(task, INTERVAL) > pause.begin and (task, host, pause.begin) not in self.returns]
 
     def count_missing(self, due: float) -> dict[str, int]:
         """By task: the notifications for times up to `due` that have not arrived."""
