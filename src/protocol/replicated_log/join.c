@@ -276,7 +276,8 @@ struct progress {
     /* Our last pending event before that one, if it has the same level. It may be the same event, seen at another data
      * time. */
     struct pending_event *maybe_same;
-    /* One of our pending events is new for the member. So are all later ones, even those with the record's level. */
+    /* The member lacks one of our pending events. It then lacks all later events of the source too, even those that
+     * have the same level as its record. */
     bool is_behind;
 };
 
