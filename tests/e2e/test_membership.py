@@ -16,7 +16,7 @@ import unittest
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, free_ports, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 TASK = {'id': 'task', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
@@ -83,6 +83,34 @@ class Membership(unittest.TestCase):
         self.a.client('kapacitor-ctl', 'member', 'add', self.b.rpc_address)
         self.cluster.wait_alive()
         wait_for('the cluster\'s definition wins', lambda: self.executing(self.b) == {'task': True})
+
+    def test_a_replaced_member_that_returns_with_its_volume_alerts_again(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        script = f"""stream|from()|alert().id('{{{{ .Name }}}}').crit(lambda: TRUE).post('{sink.url}')"""
+        self.a.post('/tasks', dict(TASK, script=script))
+        wait_for('the task runs', lambda: self.executing(self.c) == {'task': True})
+        ids = {member.member_id for member in self.cluster.members}
+        original, data, volume = self.c.member_id, self.c.folder / 'data', self.c.folder / 'volume'
+
+        def get_listed_ids(member):
+            return {listed['id'] for listed in member.cluster()['members']}
+        self.c.stop()
+        data.rename(volume)
+        self.c.start()
+        self.a.client('kapacitor-ctl', 'member', 'add', self.c.rpc_address)
+        wait_for('the empty server replaces it', lambda: original not in get_listed_ids(self.a) | get_listed_ids(self.b))
+        self.cluster.wait_alive()
+        self.c.stop()
+        shutil.rmtree(data)
+        volume.rename(data)
+        self.c.start()
+        for member in self.cluster.members:
+            wait_for('it is a member again, in place of the empty server', lambda m=member: get_listed_ids(m) == ids)
+        self.c.write('returned v=1', 'd', 'r')
+        wait_for('its point raises an alert', lambda: [delivery.event['id'] for delivery in sink.all()] == ['returned'], 30)
+        self.cluster.wait_alive(seconds=30)
+        wait_for('the cluster is healthy', lambda: self.c.client('kapacitor-ctl', 'status', check=False)[0] == 0, 30)
 
     def test_a_member_that_was_away_catches_up_and_resurrects_nothing(self):
         self.a.post('/tasks', TASK)

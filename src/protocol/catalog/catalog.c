@@ -13,6 +13,7 @@
  * catalog_*() functions, by which the other files apply received entries and move the watermark. */
 #include "protocol/catalog/catalog_impl.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -186,7 +187,7 @@ static void entry_store(struct kap_catalog *c, struct entry *e)
 /* Copies the version `to` into an entry, in memory only. */
 static void entry_set(struct kap_catalog *c, struct entry *e, const struct kap_catalog_entry *to)
 {
-    set_str(&e->e.blob, to->deleted ? KAP_STR("") : to->blob);
+    set_str(&e->e.blob, to->deleted && e->e.kind != KAP_CATALOG_MEMBER ? KAP_STR("") : to->blob);
     set_str(&e->e.origin, to->origin);
     c->stats.tombstones += (size_t)to->deleted - (size_t)e->e.deleted;
     e->e.deleted = to->deleted;
@@ -312,10 +313,12 @@ static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, s
     return KAP_OK;
 }
 
-/* Makes a local change: stamps the version `to`, applies it, begins to store it and reports it. */
+/* Makes a local change: applies the version `to`, begins to store it and reports it. Without a stamp it gets the
+ * current time. */
 static void change_locally(struct kap_catalog *c, struct kap_catalog_entry *to, uint64_t token)
 {
-    to->stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
+    if (to->stamp == 0)
+        to->stamp = kap_hlc_now(&c->hlc, catalog_median_wall(c));
     struct entry *e = catalog_find(c, to->kind, to->id);
     struct undo_record *undo = token ? undo_record_new(e) : NULL;
     if (!e)
@@ -358,7 +361,7 @@ enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind ki
                                  struct kap_error *err)
 {
     struct entry *e = catalog_find(c, kind, id);
-    if (!e || e->e.deleted) {
+    if (!e || (e->e.deleted && e->e.blob.n == 0)) {
         if (token)
             c->io.done(c->io.ctx, token, KAP_OK);
         return KAP_OK;
@@ -372,6 +375,27 @@ enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind ki
     struct kap_catalog_entry to = { .kind = kind, .id = id, .deleted = true, .origin = c->config.self };
     change_locally(c, &to, token);
     return KAP_OK;
+}
+
+void kap_catalog_suspend_member(struct kap_catalog *c, struct kap_str id)
+{
+    const struct kap_catalog_entry *listed = kap_catalog_get(c, KAP_CATALOG_MEMBER, id);
+    assert(listed);
+    struct kap_catalog_entry to = {
+        .kind = KAP_CATALOG_MEMBER, .id = id, .blob = listed->blob, .deleted = true, .origin = c->config.self
+    };
+    change_locally(c, &to, 0);
+}
+
+void kap_catalog_resume_member(struct kap_catalog *c, struct kap_str id, struct kap_str blob)
+{
+    const struct kap_catalog_entry *tombstone = kap_catalog_get_tombstone(c, KAP_CATALOG_MEMBER, id);
+    assert(tombstone && tombstone->blob.n);
+    struct kap_catalog_entry to = {
+        .kind = KAP_CATALOG_MEMBER, .id = id, .blob = blob, .stamp = tombstone->stamp + 1, .origin = c->config.self
+    };
+    c->hlc.last = KAP_MAX(c->hlc.last, to.stamp);
+    change_locally(c, &to, 0);
 }
 
 static void report_conflict(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *loser,
@@ -804,10 +828,16 @@ const struct kap_catalog_entry *kap_catalog_get(struct kap_catalog *c, enum kap_
     return e && !e->e.deleted ? &e->e : NULL;
 }
 
-bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id)
+const struct kap_catalog_entry *kap_catalog_get_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind,
+                                                          struct kap_str id)
 {
     const struct entry *e = catalog_find(c, kind, id);
-    return e && e->e.deleted;
+    return e && e->e.deleted ? &e->e : NULL;
+}
+
+bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id)
+{
+    return kap_catalog_get_tombstone(c, kind, id) != NULL;
 }
 
 static int compare_ids(const void *a, const void *b)

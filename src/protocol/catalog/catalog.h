@@ -64,7 +64,7 @@ const char *kap_catalog_kind_name(enum kap_catalog_kind kind); /* Returns a name
 struct kap_catalog_entry {
     enum kap_catalog_kind kind;
     struct kap_str id, blob;
-    /* The entry is a tombstone, and `blob` is empty. */
+    /* The entry is a tombstone. Its `blob` is empty, except after kap_catalog_suspend_member(). */
     bool deleted;
     /* This member had the entry before it was added to its cluster, and not all members have it yet. */
     bool is_foreign;
@@ -172,14 +172,23 @@ enum kap_status kap_catalog_put_provisional(struct kap_catalog *c, enum kap_cata
                                             struct kap_str blob, uint64_t token, struct kap_error *err);
 /* Returns true if this version of an entry was written by kap_catalog_put_provisional(). */
 bool kap_catalog_is_provisional(const struct kap_catalog_entry *e);
-/* Replaces an entry by a tombstone; `token` works as in kap_catalog_put(). If the entry does not exist, it succeeds and
- * calls `io.done` at once. */
+/* Replaces an entry by an empty tombstone; `token` works as in kap_catalog_put(). If the entry does not exist, it
+ * succeeds and calls `io.done` at once. */
 enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, uint64_t token,
                                  struct kap_error *err);
+/* Replaces the entry of a listed member by a tombstone that keeps its blob, so that the member can be listed again.
+ * kap_catalog_drop() makes the deletion final. Release 0.5.0 does not keep the blob. */
+void kap_catalog_suspend_member(struct kap_catalog *c, struct kap_str id);
+/* Replaces the tombstone of a suspended member by an entry. That gets the stamp right after the tombstone's, so it
+ * loses against what the member itself or an operator has written since, even if that has not arrived here yet. */
+void kap_catalog_resume_member(struct kap_catalog *c, struct kap_str id, struct kap_str blob);
 /* Returns the entry, or NULL if it does not exist or is a tombstone. */
 const struct kap_catalog_entry *kap_catalog_get(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id);
 /* Returns true if this member was never in a cluster, or has not agreed with another member since it was added. */
 bool kap_catalog_is_new(const struct kap_catalog *c);
+/* Returns the entry if it is a tombstone, and otherwise NULL. */
+const struct kap_catalog_entry *kap_catalog_get_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind,
+                                                          struct kap_str id);
 /* Returns true if the entry is a tombstone. */
 bool kap_catalog_has_tombstone(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id);
 /* Calls `fn` for each entry of a kind except tombstones, in byte order of the IDs, until `fn` returns false. */

@@ -262,9 +262,10 @@ void kap_members_free(struct kap_members *m)
     kap_free(m);
 }
 
-uint64_t members_next_added_seq(const struct kap_members *m)
+uint64_t members_next_added_seq(const struct kap_members *m, struct kap_str id)
 {
-    uint64_t last = 0;
+    const struct kap_catalog_entry *tombstone = kap_catalog_get_tombstone(m->catalog, KAP_CATALOG_MEMBER, id);
+    uint64_t last = tombstone ? tombstone->stamp : 0;
     for (size_t i = 0; i < m->n; i++)
         last = KAP_MAX(last, m->list[i].added);
     return last + 1;
@@ -283,7 +284,7 @@ static void write_own_entry(struct kap_members *m, bool only_to_claim)
     const bool must_write = only_to_claim ? is_valid && !kap_str_is(own->origin, m->self.id) &&
                                                 kap_str_eq(info.configured_addresses, m->self.configured_addresses)
                                           : !is_valid || !members_info_equal(&info, &m->self);
-    const uint64_t added = message ? message->added : members_next_added_seq(m);
+    const uint64_t added = message ? message->added : members_next_added_seq(m, kap_str(m->self.id));
     if (message)
         kap__rpc__member_info__free_unpacked(message, NULL);
     if (must_write)
@@ -382,6 +383,8 @@ enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_
                          "here as well");
         return KAP_WELCOME_STRANGER;
     }
+    if (is_same_cluster && members_relist_replaced(m, id, key))
+        return KAP_WELCOME_MEMBER;
     if (is_same_cluster && kap_catalog_has_tombstone(m->catalog, KAP_CATALOG_MEMBER, id)) {
         KAP_AUTO_FREE char *member = kap_strndup(id.p, id.n);
         if (kap_uuid_valid(id)) /* The call goes only to the owner of the peer's key. */

@@ -8,7 +8,8 @@
  * RPC connection.
  *
  * Removing. The member's entry becomes a permanent tombstone. The removed member learns this at once or when it
- * returns, and becomes a cluster of one with a new cluster ID. The last member keeps the cluster ID.
+ * returns, and becomes a cluster of one with a new cluster ID. The last member keeps the cluster ID. A member that no
+ * operator has removed, but a new server has replaced, is listed again when it returns (member_replacement.c).
  *
  * Keys. Each entry contains the member's public key, as the adder's connection saw it, so members that were added by
  * different ones trust each other. A listed ID with another key is refused. An unknown key may only add a server that

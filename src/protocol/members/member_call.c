@@ -104,6 +104,9 @@ struct pending_call *members_send_call(struct kap_members *m, const struct call_
         call.members = refs;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__REMOVED) {
         purpose = CALL_REMOVED;
+        const struct kap_catalog_entry *tombstone = kap_catalog_get_tombstone(m->catalog, KAP_CATALOG_MEMBER,
+                                                                              kap_str(about));
+        call.removal_stamp = tombstone ? tombstone->stamp : 0;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__REMOVE) {
         purpose = CALL_REMOVE;
     } else if (kind == KAP__RPC__MEMBER_CALL__KIND__WHO) {
@@ -232,7 +235,7 @@ static void list_and_adopt(struct kap_members *m, const struct pending_call *a, 
     if (m->manages_keyring && kap_keyring_blob(m->catalog).n == 0)
         kap_keyring_rotate(m->catalog, true, m->random);
     if (!known) {
-        members_put(m, info, members_next_added_seq(m));
+        members_put(m, info, members_next_added_seq(m, kap_str(info->id)));
         members_drop_predecessors(m, info);
     } else if (!members_info_equal(known, info)) {
         members_put(m, info, members_get_added_seq(m, kap_str(info->id)));
@@ -299,10 +302,8 @@ void kap_members_set_own_ip(struct kap_members *m, struct kap_str ip)
 
 /* --- Removing --- */
 
-void members_drop(struct kap_members *m, const char *id)
+void members_rotate_gossip_keys(struct kap_members *m)
 {
-    members_end_adopting(m, id);
-    (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, kap_str(id), 0, NULL);
     if (m->manages_keyring)
         kap_keyring_rotate(m->catalog, m->n == 1, m->random);
 }
@@ -312,7 +313,9 @@ static void remove_listed(struct kap_members *m, const struct kap_member_info *l
 {
     struct kap_member_info info;
     members_info_copy(&info, listed);
-    members_drop(m, info.id);
+    members_end_adopting(m, info.id);
+    (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, kap_str(info.id), 0, NULL);
+    members_rotate_gossip_keys(m);
     const struct call_target to = make_target(&info, token);
     members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVED, info.id);
     members_info_done(&info);
@@ -322,8 +325,10 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
 {
     struct kap_error err;
     const struct kap_member_info *info = kap_members_find(m, id);
-    if (!info && id.n && kap_str_is(id, m->last_replaced)) {
-        finish_command(m, token, KAP_OK, m->last_replaced, NULL);
+    if (members_was_replaced(m, id)) {
+        KAP_AUTO_FREE char *replaced = kap_strndup(id.p, id.n);
+        (void)kap_catalog_drop(m->catalog, KAP_CATALOG_MEMBER, id, 0, NULL);
+        finish_command(m, token, KAP_OK, replaced, NULL);
         return;
     }
     if (!info) {
@@ -713,6 +718,8 @@ static enum kap_status handle_removed(struct kap_members *m, const Kap__Rpc__Mem
         return KAP_OK; /* We have left that cluster already, or the call is not about us. */
     if (m->n > 1 && !is_authentic_member(m, from, key))
         return kap_fail(err, KAP_ESTATE, "only a member of the cluster can remove a member");
+    if (call->removal_stamp && call->removal_stamp < m->list[0].added)
+        return KAP_OK; /* The caller has missed that we were added again. */
     if (m->n > 1)
         become_alone(m, from);
     return KAP_OK;

@@ -3,7 +3,7 @@
  * - member.c: the list, and which peers are accepted.
  * - member_call.c: the RPC calls that add and remove members.
  * - member_addresses.c: checking addresses, and finding one that reaches a member.
- * - member_replacement.c: removing members whose machines have returned empty.
+ * - member_replacement.c: removing members whose machines have returned empty, and listing them again.
  * - member_join.c, member_seeds.c and member_joiners.c: joining by configuration. A seed is an address in [cluster]
  *   join.
  *
@@ -100,8 +100,6 @@ struct kap_members {
     /* Members that we have listed, and that are not known to have adopted our cluster ID. */
     kap_uuid adopting[KAP_MEMBERS_MAX];
     size_t n_adopting;
-    /* The member that this one has last replaced by a new server, or "". An operator may still ask to remove it. */
-    kap_uuid last_replaced;
     /* State of joining by configuration (member_join_impl.h). Never NULL. */
     struct join *join;
     /* A random number that distinguishes this process from one that runs on a copy of its data. */
@@ -143,8 +141,9 @@ bool members_info_decode(const Kap__Rpc__MemberInfo *m, struct kap_member_info *
 /* Writes a member's entry to the catalog. `added` is its sequence number. */
 void members_put(struct kap_members *m, const struct kap_member_info *i, uint64_t added);
 void members_load(struct kap_members *m); /* Rebuilds the list from the catalog. */
-/* Returns the sequence number for the next member that is added. */
-uint64_t members_next_added_seq(const struct kap_members *m);
+/* Returns the sequence number with which the server `id` is added. If it was removed before, the number is above the
+ * stamp of its tombstone, by which the server recognizes a late report of that removal. */
+uint64_t members_next_added_seq(const struct kap_members *m, struct kap_str id);
 /* Returns a member's sequence number, or 0 if it is not listed. */
 uint64_t members_get_added_seq(const struct kap_members *m, struct kap_str id);
 /* Returns true if the public key `key` is the one in the member's entry. It is always true with a CA or plain text,
@@ -181,8 +180,8 @@ void members_end_adopting(struct kap_members *m, const char *id);
 
 /* Responds to an incoming call with our own entry and a status. `err` is read unless the status is KAP_OK. */
 void members_reply(struct kap_members *m, uint64_t call, enum kap_status status, const struct kap_error *err);
-/* Removes a member from the list permanently, and rotates the gossip keys if the cluster generates its own. */
-void members_drop(struct kap_members *m, const char *id);
+/* Rotates the gossip keys after a member has left the list, if the cluster generates its own. */
+void members_rotate_gossip_keys(struct kap_members *m);
 
 /* --- Joining by configuration: member_join.c, member_seeds.c, member_joiners.c --- */
 
@@ -229,9 +228,14 @@ void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum ka
 
 /* --- member_replacement.c --- */
 
-/* Removes the member `old` from the list, because it has lost its data, and the server with the ID `by` has its
- * address. */
+/* Removes the member `old` from the list, because it seems to have lost its data, and the server with the ID `by` has
+ * its address. */
 void members_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by);
+/* Returns true if members_drop_replaced() has removed this member, and no operator has confirmed that. */
+bool members_was_replaced(const struct kap_members *m, struct kap_str id);
+/* Lists a replaced member again that has connected with this ID and key. Returns false if there is no such member, or
+ * if the list is full. */
+bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key);
 /* Removes the members that no longer run, and have the address or the configured name of the server that was just
  * listed. `added` must not point into the list. */
 void members_drop_predecessors(struct kap_members *m, const struct kap_member_info *added);

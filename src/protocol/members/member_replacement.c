@@ -1,7 +1,11 @@
 /* Removes members whose machines have returned without their data, and so with another ID. Such a member would stay in
  * the list as failed for ever, and count against every majority. It is the "predecessor" of the new server.
  *
- * Only a member that is known not to run is replaced. member_impl.h describes the exported functions. */
+ * Only a member that is known not to run is replaced. That it has lost its data is still a guess: its volume may be
+ * mounted late, or it may return at another address. So its tombstone keeps its entry, and it is listed again if it
+ * returns with its ID and key. Only an operator's removal is final.
+ *
+ * member_impl.h describes the exported functions. */
 #include "protocol/members/member_join_impl.h"
 
 #include "base/network/address.h"
@@ -29,10 +33,42 @@ static bool share_unique_name(const struct kap_members *m, const struct kap_memb
 
 void members_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by)
 {
-    memcpy(m->last_replaced, old->id, sizeof m->last_replaced);
+    kap_uuid id; /* `old` may point into the list, which changes. */
+    memcpy(id, old->id, sizeof id);
     join_report_event(m, old->id, "this member is removed from the list: %s has its address %.*s now, and other data",
                       by, KAP_STR_ARG(old->rpc_address));
-    members_drop(m, m->last_replaced);
+    members_end_adopting(m, id);
+    kap_catalog_suspend_member(m->catalog, kap_str(id));
+    members_rotate_gossip_keys(m);
+}
+
+bool members_was_replaced(const struct kap_members *m, struct kap_str id)
+{
+    const struct kap_catalog_entry *tombstone = kap_catalog_get_tombstone(m->catalog, KAP_CATALOG_MEMBER, id);
+    return tombstone && tombstone->blob.n > 0;
+}
+
+bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key)
+{
+    if (!members_was_replaced(m, id) || m->n >= KAP_MEMBERS_MAX)
+        return false;
+    const struct kap_str kept = kap_catalog_get_tombstone(m->catalog, KAP_CATALOG_MEMBER, id)->blob;
+    Kap__Rpc__MemberInfo *message = kap__rpc__member_info__unpack(NULL, kept.n, (const uint8_t *)kept.p);
+    struct kap_member_info info;
+    const bool has_returned = members_info_decode(message, &info) && kap_str_is(id, info.id) &&
+                              members_key_matches(m, &info, key);
+    if (has_returned) {
+        KAP_AUTO_BUF struct kap_buf entry = { 0 };
+        message->added = members_next_added_seq(m, id);
+        kap_rpc_pack(&entry, &message->base);
+        join_report_event(m, info.id,
+                          "this member was replaced, but has returned with its data, so it is listed again");
+        kap_catalog_resume_member(m->catalog, id, kap_buf_str(&entry));
+        members_drop_predecessors(m, &info);
+    }
+    if (message)
+        kap__rpc__member_info__free_unpacked(message, NULL);
+    return has_returned;
 }
 
 void members_drop_predecessors(struct kap_members *m, const struct kap_member_info *added)

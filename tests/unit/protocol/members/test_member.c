@@ -153,6 +153,97 @@ TEST(an_added_server_replaces_only_a_failed_member_that_its_name_identifies)
     }
 }
 
+/* Returns a cluster of the members 0, 1 and 3. Member 3 has replaced member 2, which is down. */
+static struct rig *replace_member(void)
+{
+    struct rig *r = cluster_of(2);
+    for (int i = 2; i <= 3; i++) {
+        rig_kill(r, i);
+        strcpy(r->m[i].says, "db:9091");
+        rig_start(r, i);
+    }
+    added(r, 0, 2);
+    rig_kill(r, 2);
+    added(r, 0, 3);
+    for (int i = 0; i <= 1; i++) { /* What they know of member 2 must be on their disks. */
+        rig_kill(r, i);
+        rig_start(r, i);
+    }
+    rig_run(r, 3 * KAP_S);
+    assert_false(rig_lists(r, 0, 2) || rig_lists(r, 1, 2));
+    return r;
+}
+
+TEST(a_replaced_member_that_returns_is_listed_again_at_its_present_address)
+{
+    for (int has_moved = 0; has_moved <= 1; has_moved++) {
+        struct rig *r = replace_member();
+        rig_put(r, 0, "cpu", "defined meanwhile");
+        rig_run(r, KAP_S);
+        rig_kill(r, 0); /* Any member lists it again, not only the one that has replaced it. */
+        if (has_moved) {
+            strcpy(r->m[2].address, "moved:9091");
+            r->m[2].says[0] = '\0';
+        }
+        rig_start(r, 2);
+        rig_run(r, 5 * KAP_S);
+        rig_start(r, 0);
+        rig_run(r, 5 * KAP_S);
+        for (int i = 0; i < RIG_MEMBERS; i++) {
+            assert_int_equal(count(r, i), 4);
+            assert_true(together(r, i, 0));
+            STR_EQ(rig_get(r, i, "cpu"), "defined meanwhile");
+            STR_EQ(kap_members_find(r->m[i].members, kap_str(r->m[2].id))->rpc_address, r->m[2].address);
+        }
+        rig_free(r);
+    }
+}
+
+TEST(a_replaced_member_that_returns_replaces_its_failed_successor)
+{
+    struct rig *r = replace_member();
+    rig_kill(r, 3);
+    rig_start(r, 2);
+    rig_run(r, 5 * KAP_S);
+    for (int i = 0; i <= 2; i++)
+        assert_true(count(r, i) == 3 && rig_lists(r, i, 2) && together(r, i, 0));
+    rig_free(r);
+}
+
+TEST(a_replaced_member_stays_out_if_an_operator_has_removed_it_or_its_key_is_wrong)
+{
+    for (int is_removed = 0; is_removed <= 1; is_removed++) {
+        struct rig *r = replace_member();
+        if (is_removed)
+            removed(r, 1, 2);
+        else
+            strcpy(r->m[2].key, "another key");
+        rig_start(r, 2);
+        rig_run(r, 5 * KAP_S);
+        assert_false(rig_lists(r, 0, 2) || rig_lists(r, 1, 2) || rig_lists(r, 3, 2) || together(r, 0, 2));
+        rig_free(r);
+    }
+}
+
+TEST(a_member_that_has_missed_a_second_add_does_not_undo_it)
+{
+    struct rig *r = cluster_of(3);
+    removed(r, 0, 2);
+    rig_kill(r, 1);
+    added(r, 0, 2);
+    rig_kill(r, 0);
+    rig_start(r, 1);
+    rig_run(r, 5 * KAP_S);
+    assert_true(together(r, 1, 2));
+    rig_start(r, 0);
+    rig_run(r, 5 * KAP_S);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(count(r, i), 3);
+    removed(r, 1, 2); /* A new removal still counts. */
+    assert_false(together(r, 1, 2));
+    rig_free(r);
+}
+
 TEST(adding_again_changes_nothing)
 {
     struct rig *r = cluster_of(2);
