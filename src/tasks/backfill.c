@@ -167,6 +167,14 @@ static bool was_just_reloaded(const struct kap_tasks *t, struct kap_str id)
     return at_ns > t->backfills->created_ns && kap_clock_wall(t->opt.clock) - at_ns <= RELOAD_AGE_NS;
 }
 
+/* Returns true if this member has all points of its cluster since the task's checkpoint, as when it has fetched the
+ * missed ones after a restart. A backfill would add nothing, and would make a `deadman` leave out an interval. */
+static bool has_input_since_checkpoint(struct kap_tasks *t, struct kap_str id, const struct kap_buffered_input *input)
+{
+    return input->recovery && input->buffer && input->complete_after_ns &&
+           kap_tasks_saved_position(t, id) >= input->complete_after_ns && kap_input_buffer_is_complete(input);
+}
+
 /* Returns the lookback of the nodes that find no state in the checkpoint, or 0 if the task is unchanged. */
 static int64_t get_lookback_after_reload(const struct kap_tasks *t, const struct kap_definition *def,
                                          struct kap_graph *graph)
@@ -195,7 +203,7 @@ static bool can_queue_reload(struct kap_backfills *all)
 }
 
 /* Returns whether the task has nodes that need past points and can get them. If so, sets *lookback_ns. */
-static bool needs_backfill(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
+static bool needs_backfill(struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
                            const struct kap_task_start_params *from, int64_t *lookback_ns)
 {
     const struct kap_graph_lookback lookback = kap_graph_lookback(graph, 1);
@@ -205,8 +213,9 @@ static bool needs_backfill(const struct kap_tasks *t, const struct kap_definitio
                 kap_kv_n("task", def->id), kap_kv_s("node", lookback.unlimited_node->name));
     if (lookback.ns == 0 || lookback.unlimited_node)
         return false;
-    *lookback_ns = has_reload_buffer || was_just_reloaded(t, def->id) ? get_lookback_after_reload(t, def, graph)
-                                                                      : lookback.ns;
+    const bool lacks_no_points = has_reload_buffer || was_just_reloaded(t, def->id) ||
+                                 has_input_since_checkpoint(t, def->id, &from->buffered);
+    *lookback_ns = lacks_no_points ? get_lookback_after_reload(t, def, graph) : lookback.ns;
     if (*lookback_ns == 0 || !has_reload_buffer || can_queue_reload(t->backfills))
         return *lookback_ns > 0;
     kap_log(KAP_LOG_WARN, "task_store", "changed nodes are not filled: too many reloads wait for it",

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Failed, Feeder, Sink, identity, kill_together, wait_for, wait_one_view, wait_settled  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
+from influxdb import InfluxDB  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NO_CHECKPOINT = 'task continues without a checkpoint'
@@ -45,11 +46,18 @@ class Failover(unittest.TestCase):
     maxDiff = None
     tests_per_part = 2
 
-    def start(self, size, script, redundancy=1, without_log=0, tasks=24):
+    def start(self, size, script, redundancy=1, without_log=0, tasks=24, backfills=False):
         """Returns the members in the order of their numbers of tasks."""
-        cluster = Cluster(BUILD, [f'server{n}' for n in range(size)], '[task]\n  snapshot-interval = "2s"\n')
+        settings = '[task]\n  snapshot-interval = "2s"\n'
+        cluster = Cluster(BUILD, [f'server{n}' for n in range(size)], settings)
         self.addCleanup(cluster.__exit__, None, None, None)
         members = cluster.members
+        if backfills:
+            influxdb = InfluxDB(cluster.folder, subscriber=False)
+            self.addCleanup(influxdb.stop)
+            influxdb.start().query('CREATE DATABASE machine')
+            for member in members:
+                member.set_influxdb(f'{influxdb.make_section()}{settings}  fill = true\n')
         for member in members:
             member.set_task_redundancy(redundancy)
         for member in members[:without_log]:
@@ -185,11 +193,12 @@ class Failover(unittest.TestCase):
         survivor.write('m,host=a v=1')
         wait_for('the alert', lambda: any(d.event['message'] == 'looped' for d in sink.all()), MOVE_SECONDS)
 
-    def check_deadman(self, disturb, redundancy=1, every=0.1):
+    def check_deadman(self, disturb, redundancy=1, every=0.1, backfills=False):
         """Hosts fall silent around disturb(members, tasks). It returns the members that run, and leaves one task alone."""
         sink, hosts = Sink(), set(HOSTS)
         self.addCleanup(sink.close)
-        members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy, tasks=8 if redundancy == 3 else 14)
+        members = self.start(3, lambda task: DEADMAN % (task, sink.url), redundancy, tasks=8 if redundancy == 3 else 14,
+                             backfills=backfills)
         feeder = Feeder(members[:1], lambda: ''.join(f'm,host={host} v=1 {time.time_ns()}\n' for host in tuple(hosts)), every)
         self.addCleanup(feeder.stop)
         stays = min(members[1].running())
@@ -224,14 +233,19 @@ class Failover(unittest.TestCase):
             return members[:-1]
         self.check_deadman(kill)
 
+    @staticmethod
+    def restart_last_member(members, _):
+        members[-1].kill()
+        time.sleep(0.7)
+        members[-1].start()
+        return members
+
     def test_a_deadman_whose_member_restarts_at_once_misses_no_interval(self):
         """The member misses a write, and usually joins in a pause of the input."""
-        def restart(members, _):
-            members[-1].kill()
-            time.sleep(0.7)
-            members[-1].start()
-            return members
-        self.check_deadman(restart, every=0.6)
+        self.check_deadman(self.restart_last_member, every=0.6)
+
+    def test_a_deadman_that_could_be_backfilled_after_a_restart_misses_no_interval(self):
+        self.check_deadman(self.restart_last_member, backfills=True)
 
     def test_a_deadman_does_not_alert_for_missed_points_that_no_other_member_has_logged(self):
         sink, hosts = Sink(), set(HOSTS)
