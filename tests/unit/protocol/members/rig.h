@@ -42,6 +42,12 @@ struct rig_member {
     uint64_t watermark;
     /* What was heard. */
     bool renews;
+    /* The calls to which it has not responded yet. They fail if it is killed, as their connections close. */
+    struct rig_open_call {
+        uint64_t call;
+        int callers_life;
+    } open_calls[64];
+    size_t n_open_calls;
     int changed, conflicts, ahead, bad, full, store_failed, times_removed, notices, life;
     char loser[64], winner[64];
     uint64_t done_token, finished_token;
@@ -225,6 +231,9 @@ static inline struct kap_str rig_caller(void *ctx, uint64_t call)
 static inline void rig_reply(void *ctx, uint64_t call, struct kap_str bytes)
 {
     struct rig_member *m = ctx;
+    for (size_t i = 0; i < m->n_open_calls; i++)
+        if (m->open_calls[i].call == call)
+            m->open_calls[i] = m->open_calls[--m->n_open_calls];
     struct rig_item *it = rig_queue(m->rig);
     *it = (struct rig_item){
         .what = RIG_ANSWER, .from = m->number, .to = (int)(call >> 32), .token = call & UINT32_MAX
@@ -347,6 +356,13 @@ static inline void rig_kill(struct rig *r, int number)
     m->catalog = NULL;
     m->up = false;
     m->life++;
+    while (m->n_open_calls > 0) {
+        const struct rig_open_call open = m->open_calls[--m->n_open_calls];
+        const int caller = (int)(open.call >> 32);
+        if (r->m[caller].life == open.callers_life)
+            *rig_queue(
+                r) = (struct rig_item){ .what = RIG_CALL, .from = caller, .to = -1, .token = open.call & UINT32_MAX };
+    }
     for (int i = 0; i < r->n; i++) {
         if (i != number && r->m[i].up && r->m[i].linked[number])
             kap_catalog_set_link(r->m[i].catalog, kap_str(m->id), false);
@@ -422,12 +438,16 @@ static inline void rig_handle(struct rig *r, struct rig_item *it)
             kap_catalog_receive(to->catalog, kap_str(r->m[it->from].id), kap_buf_str(&it->bytes));
         break;
     case RIG_CALL:
-        if (reached)
-            kap_members_handle_call(to->members, kap_str(r->m[it->from].id), kap_str(r->m[it->from].key),
-                                    (uint64_t)it->from << 32 | it->token, kap_buf_str(&it->bytes));
-        else if (r->m[it->from].up)
+        if (reached) {
+            const uint64_t call = (uint64_t)it->from << 32 | it->token;
+            assert_true(to->n_open_calls < KAP_COUNT(to->open_calls));
+            to->open_calls[to->n_open_calls++] = (struct rig_open_call){ call, r->m[it->from].life };
+            kap_members_handle_call(to->members, kap_str(r->m[it->from].id), kap_str(r->m[it->from].key), call,
+                                    kap_buf_str(&it->bytes));
+        } else if (r->m[it->from].up) {
             kap_members_handle_response(r->m[it->from].members, it->token,
                                         kap_fail(&err, KAP_EIO, "connection refused"), KAP_STR(""), KAP_STR(""), &err);
+        }
         break;
     case RIG_ANSWER:
         if (reached)
