@@ -20,7 +20,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
-from cluster import Cluster, Failed, Sink, duplicates, wait_equal, wait_for, wait_settled  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
 from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5  # noqa: E402
 from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
@@ -396,6 +396,10 @@ class Upgrade(unittest.TestCase):
 
     def check_upgrade_all_at_once(self, commit):
         self.begin(commit)
+        if commit == RELEASE_2:
+            # That release can leave a point out of the input log of a member that is just joining. If all members stop
+            # right afterwards, later releases take the point for a missed one, and repeat its alert.
+            wait_one_view(self.cluster.members)
         self.send(30)
         wait_for('all arrive', lambda: len(self.sink.all()) >= 30)
         self.replace_all_at_once()
