@@ -113,7 +113,7 @@ class Machines(AlertingCase):
             wait_for(f'{member.hostname} names the command', lambda m=member: advice in get_problems(m))
         a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
         self.check_one_cluster(cluster, cluster.members)
-        self.assertIn('removed already', a.client('kapacitor-ctl', 'member', 'remove', former_id)[1])
+        self.assertIn('removed for good', a.client('kapacitor-ctl', 'member', 'remove', former_id)[1])
 
     def test_an_empty_machine_loads_the_files_that_arrive_after_its_start(self):
         cluster = self.enterContext(Cluster(BUILD, TWO))

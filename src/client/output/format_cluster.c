@@ -76,7 +76,7 @@ void kap_format_added_member(const json_t *member, struct kap_buf *out)
 void kap_format_removed_member(const json_t *member, struct kap_buf *out)
 {
     if (!json_object_get(member, "id")) {
-        kap_buf_adds(out, "removed already: a new server has replaced that member\n");
+        kap_buf_adds(out, "removed for good: a new server had already taken its place in the list\n");
         return;
     }
     kap_buf_addf(out, "removed %s (%s): ", kap_json_get_cstr(member, "rpc-address"), kap_json_get_cstr(member, "id"));

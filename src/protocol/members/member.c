@@ -383,7 +383,7 @@ enum kap_rpc_welcome kap_members_handle_hello(struct kap_members *m, struct kap_
                          "here as well");
         return KAP_WELCOME_STRANGER;
     }
-    if (is_same_cluster && members_relist_replaced(m, id, key))
+    if (is_same_cluster && members_relist_replaced(m, id, key, rpc_address))
         return KAP_WELCOME_MEMBER;
     if (is_same_cluster && kap_catalog_has_tombstone(m->catalog, KAP_CATALOG_MEMBER, id)) {
         KAP_AUTO_FREE char *member = kap_strndup(id.p, id.n);

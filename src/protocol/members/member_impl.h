@@ -233,9 +233,9 @@ void members_join_on_add_finished(struct kap_members *m, uint64_t token, enum ka
 void members_drop_replaced(struct kap_members *m, const struct kap_member_info *old, const char *by);
 /* Returns true if members_drop_replaced() has removed this member, and no operator has confirmed that. */
 bool members_was_replaced(const struct kap_members *m, struct kap_str id);
-/* Lists a replaced member again that has connected with this ID and key. Returns false if there is no such member, or
- * if the list is full. */
-bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key);
+/* Lists a replaced member again that has connected with this ID and key, and announces this RPC address. Returns false
+ * if there is no such member, or if the list is full. */
+bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key, struct kap_str address);
 /* Removes the members that no longer run, and have the address or the configured name of the server that was just
  * listed. `added` must not point into the list. */
 void members_drop_predecessors(struct kap_members *m, const struct kap_member_info *added);

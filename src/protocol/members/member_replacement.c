@@ -48,7 +48,7 @@ bool members_was_replaced(const struct kap_members *m, struct kap_str id)
     return tombstone && tombstone->blob.n > 0;
 }
 
-bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key)
+bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct kap_str key, struct kap_str address)
 {
     if (!members_was_replaced(m, id) || m->n >= KAP_MEMBERS_MAX)
         return false;
@@ -64,7 +64,10 @@ bool members_relist_replaced(struct kap_members *m, struct kap_str id, struct ka
         join_report_event(m, info.id,
                           "this member was replaced, but has returned with its data, so it is listed again");
         kap_catalog_resume_member(m->catalog, id, kap_buf_str(&entry));
-        members_drop_predecessors(m, &info);
+        const bool has_old_address = kap_str_eq(address, info.rpc_address) ||
+                                     kap_str_eq(address, get_configured_address(&info));
+        if (has_old_address)
+            members_drop_predecessors(m, &info);
     }
     if (message)
         kap__rpc__member_info__free_unpacked(message, NULL);

@@ -199,15 +199,23 @@ TEST(a_replaced_member_that_returns_is_listed_again_at_its_present_address)
     }
 }
 
-TEST(a_replaced_member_that_returns_replaces_its_failed_successor)
+TEST(a_replaced_member_that_returns_replaces_its_failed_successor_unless_it_has_moved)
 {
-    struct rig *r = replace_member();
-    rig_kill(r, 3);
-    rig_start(r, 2);
-    rig_run(r, 5 * KAP_S);
-    for (int i = 0; i <= 2; i++)
-        assert_true(count(r, i) == 3 && rig_lists(r, i, 2) && together(r, i, 0));
-    rig_free(r);
+    for (int has_moved = 0; has_moved <= 1; has_moved++) {
+        struct rig *r = replace_member();
+        rig_kill(r, 3);
+        if (has_moved) {
+            strcpy(r->m[2].address, "moved:9091");
+            r->m[2].says[0] = '\0';
+        }
+        rig_start(r, 2);
+        rig_run(r, 5 * KAP_S);
+        for (int i = 0; i <= 2; i++) {
+            assert_true(rig_lists(r, i, 2) && together(r, i, 0));
+            assert_int_equal(rig_lists(r, i, 3), has_moved);
+        }
+        rig_free(r);
+    }
 }
 
 TEST(a_replaced_member_stays_out_if_an_operator_has_removed_it_or_its_key_is_wrong)
