@@ -22,6 +22,8 @@
 /* A clone that has overwritten our entry in the member list has exited after this time. The pause also keeps two
  * processes from overwriting each other all the time. */
 #define ID_CONFLICT_NS (3 * KAP_S)
+/* A link that ends within this time has not broken: the two members were still choosing among their connections. */
+#define LINK_CHOICE_NS (250 * KAP_MS)
 
 static void run_update(void *arg);
 
@@ -228,10 +230,12 @@ int64_t kap_cluster_get_link_deadline(struct kap_cluster *c, const char *id)
  * ends the row, as the member was then restarted. */
 static void count_short_lives(struct kap_cluster_link *link, bool up, bool hard, int64_t now_ns)
 {
+    const int64_t life_ns = now_ns - link->up_since_ns;
+    const bool has_broken = !hard && life_ns >= LINK_CHOICE_NS;
     if (up && !link->is_up)
         link->up_since_ns = now_ns;
     else if (!up && link->is_up)
-        link->short_lives = now_ns - link->up_since_ns < KAP_CLUSTER_STABLE_LINK_NS ? link->short_lives + !hard : 0;
+        link->short_lives = life_ns < KAP_CLUSTER_STABLE_LINK_NS ? link->short_lives + has_broken : 0;
     else if (!up && hard)
         link->short_lives = 0;
 }

@@ -156,7 +156,8 @@ void kap_replog_receive_beacon(struct kap_replog *replog, struct kap_str member,
         p->standing_back = (struct peer_standing_back){ .first_at = replog->now };
     /* If the peer was in our view a moment ago, there was no partition whose data would have to be compared. Waiting
      * would let this member acknowledge writes that the majority lacks. */
-    const bool was_in_view = p->view.confirmed_at && replog->now - p->view.confirmed_at < KAP_SLOW_LEASE_NS;
+    const bool was_in_view = p->view.confirmed_at > p->listed_at &&
+                             replog->now - p->view.confirmed_at < KAP_SLOW_LEASE_NS;
     p->standing_back.is_trusted |= was_in_view || replog->now - p->standing_back.first_at >= TRUSTED_AFTER_NS;
     for (size_t i = 0; i < beacon.nseries && is_majority(replog, beacon.size); i++)
         confirm_series(&replog->standing_back, beacon.series[i]);
