@@ -116,6 +116,11 @@ static const struct peer *find_prompt_leader(const struct kap_replog *replog)
     return NULL;
 }
 
+void health_note_alone(struct kap_replog *replog)
+{
+    replog->health.has_regular_ticks = false;
+}
+
 void health_tick(struct kap_replog *replog)
 {
     measure_lateness(replog);

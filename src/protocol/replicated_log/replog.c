@@ -280,8 +280,7 @@ static struct peer *list_peer(struct kap_replog *replog, struct kap_str id)
     if (p && !p->is_listed) {
         p->is_listed = true;
         p->listed_at = replog->now;
-        /* Beacons from before a removal would make a member that is added again stand back. */
-        p->standing_back = (struct peer_standing_back){ 0 };
+        standing_back_forget_beacons(p);
         link_schedule_header(p);
     }
     return p;
@@ -316,8 +315,8 @@ void kap_replog_set_members(struct kap_replog *replog, const struct kap_member_l
     for (size_t i = 0; i < replog->npeers; i++)
         replog->peers[i].is_listed = is_still_listed[i];
     replog->has_definitions = replog->has_definitions || is_defined;
-    if (replog->nlisted == 0) /* The time until the next tick of a single server must not count as late. */
-        replog->health.has_regular_ticks = false;
+    if (replog->nlisted == 0)
+        health_note_alone(replog);
     view_tick(replog);
     standing_back_tick(replog);
     commit_events(replog);

@@ -165,6 +165,11 @@ void kap_replog_receive_beacon(struct kap_replog *replog, struct kap_str member,
     p->standing_back.received_at = replog->now;
 }
 
+void standing_back_forget_beacons(struct peer *p)
+{
+    p->standing_back = (struct peer_standing_back){ 0 };
+}
+
 bool standing_back_is_reported_by(const struct kap_replog *replog, const struct peer *p)
 {
     return has_fresh_beacon(replog, p) && p->standing_back.beacon.stands_back && !is_with_us(replog, p);

@@ -98,6 +98,8 @@ struct standing_back {
 /* --- health.c: when an impaired leader hands over --- */
 /* Measures how late this member is, and looks for a healthier follower. */
 void health_tick(struct kap_replog *replog);
+/* Records that this member is a single server, so that the time until its next tick does not count as late. */
+void health_note_alone(struct kap_replog *replog);
 /* Returns what our headers say about this member's health. */
 struct health_report health_make_report(const struct kap_replog *replog);
 /* Returns whether the peer reports that it is slow, while this member is prompt. */
@@ -112,6 +114,8 @@ void health_note_hand_over(struct kap_replog *replog, const struct peer *success
 /* --- standing_back.c: leaving the work to a view that cannot be joined --- */
 /* Decides whether this member stands back, and updates its beacon. */
 void standing_back_tick(struct kap_replog *replog);
+/* Discards the beacons of a peer that is listed anew. Those from before a removal would make this member stand back. */
+void standing_back_forget_beacons(struct peer *p);
 /* Returns whether beacons show a majority to which this member should leave the work. */
 bool standing_back_defers_to_majority(const struct kap_replog *replog);
 /* Returns whether the peer's beacons say that it stands back. */
