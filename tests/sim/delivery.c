@@ -1084,6 +1084,33 @@ TEST(later_events_with_the_level_of_a_joining_member_are_delivered)
     members_free(m);
 }
 
+/* In a partition, only the smaller side can send, and it misses some points in the middle. */
+TEST(events_that_a_joining_member_has_skipped_are_delivered)
+{
+    struct members *m = members_new(1, &(struct members_options){ .members = 3, .feed = MEMBERS_SUBSCRIPTION });
+    members_run(m, 8 * KAP_S);
+    members_partition(m, 1U << 2);
+    members_run(m, 10 * KAP_S);
+    for (int i = 0; i < 2; i++)
+        members_bar(m, i, true);
+    members_feed(m, 1, KAP_S, 20 * KAP_S);
+    members_run(m, 5500 * KAP_MS);
+    members_deafen(m, 2, true);
+    members_run(m, 4 * KAP_S);
+    members_deafen(m, 2, false);
+    members_run(m, 12 * KAP_S);
+    members_partition(m, 0);
+    members_run(m, 10 * KAP_S);
+    for (int i = 0; i < 2; i++)
+        members_bar(m, i, false);
+    members_run(m, 40 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    assert_true(v.events >= 20);
+    assert_int_equal(v.lost, 0);
+    assert_int_equal(v.stale, 0);
+    members_free(m);
+}
+
 TEST(stalled_runs)
 {
     run_many(run_stalled);

@@ -277,7 +277,7 @@ struct progress {
      * time. */
     struct pending_event *maybe_same;
     /* The member lacks one of our pending events. It then lacks all later events of the source too, even those that
-     * have the same level as its record. */
+     * have the same level as its record. If it has skipped events, it may lack any of them. */
     bool is_behind;
 };
 
@@ -375,9 +375,25 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
         lead_drop_deliveries(replog, e, NULL, 0);
 }
 
+/* Finds the sources in which the joining member is past one of our pending events, but has counted fewer events. It has
+ * missed points then, and it is not known which events it has delivered. So ours all stay pending, and the newest event
+ * of the alert is sent last. */
+static void note_skipped_events(struct kap_replog *replog, struct peer *from, uint64_t common_index)
+{
+    for (const struct pending_event *e = replog->pending.oldest; e && from->join.has_kept_running; e = e->next) {
+        if (e->index <= common_index || e->ev.is_repetition)
+            continue;
+        struct progress *progress = get_progress(from, e->ev.source);
+        const struct source_record *theirs = &progress->record;
+        if (record_has_event(theirs, &e->report) && !theirs->is_loaded && theirs->total < e->report.ordinal)
+            progress->is_behind = e->alert_queue->needs_repetition = true;
+    }
+}
+
 /* Ends all deliveries that the joining member has made. Nothing can be concluded from an incomplete log. */
 static void drop_delivered(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
+    note_skipped_events(replog, from, common_index);
     for (struct pending_event *
              e = has_rule(replog, KAP_REPLOG_SETTLED) && !from->join.is_incomplete ? replog->pending.oldest : NULL,
             *next;
