@@ -203,13 +203,17 @@ data_dir = "{self.folder}/data"
     def command(self):
         return [self.build / 'cmd/kapacitord', '-config', self.config]
 
+    def preload(self, library, *variables):
+        """Makes the server load the library, and sets these variables of its environment, from its next start on."""
+        command = ['env', f'LD_PRELOAD={library}', *variables,
+                   f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0', *self.command()]
+        self.command = lambda: command
+
     def plant_hang(self):
         """Before its start. Its worker then hangs at the nodes HANG for a point with v=667, until the returned file is deleted."""
         armed = self.folder / 'armed'
         armed.touch()
-        command = ['env', f'LD_PRELOAD={self.build.resolve()}/tests/e2e/libfaults.so', f'KAP_FAULTS_ARMED={armed}',
-                   f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0', *self.command()]
-        self.command = lambda: command
+        self.preload(self.build.resolve() / 'tests/e2e/libfaults.so', f'KAP_FAULTS_ARMED={armed}')
         return armed
 
     def start(self, wait=True):

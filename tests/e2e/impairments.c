@@ -1,7 +1,9 @@
 /* Impairs a server, for end-to-end tests and judges. It is loaded by LD_PRELOAD. Each impairment lasts while a file with its name
  * exists in the folder KAP_IMPAIRMENTS. */
 #include <errno.h>
+#include <pthread.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,6 +52,18 @@ int fdatasync(int fildes)
         return (int)syscall(SYS_fdatasync, fildes);
     errno = EIO;
     return -1;
+}
+
+/* Keeps the thread that applies the cluster's input asleep, as a busy machine may. It holds no lock meanwhile. */
+int pthread_cond_wait(pthread_cond_t *restrict cond, pthread_mutex_t *restrict mutex)
+{
+    (void)pthread_cond_timedwait(cond, mutex, &(struct timespec){ .tv_sec = INT32_MAX });
+    while (is_thread("cluster input") && is_impaired("stalled-input")) {
+        pthread_mutex_unlock(mutex);
+        usleep(10000);
+        pthread_mutex_lock(mutex);
+    }
+    return 0;
 }
 
 int clock_gettime(clockid_t clock_id, struct timespec *tp)

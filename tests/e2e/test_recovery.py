@@ -24,6 +24,7 @@ from endpoint import Endpoint  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
+POST_AND_COUNT = "stream|from().measurement('m')|httpPost('%s').codeField('c')|window().periodCount(99).everyCount(1)|count('v')|httpOut('out')"
 NO_LOG = '[input]\nsize = "0"\n'
 INFLUXDB = '[[influxdb]]\nenabled = true\nname = "out"\nurls = ["%s"]\ndisable-subscriptions = true\ncompression = "none"\n'
 ALERT = """stream|from().measurement('m').groupBy('host')
@@ -298,7 +299,7 @@ class Recovery(MembersWithATask):
 
     def test_requests_are_not_repeated(self):
         sink = self.sink()
-        self.make(f"stream|from().measurement('m')|httpPost('{sink.url}').codeField('c')|window().periodCount(99).everyCount(1)|count('v')|httpOut('out')")
+        self.make(POST_AND_COUNT % sink.url)
         self.points(1, 5)
         self.expect_count(5)
         self.kill_all()
@@ -948,6 +949,50 @@ class Recovery(MembersWithATask):
         wait_for('the marker arrives', lambda: any(d.event['id'] == 'marker' for d in sink.all()), 30)
         wait_delivered(self.members)
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('marker', 'CRITICAL')])
+
+
+class EarlyResponses(MembersWithATask):
+    """A member can learn the response to another member's request before it has logged the point that caused the request."""
+
+    def check_crash(self, cluster):
+        """The follower gets early responses. After a crash of both members it continues alone, and must not repeat the requests."""
+        sink = self.sink()
+        for member in cluster.members:
+            member.preload(BUILD / 'tests/e2e/libimpairments.so', f'KAP_IMPAIRMENTS={member.folder}')
+        self.members = cluster.start().join().members
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': POST_AND_COUNT % sink.url})
+        self.await_task()
+        wait_one_view(self.members)
+        follower, leader = sorted(self.members, key=lambda member: member.stats('kapacitor_alerts')['leads'])
+        stall = follower.folder / 'stalled-input'
+        stall.touch()
+        self.points(1, 5, [leader])
+        self.expect_count(5, [leader])
+        leader.write('marker v=1', 'unread', 'r')  # The follower has the responses when this is committed.
+        stall.unlink()
+        self.write(['marker v=2'], [follower])
+        self.kill_all()
+        (follower.folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)  # It may have all points.
+        follower.start()
+        self.await_task([follower])
+        self.points(6, 6, [follower])
+        self.expect_count(6, [follower])
+        self.assertEqual(len(sink.all()), 6)
+
+    def test_they_are_stored_for_the_first_points(self):
+        self.check_crash(self.enterContext(Cluster(BUILD, ('serverA', 'serverB'))))
+
+    def test_they_are_stored_for_the_points_after_ten_quiet_minutes(self):
+        cluster = self.enterContext(Cluster(BUILD, ('serverA', 'serverB')))
+        faketime = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'))
+        for member in cluster.members:
+            usual_command = member.command
+            member.preload(faketime, 'FAKETIME=-10m', 'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0')
+            member.start()
+            self.write(['marker v=0'], [member])
+            member.stop()
+            member.command = usual_command
+        self.check_crash(cluster)
 
 
 class RateLimit(MembersWithATask):

@@ -289,6 +289,7 @@ static void process_item(struct kap_cluster_input *input, struct cluster_input_i
         free_window(input);
         input->has_entries = false;
         break;
+    case ITEM_RESPONSE: kap_input_log_add_response(input->opts.log, item->response.key, item->response.code); break;
     }
     cluster_input_continue_merge(input);
 }

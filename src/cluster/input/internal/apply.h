@@ -16,8 +16,17 @@ struct cluster_input_item {
      * - ITEM_BEGAN_VIEW: this member has begun a view of its own, which needs no merge.
      * - ITEM_JOINED_VIEW: this member has joined a view or dropped entries, and has to merge.
      * - ITEM_HAS_MEMBERS: the server has got other members, so it needs a dedup window.
-     * - ITEM_ALONE: the server has no other members any more. */
-    enum { ITEM_ENTRY, ITEM_COMMITTED, ITEM_BEGAN_VIEW, ITEM_JOINED_VIEW, ITEM_HAS_MEMBERS, ITEM_ALONE } kind;
+     * - ITEM_ALONE: the server has no other members any more.
+     * - ITEM_RESPONSE: the response to a task's request is to be added to the input log after the entries so far. */
+    enum {
+        ITEM_ENTRY,
+        ITEM_COMMITTED,
+        ITEM_BEGAN_VIEW,
+        ITEM_JOINED_VIEW,
+        ITEM_HAS_MEMBERS,
+        ITEM_ALONE,
+        ITEM_RESPONSE,
+    } kind;
     /* Position and time of an entry. ITEM_HAS_MEMBERS has only a position. */
     struct kap_entry_time at;
     /* Hash of an entry's write, as the replicated log reports it. */
@@ -26,6 +35,11 @@ struct cluster_input_item {
     unsigned epoch;
     /* The write of ITEM_COMMITTED, which the item owns. */
     struct cluster_input_write *committed;
+    /* The request of ITEM_RESPONSE, and its result. */
+    struct {
+        uint64_t key;
+        int64_t code;
+    } response;
     /* The size and the content of an entry. */
     size_t n;
     char bytes[];
