@@ -1111,6 +1111,53 @@ TEST(events_that_a_joining_member_has_skipped_are_delivered)
     members_free(m);
 }
 
+/* In a partition, the larger side gets the first points and cannot send. The smaller side alone gets the later ones,
+ * which are a few more. So it has counted as many events as the winner, but none of the same. The order is not checked,
+ * as the simulated task also alerts on old resubmitted points. If the smaller side `keeps_last_event`, the winner
+ * accepts that event at the join. */
+static void check_sides_that_take_turns(bool keeps_last_event)
+{
+    struct members *m = members_new(1, &(struct members_options){ .members = 3, .feed = MEMBERS_SUBSCRIPTION });
+    members_run(m, 8 * KAP_S);
+    members_partition(m, 1U << 2);
+    members_run(m, 10 * KAP_S);
+    for (int i = 0; i < 2; i++)
+        members_bar(m, i, true);
+    members_feed(m, 1, KAP_S, 34 * KAP_S);
+    members_deafen(m, 2, true);
+    members_run(m, 15500 * KAP_MS);
+    for (int i = 0; i < 3; i++)
+        members_deafen(m, i, i != 2);
+    members_run(m, 17 * KAP_S);
+    members_bar(m, 2, keeps_last_event);
+    members_run(m, 2 * KAP_S);
+    members_partition(m, 0);
+    members_run(m, 10 * KAP_S);
+    for (int i = 0; i < 3; i++)
+        members_bar(m, i, false);
+    members_run(m, 40 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    assert_true(v.events >= 30);
+    assert_int_equal(v.lost, 0);
+    members_free(m);
+}
+
+TEST(events_are_delivered_if_a_joining_member_has_sent_as_many_others)
+{
+    check_sides_that_take_turns(false);
+}
+
+TEST(events_are_delivered_if_a_joining_member_brings_a_later_one)
+{
+    check_sides_that_take_turns(true);
+}
+
+/* One side skips two points, and gets two old ones. Both sides then have equally many events, and the same last one. */
+TEST(equal_counts_do_not_make_events_count_as_delivered)
+{
+    assert_true(run_stalled(27170013, false));
+}
+
 TEST(stalled_runs)
 {
     run_many(run_stalled);

@@ -266,7 +266,7 @@ void join_on_request(struct kap_replog *replog, struct peer *from, struct reader
 }
 
 /* How far a joining member has got in one source. An event that is pending here, that the member's record covers, and
- * that is not pending there, was delivered there. */
+ * that is not pending there, was delivered there, unless note_skipped_events() doubts that. */
 struct progress {
     /* The member's record. Its `has_event` is false if the member sent none. */
     struct source_record record;
@@ -300,6 +300,12 @@ static void note_undelivered(struct peer *from, struct kap_replog_key key)
     if (!from->join.pending_keys)
         from->join.pending_keys = kap_map_new();
     kap_map_put(from->join.pending_keys, key_as_str(&key), from);
+}
+
+/* Returns whether the peer has reported one of our pending events as undelivered. */
+static bool is_pending_there(const struct peer *from, const struct pending_event *e)
+{
+    return from->join.pending_keys && kap_map_get(from->join.pending_keys, key_as_str(&e->ev.key));
 }
 
 void join_forget(struct peer *p)
@@ -353,8 +359,7 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
         lead_drop_deliveries(replog, e, NULL, 0);
         return;
     }
-    const bool pending_there = from->join.pending_keys && kap_map_get(from->join.pending_keys, key_as_str(&e->ev.key));
-    if (pending_there || (e->index <= common_index && !knows_deliveries(from)))
+    if (is_pending_there(from, e) || (e->index <= common_index && !knows_deliveries(from)))
         return;
     if (e->index <= common_index) {
         lead_drop_deliveries(replog, e, NULL, 0);
@@ -375,17 +380,17 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
         lead_drop_deliveries(replog, e, NULL, 0);
 }
 
-/* Finds the sources in which the joining member is past one of our pending events, but has counted fewer events. It has
- * missed points then, and it is not known which events it has delivered. So ours all stay pending, and the newest event
- * of the alert is sent last. */
+/* Finds the sources in which the joining member is past an event that is pending only here. The sides may have got
+ * different points, so it is not known whether the member has delivered that event or skipped it. All our events of
+ * such a source stay pending, and the newest event of the alert is sent last. */
 static void note_skipped_events(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
     for (const struct pending_event *e = replog->pending.oldest; e && from->join.has_kept_running; e = e->next) {
-        if (e->index <= common_index || e->ev.is_repetition)
+        if (e->index <= common_index || e->ev.is_repetition || is_pending_there(from, e))
             continue;
         struct progress *progress = get_progress(from, e->ev.source);
         const struct source_record *theirs = &progress->record;
-        if (record_has_event(theirs, &e->report) && !theirs->is_loaded && theirs->total < e->report.ordinal)
+        if (theirs->has_event && !theirs->is_loaded && output_is_before(e->report.output_id, theirs->newest_id))
             progress->is_behind = e->alert_queue->needs_repetition = true;
     }
 }
