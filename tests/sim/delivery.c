@@ -1084,8 +1084,9 @@ TEST(later_events_with_the_level_of_a_joining_member_are_delivered)
     members_free(m);
 }
 
-/* In a partition, only the smaller side can send, and it misses some points in the middle. */
-TEST(events_that_a_joining_member_has_skipped_are_delivered)
+/* In a partition, only the smaller side can send, and it misses some points in the middle. If it `restarts`
+ * before the sides meet, only its disk shows how far it has got. */
+static void check_skipped_events(bool restarts)
 {
     struct members *m = members_new(1, &(struct members_options){ .members = 3, .feed = MEMBERS_SUBSCRIPTION });
     members_run(m, 8 * KAP_S);
@@ -1099,6 +1100,8 @@ TEST(events_that_a_joining_member_has_skipped_are_delivered)
     members_run(m, 4 * KAP_S);
     members_deafen(m, 2, false);
     members_run(m, 12 * KAP_S);
+    if (restarts)
+        members_away(m, KILL, 2, 2 * KAP_S);
     members_partition(m, 0);
     members_run(m, 10 * KAP_S);
     for (int i = 0; i < 2; i++)
@@ -1109,6 +1112,16 @@ TEST(events_that_a_joining_member_has_skipped_are_delivered)
     assert_int_equal(v.lost, 0);
     assert_int_equal(v.stale, 0);
     members_free(m);
+}
+
+TEST(events_that_a_joining_member_has_skipped_are_delivered)
+{
+    check_skipped_events(false);
+}
+
+TEST(events_that_a_restarted_member_has_skipped_are_delivered)
+{
+    check_skipped_events(true);
 }
 
 /* In a partition, the larger side gets the first points and cannot send. The smaller side alone gets the later ones,

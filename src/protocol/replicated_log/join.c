@@ -385,12 +385,12 @@ static void drop_if_delivered(struct kap_replog *replog, struct peer *from, stru
  * such a source stay pending, and the newest event of the alert is sent last. */
 static void note_skipped_events(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
-    for (const struct pending_event *e = replog->pending.oldest; e && from->join.has_kept_running; e = e->next) {
+    for (const struct pending_event *e = replog->pending.oldest; e; e = e->next) {
         if (e->index <= common_index || e->ev.is_repetition || is_pending_there(from, e))
             continue;
         struct progress *progress = get_progress(from, e->ev.source);
         const struct source_record *theirs = &progress->record;
-        if (theirs->has_event && !theirs->is_loaded && output_is_before(e->report.output_id, theirs->newest_id))
+        if (theirs->has_event && output_is_before(e->report.output_id, theirs->newest_id))
             progress->is_behind = e->alert_queue->needs_repetition = true;
     }
 }
