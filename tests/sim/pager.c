@@ -33,6 +33,8 @@ struct alert {
     int64_t ended_ns;
     /* The highest level that each phone has received since the alert began. */
     enum kap_level received[PEOPLE];
+    /* Twilio has accepted a message with the alert for the person since it began, whether or not it has arrived. */
+    bool was_sent[PEOPLE];
     /* Somebody has acknowledged the critical alert, and a problem has said why it is late. */
     bool is_acknowledged, is_explained;
 };
@@ -111,13 +113,14 @@ static void note_received(struct night *n, const struct message *m)
     }
 }
 
-/* A key acknowledges what the call has said. The page behind a link shows the present level of the person's alerts. */
+/* A key acknowledges what the call has said. The page behind a link shows the present level of the alerts that were
+ * sent to the person, even if their own message has not arrived. */
 static void note_press(struct night *n, const struct message *m)
 {
     for (int a = 0; a < ALERTS; a++) {
         struct alert *alert = &n->alerts[a];
         const bool is_known = m->is_call ? m->levels[a] == KAP_LEVEL_CRITICAL
-                                         : m->levels[a] || (m->nalerts > 1 && alert->received[m->person]);
+                                         : m->levels[a] || (m->nalerts > 1 && alert->was_sent[m->person]);
         if (!is_known || alert->level != KAP_LEVEL_CRITICAL)
             continue;
         alert->is_acknowledged = true;
@@ -194,6 +197,8 @@ static int receive_request(void *ctx, const struct message *m)
         n->called_ns[m->person] = n->now_ns;
         n->ncalls++;
     }
+    for (int a = 0; a < ALERTS; a++)
+        n->alerts[a].was_sent[m->person] |= m->levels[a] != KAP_LEVEL_OK && n->alerts[a].level != KAP_LEVEL_OK;
     if (fault == NO_RECEPTION) {
         plan_response(n, m, UNDELIVERED, KAP_S);
         return 201;
