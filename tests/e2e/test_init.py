@@ -76,7 +76,7 @@ class Files(unittest.TestCase):
         self.assertEqual(files['moved/b/kapacitor.conf'], files['renewed/b/kapacitor.conf'].replace('/srv/k', '/mnt/k'))
 
     def test_a_later_run_replaces_no_configuration_of_a_running_member(self):
-        self.assertNotIn('9091', run_init(self.folder, 'a'))
+        self.assertNotRegex(run_init(self.folder, 'a'), r'\b9091\b')  # The random password may contain these digits.
         for members, installed in ('a', []), ('a,d', ['d/*']):
             output = run_init(self.folder, '-from', 'kapacitor-cluster', '-dir', members, members)
             self.assertEqual(re.findall('-g kapacitor (.*) /etc/kapacitor', output), ['a/https.pem a/https-key.pem', *installed])
