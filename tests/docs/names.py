@@ -14,7 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path += [str(ROOT / 'tests'), str(ROOT / 'tests/e2e')]
 from guarantees import Guarantee, read_guarantees  # noqa: E402
-from parts import parts_of  # noqa: E402
+from parts import FILES, parts_of  # noqa: E402
 from steps import JUDGED, TIMED  # noqa: E402
 
 ONLY_IN_SOAK = ('packet loss',)  # the guarantees whose tests take minutes
@@ -33,8 +33,8 @@ def threads() -> list[str]:
 def is_existing_test(test: str) -> bool:
     file, name = test.split('.')
     path, declaration = {'rig': ('judges/rig/scenarios.py', f"Scenario('{name}'"),
-                         'twin': ('judges/twin/cases.py', f"'{name}': Case(")}.get(file, (f'e2e/test_{file}.py', f'def test_{name}('))
-    return (ROOT / 'tests' / path).exists() and declaration in (ROOT / 'tests' / path).read_text()
+                         'twin': ('judges/twin/cases.py', f"'{name}': Case(")}.get(file, (FILES.get(file, file), f'def test_{name}('))
+    return (ROOT / 'tests' / path).is_file() and declaration in (ROOT / 'tests' / path).read_text()
 
 
 def is_run_by_ci(test: str) -> bool:

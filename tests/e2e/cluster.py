@@ -263,6 +263,10 @@ data_dir = "{self.folder}/data"
             raise Failed(f'POST {path} on {self.hostname}: {status} {answer}')
         return json.loads(answer) if answer.strip() else None
 
+    def define(self, task, script, kind='stream', db='machine', rp='autogen', status='enabled'):
+        """Creates a task that reads the database to which write() writes by default, and returns the server's description of it."""
+        return self.post('/tasks', {'id': task, 'type': kind, 'dbrps': [{'db': db, 'rp': rp}], 'script': script, 'status': status})
+
     def write(self, lines, db='machine', rp='autogen', precision='n'):
         """As clients do, it repeats a write of which nothing was taken because the tasks are behind."""
         def send():

@@ -5,7 +5,7 @@
     parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2, alerts.Silences.test_x,
                                                         or alerts.x for the test test_x of any class
 
-A part is a class of test_FILE.py. A class is divided further into parts of at most
+A part is a class of test_FILE.py, which is in this folder or in the subfolder of its subject. A class is divided into parts of at most
 `tests_per_part` tests: by default 4, or all of them if they share a setUpClass().
 The tests of a part require the same features of the machine. A skipped test fails its part.
 """
@@ -28,6 +28,9 @@ import sanitizers
 
 HERE = pathlib.Path(__file__).resolve().parent
 TESTS_PER_PART = 4
+FILES = {file.stem.removeprefix('test_'): file for file in sorted(HERE.rglob('test_*.py'))}
+assert len(FILES) == len(list(HERE.rglob('test_*.py'))), 'two test files have the same name'
+sys.path += sorted({str(file.parent) for file in FILES.values()} - {str(HERE)})
 
 
 def get_features(case: type[unittest.TestCase], test: str) -> tuple[str, ...]:
@@ -59,13 +62,12 @@ def uses_release(file: pathlib.Path) -> bool:
     """Whether the file reads its second argument. The others need not wait for the release build."""
     text = file.read_text()
     return bool(re.search(r'sys\.argv\[(2|-1|1:3)', text)) or any(
-        uses_release(HERE / f'{name}.py') for name in re.findall(r'^(?:from|import) (test_\w+)', text, re.M))
+        uses_release(FILES[name]) for name in re.findall(r'^(?:from|import) test_(\w+)', text, re.M))
 
 
 def list_parts(debug: str) -> None:
     found = []
-    for file in sorted(HERE.glob('test_*.py')):
-        name = file.stem.removeprefix('test_')
+    for name, file in FILES.items():
         sys.argv, release = [str(file), debug, debug], uses_release(file)
         module = importlib.import_module(file.stem)
         for part, tests in parts_of(module):
@@ -106,7 +108,7 @@ def run_part(debug: str, release: str, name: str) -> None:
             print(f'NOT TESTED: {test}: {reason}')
         sys.exit(not result.wasSuccessful() or bool(result.skipped) or not result.testsRun)
 
-    file = str(HERE / f'test_{stem}.py')
+    file = str(FILES[stem])
     sys.argv = [file, debug, release]
     setattr(unittest, 'main', main)
     cluster.Cluster.ends_by_kill = not cluster.SOAK
