@@ -19,6 +19,11 @@ class Point(NamedTuple):
     id: str
     seq: int
 
+    @property
+    def level(self) -> str:
+        """The level of the event that the point raises."""
+        return 'OK' if self.seq % 2 else 'CRITICAL'
+
     def line(self, time_ns: int) -> bytes:
         """The value changes with every point of an ID, so that every point is an alert."""
         return f'cpu,host={self.id} v={(self.seq + 1) % 2},seq={self.seq} {time_ns}'.encode()

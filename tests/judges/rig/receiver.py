@@ -16,6 +16,7 @@ class Arrival(NamedTuple):
     taken: bool         # answered with 200
     answered: float     # when
     data_time: str      # of the point, as the alert says
+    level: str
 
     @property
     def event(self) -> tuple[str, str, int]:
@@ -38,7 +39,8 @@ class Receiver(Endpoint):
             time.sleep(float(mode[5:]))
         taken = mode == 'ok' or mode.startswith('slow ')
         self.journal.append(Arrival(now, request.path.strip('/'), body['id'], int(body['message'].split()[0]),
-                                    request.headers.get('Idempotency-Key', ''), request.sender, taken, time.monotonic(), body['time']))
+                                    request.headers.get('Idempotency-Key', ''), request.sender, taken, time.monotonic(), body['time'],
+                                    body['level']))
         return None if mode in ('hang', 'close', 'down') else 200 if taken else int(mode)
 
     def behave(self, mode: str) -> None:
