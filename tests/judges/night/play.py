@@ -15,9 +15,10 @@ from members import API, DOWN, NO_CONNECTION, NO_RESPONSE, Broken, Cluster, Memb
 from network import HUB
 from verdict import Verdict
 
+from .allowances import BOTH_SIDES, IN_PROGRESS, NEW_HANDLER, NEW_SHIFT
 from .calls import CallNight
 from .judge import ALLOWANCE, Fault, judge, timeline
-from .record import CRITICAL, EVER, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Receiver, Record, Rule, Span, length, without
+from .record import CRITICAL, EVER, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Cause, Receiver, Record, Rule, Span, length, without
 from .services import Services
 
 # Each action is a method of Night; the number is its weight. Traits are properties of hosts, rules and people. See README.md.
@@ -264,7 +265,7 @@ class Night:
         who = ['ann', *self.overrides.values()][-1]
         self.record.shifts[-1].end = at
         self.record.shifts.append(Span(at, what=who))
-        self.record.repeats.append(Span(at, at, who))
+        self.record.causes.append(Cause(NEW_SHIFT, Span(at, at), to=who))
         for person in PEOPLE:
             self.record.note(person, f'{why}: {who} is on call')
 
@@ -329,7 +330,7 @@ class Night:
     def rename_handler(self) -> None:
         id, (topic, to) = self.r.choice(list(self.handlers.items()))
         if to:  # it may count as a new handler, which is sent the open alerts
-            self.record.repeats.append(Span(self.record.now(), self.record.now(), to.name))
+            self.record.causes.append(Cause(NEW_HANDLER, Span(self.record.now(), self.record.now()), to=to.name))
         self.record.note(to.name if to else topic, f'the {to.kind if to else "oncall"} handler is renamed')
         self.put_handler(f'renamed-{next(self.serial)}', topic, to, id)
 
@@ -365,7 +366,7 @@ class Night:
         member.check_alive()
         member.trouble = DOWN
         self.record.note('', f'{member.name} is ' + ('killed' if how == signal.SIGKILL else 'stopped') + f', and started {pause:.1f} s after its end')
-        self.record.repeats += [Span(now, now)] * (how == signal.SIGKILL)
+        self.record.causes += [Cause(IN_PROGRESS, Span(now, now), sender=member.address)] * (how == signal.SIGKILL)
         self.record.troubles.append(Span(now - TICK, now + 3))
         for alert in self.live.values():  # the last points may be lost: the hosts write them again
             self.steady[alert.id] = 0 if self.steady[alert.id] < STEADY or not self.members[1:] else STEADY
@@ -392,8 +393,9 @@ class Night:
         self.tick()
         alone, now, seconds = self.member(), self.record.now(), self.r.uniform(2, 9)
         span = Span(now - TICK, now + seconds + MERGE)
-        for spans in self.record.partitions, self.record.troubles, self.record.repeats:
+        for spans in self.record.partitions, self.record.troubles:
             spans.append(span)
+        self.record.causes.append(Cause(BOTH_SIDES, span))
         self.record.note('', f'{alone.name} is cut off from the other members for {seconds:.1f} s')
         self.cluster.network.split([alone.name], [m.name for m in self.members if m is not alone])
         self.alone = alone

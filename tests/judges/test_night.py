@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+"""The verdict of the judge `night` reports each planted fault, and its allowances cover only what their cause touches."""
+import pathlib
+import sys
+import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'e2e'))
+from night.allowances import ALLOWANCES, BOTH_SIDES, IN_PROGRESS, NEW_HANDLER  # noqa: E402
+from night.judge import ALLOWANCE, judge  # noqa: E402
+from night.record import CRITICAL, KINDS, OK, STEPS, WARNING, Alert, Cause, Message, Receiver, Record, Rule, Span  # noqa: E402
+
+CHANGES = {10: WARNING, 50: CRITICAL, 90: OK}  # the times at which the alert changes its level
+END = 140
+RECEIVERS = (*KINDS, 'post-groups', 'ann')
+# Each fault begins with the change to CRITICAL, or long after the last change.
+SITUATIONS = [(fault, begin, to) for fault in ('none', 'kill', 'partition') for begin in (50, 120) for to in RECEIVERS]
+
+
+def make_message(to, written, delay=0.2, sender='a'):
+    return Message(written + delay, to, CHANGES[written], written, sender)
+
+
+class Night:
+    """The record of a night with one alert, in which everybody was notified rightly. The fault hits the member `b`."""
+
+    def __init__(self, fault='none', begin=0):
+        self.record = record = Record()
+        self.alert = record.alerts['h1.cpu'] = Alert('h1.cpu', Rule('cpu', ('h1',)), 'h1')
+        record.receivers += [Receiver(kind, kind, 'cpu') for kind in KINDS] + [Receiver('post-groups', 'post', 'cpu', groups=True)]
+        record.receivers += [Receiver(name, 'person') for name in ('ann', 'ben', 'eva', 'gil')] + [Receiver('other', 'post', 'swap')]
+        for at, level in CHANGES.items():
+            self.alert.change(at, level)
+            self.add(*(make_message(to, at) for to in RECEIVERS))
+            self.add(*(make_message(to, at, 0.2 + STEPS[to] * (level == WARNING)) for to in ('ben', 'eva')))
+        if fault == 'kill':
+            record.troubles.append(Span(begin - 0.5, begin + 3))
+            record.causes.append(Cause(IN_PROGRESS, Span(begin + 0.3, begin + 0.3), sender='b'))
+        if fault == 'partition':
+            record.troubles.append(span := Span(begin - 0.5, begin + 8))
+            record.partitions.append(span)
+            record.causes.append(Cause(BOTH_SIDES, span))
+
+    def add(self, *messages):
+        self.alert.messages = sorted([*self.alert.messages, *messages])
+        return self
+
+    def remove(self, to, written):
+        self.alert.messages = [m for m in self.alert.messages if (m.to, m.written) != (to, written)]
+        return self
+
+    def list_promises(self, late=False):
+        """Returns the numbers of the broken promises. With `late`, these are the promises that were kept after the allowance."""
+        return sorted({fault.promise for fault in judge(self.record, END) if fault.late == late})
+
+
+class PlantedFaults(unittest.TestCase):
+    def assert_always_found(self, promises, plant, late=False):
+        for fault, begin, to in SITUATIONS:
+            with self.subTest(fault=fault, begin=begin, to=to):
+                self.assertTrue(set(promises) & set(plant(Night(fault, begin), to).list_promises(late)))
+
+    def test_a_right_night_has_no_fault(self):
+        for fault, begin, _ in SITUATIONS:
+            self.assertEqual(judge(Night(fault, begin).record, END), [])
+
+    def test_a_lost_problem(self):
+        self.assert_always_found({3, 4}, lambda night, to: night.remove(to, 10).remove(to, 50))
+
+    def test_a_lost_recovery(self):
+        self.assert_always_found({3}, lambda night, to: night.remove(to, 90))
+
+    def test_a_lost_rise_of_the_level(self):
+        for fault, begin, to in SITUATIONS:
+            with self.subTest(fault=fault, begin=begin, to=to):
+                self.assertTrue({3, 4} & set(Night(fault, begin).remove(to, 50).list_promises()))
+
+    def test_a_lost_step(self):
+        for to in 'ben', 'eva':
+            self.assertIn(4, Night().remove(to, 10).list_promises())
+
+    def test_a_short_problem_that_post_has_lost(self):
+        night = Night()
+        night.alert.change(110, CRITICAL)
+        night.alert.change(113, OK)
+        self.assertEqual([(fault.promise, fault.to) for fault in judge(night.record, END)], [(3, 'post')])
+
+    def test_a_late_message(self):
+        self.assert_always_found({3, 4}, lambda night, to: night.remove(to, 10).add(make_message(to, 10, 3 * ALLOWANCE + 1)))
+        self.assert_always_found({3, 4}, lambda night, to: night.remove(to, 10).add(make_message(to, 10, ALLOWANCE + 1)), late=True)
+
+    def test_an_early_step(self):
+        self.assertEqual(Night().remove('eva', 10).add(make_message('eva', 10, 1)).list_promises(), [4])
+
+    def test_a_repeated_message(self):
+        self.assert_always_found({6}, lambda night, to: night.add(make_message(to, 50, 30)))
+        self.assert_always_found({6}, lambda night, to: night.add(*(make_message(to, 50, delay) for delay in (1, 2, 3))))
+
+    def test_an_old_event_after_a_newer_one(self):
+        self.assert_always_found({9}, lambda night, to: night.add(make_message(to, 10, 52), make_message(to, 50, 12.5)))
+
+    def test_a_false_problem_that_is_taken_back_at_once(self):
+        self.assert_always_found({9}, lambda night, to: night.add(Message(121.2, to, CRITICAL, 121), Message(122.2, to, OK, 122)))
+
+    def test_a_false_recovery_that_is_taken_back_at_once(self):
+        self.assert_always_found({7}, lambda night, to: night.add(Message(53, to, OK, 53), make_message(to, 50, 3.5)))
+
+    def test_a_message_to_a_handler_of_another_topic(self):
+        self.assertEqual(Night().add(make_message('other', 50)).list_promises(), [9])
+
+    def test_a_problem_during_a_silence_or_an_acknowledgement(self):
+        for hold in 'silence', 'inhibition', 'ben':
+            night = Night()
+            night.alert.holds.append(Span(40, 95, hold, CRITICAL))
+            self.assertEqual(night.list_promises(), [5])
+
+
+class Allowances(unittest.TestCase):
+    def test_each_one_is_documented(self):
+        self.assertEqual([allowance for allowance in ALLOWANCES if not allowance.is_documented()], [])
+
+    def test_a_kill_allows_one_repetition_of_what_the_killed_member_has_just_sent(self):
+        def list_promises(begin, sender, *delays):
+            night = Night('kill', begin).remove('post', 50).add(make_message('post', 50, sender=sender))
+            return night.add(*(make_message('post', 50, delay) for delay in delays)).list_promises()
+
+        self.assertEqual(list_promises(50, 'b', 1), [])
+        self.assertEqual(list_promises(50, 'a', 1), [6])
+        self.assertEqual(list_promises(50, 'b', 1, 2), [6])
+        self.assertEqual(list_promises(55, 'b', 6), [6])
+        self.assertEqual(list_promises(50, 'b', 30), [6])
+
+    def test_a_partition_allows_the_copy_of_the_other_side_and_one_at_the_merge(self):
+        self.assertEqual(Night('partition', 50).add(make_message('post', 50, 5, 'b'), make_message('post', 50, 8)).list_promises(), [])
+
+    def test_the_slower_side_of_a_partition_may_send_a_level_of_that_time_late(self):
+        self.assertEqual(Night('partition', 88).add(make_message('post', 50, 41, 'b'), make_message('post', 90, 2, 'b')).list_promises(), [])
+
+    def test_a_renamed_handler_excuses_only_its_own_repetition(self):
+        for to, promises in ('slack', []), ('post', [6]):
+            night = Night().add(make_message(to, 50, 21))
+            night.record.causes.append(Cause(NEW_HANDLER, Span(70, 70), to='slack'))
+            self.assertEqual(night.list_promises(), promises)
+
+
+if __name__ == '__main__':
+    unittest.main()
