@@ -41,6 +41,7 @@ unit_tests = {
         'inhibitions',
         'list',
         'model',
+        'nflog_entry',
         'no_data',
         'packed_row',
         'posted',

@@ -35,6 +35,7 @@ sources += files(
     'table/commands.c',
     'table/due_notifications.c',
     'table/merge.c',
+    'table/nflog_entry.c',
     'table/packed_row.c',
     'table/queries.c',
     'table/receivers.c',

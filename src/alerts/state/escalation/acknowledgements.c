@@ -121,7 +121,7 @@ static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, 
         const struct kap_group_member *m = &in->v[i];
         if (!m->entry->is_open || m->entry->is_acknowledged)
             continue;
-        m->entry->is_acknowledged = m->entry->was_acknowledged = true;
+        kap_nflog_note_acknowledged(m->entry);
         if (m->alert != own)
             kap_effects_add_change(ts, effects, m->alert);
     }
@@ -233,10 +233,10 @@ static void acknowledge_storm(const struct kap_reconcile *v, const struct kap_sy
  * turn in the new round of the escalation instead. */
 static void end_acknowledgement(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
-    r->is_acknowledged = false;
+    kap_nflog_note_acknowledgement_ended(r);
     if (kap_is_contact(kap_sym_str(r->handler)) || kap_nflog_is_pending(r) || !r->is_open)
         return;
-    r->is_uncertain = true;
+    kap_nflog_note_unknown_level(r);
     kap_reconcile_again(v, v->now_ns);
 }
 

@@ -58,17 +58,8 @@ bool kap_contacts_note_unanswered(struct kap_topics *ts, struct kap_active_alert
         if (!r->is_open || r->queued_ns > sent_ns ||
             !(r == own || (kap_nflog_is_of_contact(r, key) && kap_nflog_was_in_message(r, sent_ns - KAP_S))))
             continue;
-        has_changed = r->is_unanswered = true;
-        r->is_undeliverable = is_undeliverable;
-        r->listed_result = KAP_RESULT_REFUSED;
-        r->listed_result_ns = kap_clock_wall(ts->opts.clock);
-        if (!kap_is_contact(handler))
-            continue;
-        r->result = KAP_RESULT_REFUSED;
-        r->level = r->confirmed_level = KAP_LEVEL_OK;
-        r->is_open = false;
-        r->nunanswered += r->nunanswered < 7;
-        kap_nflog_set_result_time(r, r->listed_result_ns);
+        kap_nflog_note_unanswered(r, is_undeliverable, kap_clock_wall(ts->opts.clock));
+        has_changed = true;
     }
     return has_changed;
 }
@@ -135,7 +126,7 @@ bool kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, str
     struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
     if (is_due(v, r, h, turn)) {
         if (r->queued_ns < turn.since_ns || !kap_handler_makes_calls(h))
-            r->nunanswered = 0;
+            kap_nflog_forget_unanswered(r);
         kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
     }
     kap_reconcile_again(v, get_repetition_time(r, h, turn));

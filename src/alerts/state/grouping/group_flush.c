@@ -210,24 +210,15 @@ static void add_reason(const struct flush *f, struct kap_event *ev)
     ev->fields = fields;
 }
 
-/* Records that the destination is up to date with the member's level. */
-static void mark_up_to_date(const struct kap_group_member *m)
-{
-    m->entry->level = m->alert->level;
-    m->entry->is_open = m->alert->level != KAP_LEVEL_OK;
-    m->entry->is_out_of_date = m->entry->is_uncertain = false;
-}
-
 /* Records that the member is listed in the queued message `ev`. */
 static void record_sent(const struct kap_due_group *g, const struct kap_group_member *m, const struct kap_event *ev)
 {
-    mark_up_to_date(m);
-    m->entry->queued_ns = g->now_ns;
-    m->entry->tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth);
-    m->entry->handler_version = kap_due_get_handler_version(g->h);
-    m->entry->result = KAP_RESULT_QUEUED;
-    m->entry->is_from_reconcile = true;
-    m->entry->is_to_former_address = !g->h;
+    const struct kap_queued_notification n = { .level = m->alert->level,
+                                               .cause = g->h ? KAP_CAUSE_RECONCILE : KAP_CAUSE_FORMER_DESTINATION,
+                                               .queued_ns = g->now_ns,
+                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth),
+                                               .handler_version = kap_due_get_handler_version(g->h) };
+    kap_nflog_note_group_queued(m->entry, &n);
     kap_effects_add_change(g->ts, g->effects, m->alert);
 }
 
@@ -260,9 +251,9 @@ static void update_unlisted(const struct flush *f, bool sends)
         const struct kap_group_member *m = &f->g->members[i];
         const enum role role = f->roles[i];
         if (role == SKIPPED || (!sends && (role == ENDED || role == BRIEF)))
-            mark_up_to_date(m);
+            kap_nflog_note_member_up_to_date(m->entry, m->alert->level);
         else if (sends && role == WITHHELD && !f->is_pinned && m->entry->is_open && !m->entry->is_uncertain)
-            m->entry->is_uncertain = true;
+            kap_nflog_note_unknown_level(m->entry);
         else
             continue;
         kap_effects_add_change(f->g->ts, f->g->effects, m->alert);

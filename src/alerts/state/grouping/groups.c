@@ -216,8 +216,7 @@ void kap_groups_note_event(struct kap_new_event *e, const struct kap_handler *h)
 {
     if (!e->alert)
         return;
-    for (size_t i = 0; i < e->alert->nflog_count && e->has_changed; i++)
-        e->alert->nflog[i].is_out_of_date |= e->alert->nflog[i].handler == h->name;
+    kap_due_note_missed_change(e, h);
     e->needs_reconcile = e->needs_reconcile || e->has_changed ||
                          (e->alert->level != KAP_LEVEL_OK && !has_group_entry(e->alert, h));
 }
@@ -230,8 +229,10 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
         struct kap_nflog_entry *r = &o->nflog[i];
         if (!r->queued_ns || !kap_nflog_is_grouped(o, r))
             continue;
-        r->is_uncertain |= r->destination.options != NULL;
-        r->is_out_of_date |= r->level != o->level;
+        if (r->destination.options)
+            kap_nflog_note_unknown_level(r);
+        if (r->level != o->level)
+            kap_nflog_note_missed_event(r);
         kap_row_note_change(ts, o);
     }
 }
@@ -276,10 +277,8 @@ static void adopt_renamed_entry(struct kap_reconcile *v, const struct kap_handle
         struct kap_nflog_entry *own = kap_nflog_find(v->alert, h->name, address);
         old->handler = h->name;
         old->destination.address = address;
-        if (kap_nflog_is_pending(old)) { /* The result of the pending message will arrive under the former ID. */
-            old->result = KAP_RESULT_NONE;
-            old->is_uncertain = true;
-        }
+        if (kap_nflog_is_pending(old)) /* The result of the pending message will arrive under the former ID. */
+            kap_nflog_note_unknown_outcome(old);
         if (own)
             kap_nflog_remove(v->alert, own->queued_ns ? old : own);
         return;
@@ -308,14 +307,10 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
     const struct kap_destination to = { kap_group_find_address(h, &ev), h->destination.options };
     const enum kap_level sent = leave_other_groups(o, h, to.address);
     struct kap_nflog_entry *r = kap_nflog_find(o, h->name, to.address);
-    if (r) {
+    if (r)
         r->destination = to;
-    } else if (matches || sent != KAP_LEVEL_OK) {
-        r = kap_nflog_add(o, h->name, to);
-        r->level = sent;
-        /* The recovery is due to the destination even if the alert ends before the next message. */
-        r->is_open = r->is_uncertain = sent != KAP_LEVEL_OK;
-    }
+    else if (matches || sent != KAP_LEVEL_OK)
+        kap_nflog_note_regrouped(kap_nflog_add(o, h->name, to), sent);
 }
 
 /* Sets whether the member's entry is out of date. After a refused message, another one follows only when the row or the
@@ -327,10 +322,14 @@ static void compare_entry(const struct kap_group_member *m, const struct kap_han
     if (r->result == KAP_RESULT_REFUSED) {
         if (!r->is_out_of_date && kap_due_is_refused(r, r->is_to_former_address ? NULL : h))
             return;
-        r->result = KAP_RESULT_NONE;
-        r->is_uncertain |= r->destination.options != NULL;
+        kap_nflog_forget_refusal(r);
+        if (r->destination.options)
+            kap_nflog_note_unknown_level(r);
     }
-    r->is_out_of_date = m->alert->level != KAP_LEVEL_OK ? r->level != m->alert->level : r->is_out_of_date || r->is_open;
+    if (m->alert->level != KAP_LEVEL_OK)
+        kap_nflog_compare_level(r, m->alert->level);
+    else if (r->is_open)
+        kap_nflog_note_missed_event(r);
 }
 
 void kap_groups_reconcile_row(struct kap_reconcile *v)

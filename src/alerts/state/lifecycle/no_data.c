@@ -44,14 +44,10 @@ static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *entry = &o->nflog[i];
         /* Somebody may have acknowledged the old incident at the service, which would then page nobody. */
-        entry->was_acknowledged |= entry->is_open && entry->destination.options;
-        if (!entry->is_open || (o->nescalations && kap_is_contact(kap_sym_str(entry->handler))))
-            continue;
-        entry->is_uncertain = entry->is_out_of_date = true;
-        entry->is_acknowledged = false;
-        entry->listed_result = KAP_RESULT_NONE;
-        if (makes_calls(o->topic, entry->handler)) /* Nobody is called twice about one level (pages.h). */
-            entry->confirmed_level = KAP_LEVEL_OK;
+        if (entry->is_open && entry->destination.options)
+            kap_nflog_note_stale_incident(entry);
+        if (entry->is_open && !(o->nescalations && kap_is_contact(kap_sym_str(entry->handler))))
+            kap_nflog_note_renewal(entry, makes_calls(o->topic, entry->handler));
     }
     kap_row_set_timer(ts, o, 0);
 }

@@ -8,8 +8,9 @@
 #include "base/memory/small_alloc.h"
 #include "base/time/duration.h"
 
+#include <assert.h>
+
 #define BRIEF_RECOVERY_NS (2 * KAP_MINUTE) /* After a longer recovery, an alert always begins a new escalation. */
-#define RESULT_DELAY_UNIT_NS (100 * KAP_MS)
 
 struct kap_active_alert *kap_active_alert_new(void)
 {
@@ -40,6 +41,12 @@ bool kap_active_alert_has_due(const struct kap_active_alert *alert)
             return true;
     }
     return alert->is_nflog_assumed && alert->assumed_level != KAP_LEVEL_OK;
+}
+
+void kap_active_alert_assert_legal(const struct kap_active_alert *alert)
+{
+    for (size_t i = 0; i < alert->nflog_count; i++)
+        assert(kap_nflog_is_legal(&alert->nflog[i]));
 }
 
 static void free_escalations(struct kap_active_alert *alert)
@@ -88,30 +95,12 @@ static void resume_escalations(struct kap_active_alert *alert, int64_t recovery_
 }
 
 /* Resets the active alert when its row leaves OK. Nothing of the previous episode is kept, except interrupted
- * escalations and the entries of destinations that still have to be sent something. If a pinned handler's recovery is
- * still pending, its entry keeps only the levels that may be open there. */
+ * escalations and the entries of destinations that still have to be sent something. */
 static void begin_episode(struct kap_active_alert *alert, int64_t began_ns)
 {
-    for (size_t i = alert->nflog_count; i-- > 0;) {
-        struct kap_nflog_entry *entry = &alert->nflog[i];
-        const bool is_pending = kap_nflog_is_pending(entry);
-        entry->thread = 0;
-        entry->announced_by = 0;
-        /* A contact that has refused the recovery is tried again, also if the escalation continues its round. */
-        if (entry->result == KAP_RESULT_REFUSED && kap_is_contact(kap_sym_str(entry->handler)))
-            entry->handler_version = 0;
-        if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
-            (entry->is_from_reconcile && is_pending))
-            continue;
-        const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
-        /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
-        if (entry->was_acknowledged || (open_levels && !kap_is_contact(kap_sym_str(entry->handler))))
-            *entry = (struct kap_nflog_entry){ entry->handler, entry->destination,
-                                               .was_acknowledged = entry->was_acknowledged,
-                                               .possible_levels = open_levels & 0xf };
-        else
-            kap_nflog_remove(alert, entry);
-    }
+    for (size_t i = alert->nflog_count; i-- > 0;)
+        if (!kap_nflog_begin_episode(&alert->nflog[i]))
+            kap_nflog_remove(alert, &alert->nflog[i]);
     kap_free(KAP_STEAL(alert->past_ack));
     resume_escalations(alert, began_ns - alert->timestamps.reached_ns[KAP_LEVEL_OK]);
     alert->timestamps = (struct kap_alert_timestamps){ .began_ns = began_ns };
@@ -131,7 +120,7 @@ void kap_active_alert_set_level(struct kap_active_alert *alert, enum kap_level l
     alert->level_ns = time_ns;
     alert->timestamps.reached_ns[level] = changed_ns;
     for (size_t i = 0; i < alert->nflog_count; i++)
-        alert->nflog[i].listed_result = KAP_RESULT_NONE;
+        kap_nflog_note_level_change(&alert->nflog[i]);
     if (level != KAP_LEVEL_OK)
         return;
     alert->ended_ns = KAP_MAX(time_ns, alert->open_ns);
@@ -185,7 +174,7 @@ struct kap_nflog_entry *kap_nflog_add(struct kap_active_alert *alert, const stru
     if (alert->nflog_count == KAP_NFLOG_MAX)
         kap_nflog_remove(alert, alert->nflog);
     alert->nflog = grow_array(alert->nflog, alert->nflog_count, sizeof *alert->nflog);
-    alert->nflog[alert->nflog_count] = (struct kap_nflog_entry){ .handler = handler, .destination = to };
+    kap_nflog_init(&alert->nflog[alert->nflog_count], handler, to);
     return &alert->nflog[alert->nflog_count++];
 }
 
@@ -202,23 +191,6 @@ struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *alert, con
         if (alert->nflog[i].handler == handler && alert->nflog[i].destination.address == address)
             return &alert->nflog[i];
     return NULL;
-}
-
-void kap_nflog_set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns)
-{
-    const int64_t delay = wall_ns > entry->queued_ns ? (wall_ns - entry->queued_ns) / RESULT_DELAY_UNIT_NS : 0;
-    entry->result_delay = (uint16_t)KAP_MIN(delay, (int64_t)INT16_MAX); /* The encoding has 15 bits. */
-}
-
-int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
-{
-    return entry->queued_ns + entry->result_delay * RESULT_DELAY_UNIT_NS;
-}
-
-bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key)
-{
-    const struct kap_str id = kap_sym_str(entry->handler);
-    return kap_is_contact(id) && kap_contact_make_key(id, entry->destination) == key;
 }
 
 struct kap_escalation *kap_escalation_add(struct kap_active_alert *alert, const struct kap_sym *schedule)

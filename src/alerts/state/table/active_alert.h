@@ -6,7 +6,7 @@
  * - The *sources* are the groups, or the external senders, that keep the row open.
  * - The *notification log* (nflog) records what each destination was last sent. The leader of the cluster *reconciles*
  *   a row by comparing it with this log and sending the difference. Every member of the cluster has the log, so a new
- *   leader continues where the old one stopped.
+ *   leader continues where the old one stopped. nflog_entry.h has the states of its entries.
  * - The *escalations* record how far the row has advanced through each on-call schedule.
  *
  * Further terms:
@@ -30,6 +30,7 @@
 #include "alerts/silences/silences.h"
 #include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/listing/list.h"
+#include "alerts/state/table/nflog_entry.h"
 #include "base/data/binary.h"
 
 enum {
@@ -72,60 +73,6 @@ struct kap_alert_source {
     char *event;
     /* What the source inhibits: for each inhibit() of its alert node, a hash of the category and the tag values. */
     uint64_t *inhibit_hashes;
-};
-
-/* An entry of the notification log: what one destination was last sent about the row, and with which result. A
- * destination without an entry counts as having the level OK. */
-struct kap_nflog_entry {
-    /* ID of the handler or contact. */
-    const struct kap_sym *handler;
-    /* Where the handler sent to. Its `options` are set only if it is pinned. */
-    struct kap_destination destination;
-    /* Wall-clock time at which the latest notification was queued, or 0. */
-    int64_t queued_ns;
-    /* Wall-clock time of `listed_result`. */
-    int64_t listed_result_ns;
-    /* The service's ID of the thread in which the messages of this episode are, or 0 (threads.h). */
-    uint64_t thread;
-    /* Identifies the latest notification, so that its result can be matched (kap_notification_tag()). */
-    uint32_t tag;
-    /* Hash of the handler's options at the latest notification. */
-    uint32_t handler_version;
-    /* Level that was last sent, or last skipped because the handler's `match` excluded it. */
-    enum kap_level level : 2;
-    /* Level of the latest notification that the endpoint accepted. */
-    enum kap_level confirmed_level : 2;
-    /* Result of the latest notification. */
-    enum kap_send_result result : 3;
-    /* Result that the list of alerts shows: that of the first notification since the row's level changed. */
-    enum kap_send_result listed_result : 3;
-    /* Applies if `listed_result` is REFUSED: the service had accepted the call or SMS, but could not reach the
-     * person. */
-    bool is_unanswered : 1;
-    /* The destination was sent the open alert, but not yet its recovery. */
-    bool is_open : 1;
-    /* The destination has missed an event, for example while the row was muted. */
-    bool is_out_of_date : 1;
-    /* The destination may have another level than `level`, for example after a lost delivery or a partition. */
-    bool is_uncertain : 1;
-    /* The latest notification was caused by reconciling the row, and not by a new event. */
-    bool is_from_reconcile : 1;
-    /* The latest notification went to a destination that the handler no longer has. */
-    bool is_to_former_address : 1;
-    /* The destination was sent an acknowledgement, and has accepted no alert since, so its incident pages nobody. */
-    bool was_acknowledged : 1;
-    /* The destination was sent the acknowledgement of the alert at `level`. */
-    bool is_acknowledged : 1;
-    /* Bits (1 << level) of further levels that may have reached the destination since its last successful delivery. */
-    unsigned possible_levels : 4;
-    /* Number of calls or SMS that have not reached the person since the contact's turn came. It stops at 7. */
-    unsigned nunanswered : 3;
-    /* The latest of them failed in the phone network, and not because the person was away or busy. */
-    bool is_undeliverable : 1;
-    /* A hash of the person whose acknowledgement was announced to the destination, or 0 (announcements.h). */
-    uint16_t announced_by;
-    /* For a contact, the time from `queued_ns` to the final result. kap_nflog_get_result_time() reads it. */
-    uint16_t result_delay;
 };
 
 /* The progress of an open row through the steps of one on-call schedule (escalation.c). Each step notifies some people,
@@ -252,6 +199,8 @@ void kap_active_alert_free(struct kap_active_alert *alert);
 /* Returns whether a destination may still have to be sent something, such as a recovery. It is called for a row that is
  * OK, which must keep its active alert as long as this is true. */
 bool kap_active_alert_has_due(const struct kap_active_alert *alert);
+/* Asserts that each entry of the notification log is in a legal state. */
+void kap_active_alert_assert_legal(const struct kap_active_alert *alert);
 /* Records a change of the row's level, after the caller has updated the sources. `time_ns` is the data time of the
  * change, and `wall_ns` the leader's clock. Leaving OK begins a new episode, and returning to OK ends or
  * interrupts the escalations. The caller sets `open_ns`. */
@@ -278,33 +227,6 @@ struct kap_nflog_entry *kap_nflog_find(const struct kap_active_alert *alert, con
                                        uint64_t address);
 /* Returns the row's escalation for this schedule, or NULL. */
 struct kap_escalation *kap_escalation_find(const struct kap_active_alert *alert, struct kap_str schedule);
-
-/* Returns whether the entry's latest notification is still queued or being retried. */
-static inline bool kap_nflog_is_pending(const struct kap_nflog_entry *entry)
-{
-    return entry->result == KAP_RESULT_QUEUED || entry->result == KAP_RESULT_RETRYING;
-}
-
-/* These two record and return when a contact's latest notification got its final result. The time is rounded down to a
- * tenth of a second, and is at most 54 minutes after `queued_ns`. */
-void kap_nflog_set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns);
-int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
-/* Returns whether the entry is that of a contact with this key (kap_contact_make_key()). */
-bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key);
-
-/* Returns the bits (1 << level) of the levels above OK at which the alert may be open at the destination. Pending
- * notifications do not count. */
-static inline unsigned kap_nflog_get_levels(const struct kap_nflog_entry *entry)
-{
-    return (entry->possible_levels | 1U << entry->confirmed_level) & ~(1U << KAP_LEVEL_OK);
-}
-
-/* Records that the levels with these bits may have reached the destination too. Call it before changing
- * `confirmed_level` without a successful delivery, so that the former value is remembered. */
-static inline void kap_nflog_add_levels(struct kap_nflog_entry *entry, unsigned levels)
-{
-    entry->possible_levels = (kap_nflog_get_levels(entry) | levels) & 0xe;
-}
 
 /* --- Binary form for the replicated log, the disk and joining members (active_alert_codec.c) --- */
 /* Appends the fields that the leader decides, such as the notification log and the escalations. */

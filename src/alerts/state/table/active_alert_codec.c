@@ -86,31 +86,32 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
 {
     const struct kap_sym *handler = get_name(r);
     const uint64_t address = kap_get_le64(r, "number");
-    struct kap_nflog_entry *entry = kap_nflog_add(alert, handler, (struct kap_destination){ address, get_sym(r) });
+    struct kap_nflog_entry stored = { .handler = handler, .destination = { address, get_sym(r) } };
     uint64_t v = kap_get_u64(r, "receipt");
-    entry->announced_by = (uint16_t)(v >> ANNOUNCED_SHIFT);
-    entry->result_delay = (uint16_t)(v >> RESULT_DELAY_SHIFT);
-    entry->thread = v >> HAS_THREAD_SHIFT & 1 ? kap_get_u64(r, "thread") : 0;
-    entry->level = take_level(&v);
-    entry->confirmed_level = take_level(&v);
-    entry->result = take_result(&v);
-    entry->listed_result = take_result(&v);
-    entry->is_open = take_bits(&v, 1);
-    entry->is_out_of_date = take_bits(&v, 1);
-    entry->is_uncertain = take_bits(&v, 1);
-    entry->is_from_reconcile = take_bits(&v, 1);
-    entry->is_to_former_address = take_bits(&v, 1);
-    entry->possible_levels = take_bits(&v, 4) & 0xf;
-    entry->is_acknowledged = take_bits(&v, 1);
-    entry->was_acknowledged = take_bits(&v, 1) || entry->is_acknowledged; /* Release 0.4.0 has only the first bit. */
-    entry->is_unanswered = take_bits(&v, 1);
-    entry->nunanswered = take_bits(&v, 3) & 7;
-    entry->is_undeliverable = take_bits(&v, 1);
-    entry->queued_ns = get_wall_time(r);
+    stored.announced_by = (uint16_t)(v >> ANNOUNCED_SHIFT);
+    stored.result_delay = (uint16_t)(v >> RESULT_DELAY_SHIFT);
+    stored.thread = v >> HAS_THREAD_SHIFT & 1 ? kap_get_u64(r, "thread") : 0;
+    stored.level = take_level(&v);
+    stored.confirmed_level = take_level(&v);
+    stored.result = take_result(&v);
+    stored.listed_result = take_result(&v);
+    stored.is_open = take_bits(&v, 1);
+    stored.is_out_of_date = take_bits(&v, 1);
+    stored.is_uncertain = take_bits(&v, 1);
+    stored.is_from_reconcile = take_bits(&v, 1);
+    stored.is_to_former_address = take_bits(&v, 1);
+    stored.possible_levels = take_bits(&v, 4) & 0xf;
+    stored.is_acknowledged = take_bits(&v, 1);
+    stored.was_acknowledged = take_bits(&v, 1);
+    stored.is_unanswered = take_bits(&v, 1);
+    stored.nunanswered = take_bits(&v, 3) & 7;
+    stored.is_undeliverable = take_bits(&v, 1);
+    stored.queued_ns = get_wall_time(r);
     v = kap_get_le64(r, "number");
-    entry->tag = (uint32_t)(v >> 32);
-    entry->handler_version = (uint32_t)v;
-    entry->listed_result_ns = entry->listed_result ? get_wall_time(r) : 0;
+    stored.tag = (uint32_t)(v >> 32);
+    stored.handler_version = (uint32_t)v;
+    stored.listed_result_ns = stored.listed_result ? get_wall_time(r) : 0;
+    kap_nflog_load(kap_nflog_add(alert, handler, stored.destination), &stored);
 }
 
 static void encode_escalation(const struct kap_escalation *e, struct kap_buf *out)

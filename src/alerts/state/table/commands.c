@@ -507,14 +507,8 @@ static void execute_replayed(struct kap_topics *ts, struct kap_reader *r, struct
         if (entry->result != KAP_RESULT_REFUSED || entry->tag != tag ||
             !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        entry->result = KAP_RESULT_SENT;
-        entry->level = entry->confirmed_level = level;
-        entry->is_open = level != KAP_LEVEL_OK;
-        entry->is_out_of_date = level != o->level;
-        if (level == o->level) {
-            entry->listed_result = KAP_RESULT_SENT;
-            entry->listed_result_ns = kap_clock_wall(ts->opts.clock);
-        }
+        kap_nflog_note_accepted(entry, level, o->level, kap_clock_wall(ts->opts.clock));
+        kap_nflog_compare_level(entry, o->level);
         kap_effects_add_change(ts, effects, o);
         kap_row_set_timer(ts, o, 0);
     }
@@ -577,16 +571,10 @@ static void execute_arrived_late(struct kap_topics *ts, struct kap_reader *r, st
         struct kap_nflog_entry *entry = &o->nflog[i];
         if (entry->level == level || !kap_str_eq(kap_sym_str(entry->handler), handler))
             continue;
-        kap_nflog_add_levels(entry, 1U << level);
-        if (kap_nflog_is_pending(entry)) {
-            kap_effects_add_change(ts, effects, o);
-            continue;
-        }
-        entry->level = entry->confirmed_level = level;
-        entry->is_open = level != KAP_LEVEL_OK;
-        entry->is_out_of_date = true;
+        kap_nflog_note_late_arrival(entry, level);
         kap_effects_add_change(ts, effects, o);
-        kap_row_set_timer(ts, o, 0);
+        if (!kap_nflog_is_pending(entry))
+            kap_row_set_timer(ts, o, 0);
     }
 }
 

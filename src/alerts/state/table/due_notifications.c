@@ -136,7 +136,8 @@ static struct kap_nflog_entry *adopt_orphan(const struct kap_active_alert *o, co
         if (r->destination.address == address && !kap_is_contact(kap_sym_str(r->handler)) && is_orphan(o, r)) {
             r->handler = h->name;
             /* A notification that is pending under the former ID will not be sent, as that handler no longer exists. */
-            r->is_uncertain |= kap_nflog_is_pending(r) && !gets_every_event(h);
+            if (kap_nflog_is_pending(r) && !gets_every_event(h))
+                kap_nflog_note_unknown_level(r);
             return r;
         }
     }
@@ -153,9 +154,7 @@ static void copy_from_orphan(const struct kap_active_alert *o, struct kap_nflog_
         if (old == r || old->destination.address != r->destination.address || !old->queued_ns ||
             kap_is_contact(kap_sym_str(old->handler)) || !is_orphan(o, old))
             continue;
-        r->level = r->confirmed_level = old->level;
-        r->is_open = old->is_open;
-        r->queued_ns = old->queued_ns;
+        kap_nflog_assume_sent(r, old->level, old->is_open, old->queued_ns);
     }
 }
 
@@ -227,7 +226,7 @@ static struct kap_nflog_entry *find_entry(const struct kap_active_alert *o, stru
     if (!r && (may_use_orphan || kap_is_contact(h->id)))
         r = readdress_entry(o, h, to);
     if (r && is_of_other_medium(r, h))
-        *r = (struct kap_nflog_entry){ .handler = h->name };
+        kap_nflog_init(r, h->name, to);
     if (r)
         r->destination = to;
     return r;
@@ -243,7 +242,8 @@ static struct kap_nflog_entry *ensure_entry(struct kap_active_alert *o, struct k
         return r;
     r = kap_nflog_add(o, h->name, to);
     pass->nadded++;
-    r->is_out_of_date = was_open && !gets_every_event(h);
+    if (was_open && !gets_every_event(h))
+        kap_nflog_note_missed_event(r);
     return r;
 }
 
@@ -276,31 +276,37 @@ uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nt
     return (uint32_t)(mix_hash(mix_hash(mix_hash((uint64_t)time_ns, level), nth), 0) >> 32);
 }
 
-/* Records that the destination is up to date with this level, whether or not it was sent anything. */
-static void mark_up_to_date(struct kap_nflog_entry *r, enum kap_level level, const struct kap_active_alert *o)
-{
-    r->is_acknowledged &= r->level == level;
-    r->level = level;
-    r->is_out_of_date = r->is_uncertain = false;
-    r->is_open &= o->level != KAP_LEVEL_OK;
-}
-
 uint32_t kap_due_get_handler_version(const struct kap_handler *h)
 {
     return h ? h->version ^ kap_service_get_version(h->type) : 0;
 }
 
-/* Records that the event was queued for the destination. `h` is NULL for a former destination. */
-static void record_sent(struct kap_nflog_entry *r, const struct kap_handler *h, const struct kap_active_alert *o,
-                        const struct kap_event *ev, int64_t wall_ns)
+/* Describes the notification of the row's event `ev`, as if a new event had caused it. `h` is NULL for a former
+ * destination. */
+static struct kap_queued_notification describe_notification(const struct kap_handler *h,
+                                                            const struct kap_active_alert *o,
+                                                            const struct kap_event *ev, int64_t wall_ns)
 {
-    r->is_open |= ev->level != KAP_LEVEL_OK;
-    mark_up_to_date(r, ev->level, o);
-    r->queued_ns = wall_ns;
-    r->tag = kap_notification_tag(o->state->time_ns, ev->level, ev->nth);
-    r->handler_version = kap_due_get_handler_version(h);
-    r->result = h && h->type->internal ? KAP_RESULT_NONE : KAP_RESULT_QUEUED;
-    r->is_from_reconcile = r->is_to_former_address = false;
+    return (struct kap_queued_notification){ .level = ev->level,
+                                             .cause = KAP_CAUSE_NEW_EVENT,
+                                             .is_internal = h && h->type->internal,
+                                             .queued_ns = wall_ns,
+                                             .tag = kap_notification_tag(o->state->time_ns, ev->level, ev->nth),
+                                             .handler_version = kap_due_get_handler_version(h) };
+}
+
+/* Records that the new event was queued for the handler. */
+static void record_event(const struct kap_new_event *e, struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    const struct kap_queued_notification n = describe_notification(h, e->alert, e->ev, e->wall_ns);
+    kap_nflog_note_queued(r, &n, e->alert->level);
+}
+
+void kap_due_note_missed_change(const struct kap_new_event *e, const struct kap_handler *h)
+{
+    for (size_t i = 0; i < e->alert->nflog_count && e->has_changed; i++)
+        if (e->alert->nflog[i].handler == h->name)
+            kap_nflog_note_missed_event(&e->alert->nflog[i]);
 }
 
 bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handler *h)
@@ -412,9 +418,9 @@ static bool decide_pinned_recovery(struct kap_topics *ts, struct kap_new_event *
     ev.level_before = e->alert->previous;
     const bool sends = r && needs_recovery(ts, e->alert, r, h, &ev);
     if (sends)
-        record_sent(r, h, e->alert, e->ev, e->wall_ns);
+        record_event(e, r, h);
     else if (r)
-        mark_up_to_date(r, KAP_LEVEL_OK, e->alert);
+        kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, e->alert->level);
     return sends;
 }
 
@@ -424,8 +430,7 @@ static bool decide_pinned_recovery(struct kap_topics *ts, struct kap_new_event *
  * miss. */
 static bool defer_to_reconcile(struct kap_new_event *e, const struct kap_handler *h)
 {
-    for (size_t i = 0; i < e->alert->nflog_count && e->has_changed; i++)
-        e->alert->nflog[i].is_out_of_date |= e->alert->nflog[i].handler == h->name;
+    kap_due_note_missed_change(e, h);
     e->needs_reconcile |= e->has_changed;
     return false;
 }
@@ -466,22 +471,22 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
     if (is_muted) {
         /* Reconciling a muted row sets no timer for the handler's hours, and this event may have ended the muting. */
         e->needs_reconcile |= h->rules.nhours && (!r->is_out_of_date || e->has_changed || !e->alert->timer_slot);
-        r->is_out_of_date = true;
+        kap_nflog_note_missed_event(r);
         if (r->result == KAP_RESULT_REFUSED && e->has_changed && !is_ok) /* The refusal concerned another level. */
-            r->result = KAP_RESULT_NONE;
+            kap_nflog_forget_refusal(r);
         return false;
     }
     bool sends = kap_topic_matches_event(e->topic, h, ev);
     if (is_ok)
         sends = should_send_recovery(r, h, sends);
     if (sends)
-        record_sent(r, h, e->alert, ev, e->wall_ns);
+        record_event(e, r, h);
     else if (!is_ok && (r->is_out_of_date || r->is_uncertain || r->result == KAP_RESULT_REFUSED))
         /* The level may have changed for this handler, which changed() in its `match` does not see in this event. */
         e->needs_reconcile = true;
     /* An incident follows the level of the row, and not that of a lower group. */
     else if (!is_pinned(h) || ev->level == e->alert->level)
-        mark_up_to_date(r, ev->level, e->alert);
+        kap_nflog_note_up_to_date(r, ev->level, e->alert->level);
     /* The row may have no timer, or one that fires after the repetition is due. */
     e->needs_reconcile |= h->rules.repeat_ns && !is_ok &&
                           (!e->alert->timer_slot || e->alert->wake_ns - e->wall_ns > h->rules.repeat_ns);
@@ -497,7 +502,7 @@ static void mark_orphans_out_of_date(struct kap_active_alert *o)
         const enum kap_level level = r->destination.options ? o->level : o->state->level;
         if (r->level == level || kap_is_contact(kap_sym_str(r->handler)) || !is_orphan(o, r))
             continue;
-        r->is_out_of_date = true;
+        kap_nflog_note_missed_event(r);
         if (!r->destination.options)
             kap_nflog_remove(o, r);
     }
@@ -514,7 +519,7 @@ void kap_due_finish_event(struct kap_new_event *e)
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
         if (e->ev->is_quiet) /* With noRecoveries(), the next alert counts as a new one for all destinations. */
-            mark_up_to_date(r, KAP_LEVEL_OK, o);
+            kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, o->level);
         e->needs_reconcile |= r->is_open && (r->destination.options || !r->is_out_of_date);
         /* Otherwise the orphaned entry would keep the active alert for ever. */
         e->needs_reconcile |= r->is_out_of_date && is_orphan(o, r);
@@ -531,14 +536,15 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
     struct kap_nflog_entry *r = e->alert ? get_entry_for_event(e, h, h->destination, is_muted, false) : NULL;
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
     if (r && is_muted) {
-        r->is_uncertain = true;
+        kap_nflog_note_unknown_level(r);
     } else if (r && sends && !kap_nflog_is_pending(r)) {
         /* The former result may be that of a lower level from the other side of a partition. Until the repetition
          * arrives, the alert would seem to have reached nobody. */
-        record_sent(r, h, e->alert, e->ev, e->wall_ns);
+        record_event(e, r, h);
+    } else if (r && sends) {
+        kap_nflog_note_queued_again(r, e->ev->level, e->alert->level);
     } else if (r) {
-        r->is_open |= sends && e->ev->level != KAP_LEVEL_OK;
-        mark_up_to_date(r, e->ev->level, e->alert);
+        kap_nflog_note_up_to_date(r, e->ev->level, e->alert->level);
     }
     return sends;
 }
@@ -593,8 +599,9 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
      * the event's key, which is the same on both sides of a partition. */
     ev->nth = r->is_open && r->level == ev->level ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT)
                                                   : from->nth;
-    record_sent(r, h, v->alert, ev, v->now_ns);
-    r->is_from_reconcile = true;
+    struct kap_queued_notification n = describe_notification(h, v->alert, ev, v->now_ns);
+    n.cause = h ? KAP_CAUSE_RECONCILE : KAP_CAUSE_FORMER_DESTINATION;
+    kap_nflog_note_queued(r, &n, v->alert->level);
     struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
     e->ev = ev;
     e->handler = kap_sym_str(r->handler);
@@ -621,7 +628,6 @@ static void send_former_recovery(struct kap_reconcile *v, struct kap_nflog_entry
     if (kap_nflog_is_pending(r))
         return;
     kap_due_send(v, r, NULL, r->level);
-    r->is_to_former_address = true;
     kap_alert_table_add_former(v->ts, r, &name);
     v->effects->v[v->effects->n - 1].handler = kap_arena_str(v->effects->arena, kap_buf_str(&name));
 }
@@ -645,7 +651,7 @@ static void reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *
         ev.previous = ev.level_before = r->level;
         if ((h && h->disabled) || !needs_recovery(v->ts, v->alert, r, is_present ? h : NULL, &ev) ||
             (!is_present && (has_got_recovery(v->alert, r) || r->destination.address == 0)))
-            mark_up_to_date(r, KAP_LEVEL_OK, v->alert);
+            kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, v->alert->level);
         else if (is_present)
             kap_due_send(v, r, h, r->level);
         else
@@ -664,12 +670,7 @@ static void inherit_entry(struct kap_active_alert *o, struct kap_nflog_entry *r)
         if (other->destination.address != r->destination.address || !other->is_open || other->level != o->level ||
             other->result == KAP_RESULT_REFUSED)
             continue;
-        r->level = r->confirmed_level = other->level;
-        r->is_open = true;
-        r->queued_ns = other->queued_ns;
-        r->is_acknowledged = other->is_acknowledged;
-        r->was_acknowledged = other->was_acknowledged;
-        r->is_uncertain |= other->was_acknowledged && other->is_uncertain; /* Its new incident is still due. */
+        kap_nflog_inherit_incident(r, other);
     }
 }
 
@@ -689,7 +690,7 @@ static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, s
     if (sends)
         kap_due_send(v, r, h, previous);
     else
-        mark_up_to_date(r, level, v->alert);
+        kap_nflog_note_up_to_date(r, level, v->alert->level);
 }
 
 /* Sends the open alert again if the handler's `repeat` time has passed, and sets the timer for the next repetition. */
@@ -736,14 +737,16 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
     /* The handler has changed since the refusal. That is recorded even while the row is muted, because a restart
      * forgets the replacement. */
     if (r->result == KAP_RESULT_REFUSED) {
-        r->result = KAP_RESULT_NONE;
-        r->is_out_of_date = true;
+        kap_nflog_forget_refusal(r);
+        kap_nflog_note_missed_event(r);
         /* An equal level may have been confirmed by a former address, or before a renewal. */
-        r->is_uncertain |= level != KAP_LEVEL_OK && r->level == level;
+        if (level != KAP_LEVEL_OK && r->level == level)
+            kap_nflog_note_unknown_level(r);
     }
     /* The call was dropped because the row was muted meanwhile (pages.h), so it is due when that ends. */
-    r->is_uncertain |= kap_handler_makes_calls(h) && r->is_open && r->tag && r->result == KAP_RESULT_NONE &&
-                       r->listed_result != KAP_RESULT_SENT;
+    if (kap_handler_makes_calls(h) && r->is_open && r->tag && r->result == KAP_RESULT_NONE &&
+        r->listed_result != KAP_RESULT_SENT)
+        kap_nflog_note_unknown_level(r);
     const bool is_due = r->is_out_of_date || r->is_uncertain;
     if ((!is_due && !repeats) || !is_candidate(v->ts, h, kap_reconcile_get_latest(v)) ||
         kap_due_is_muted(h, kap_reconcile_get_mutes(v)) || !kap_due_check_hours(v, h) ||
@@ -779,9 +782,7 @@ static void detect_lost_deliveries(struct kap_reconcile *v)
                 kap_reconcile_again(v, v->now_ns + LOST_DELIVERY_POLL_NS);
             continue;
         }
-        r->is_uncertain |= r->is_from_reconcile;
-        kap_nflog_add_levels(r, 1U << r->level);
-        r->result = KAP_RESULT_NONE;
+        kap_nflog_note_lost_delivery(r);
     }
 }
 
@@ -819,10 +820,8 @@ void kap_due_assume_nflog(struct kap_reconcile *v)
         struct kap_nflog_entry *r = ensure_entry(o, &pass, h, get_present_destination(v, h), false);
         const bool was_sent = o->assumed_level != o->level || h->rules.end == KAP_END_ALWAYS ||
                               kap_due_matches(v, h, KAP_LEVEL_OK);
-        r->level = r->confirmed_level = o->assumed_level;
-        r->is_open = o->assumed_level != KAP_LEVEL_OK && was_sent;
-        r->is_out_of_date = o->assumed_level != o->state->level;
-        r->queued_ns = v->now_ns - 1;
+        kap_nflog_assume_sent(r, o->assumed_level, o->assumed_level != KAP_LEVEL_OK && was_sent, v->now_ns - 1);
+        kap_nflog_compare_level(r, o->state->level);
     }
     kap_escalation_convert(v);
     o->is_nflog_assumed = false;

@@ -47,22 +47,24 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
     /* If both entries describe the same notification, the one that has its result is kept. */
     if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
                 : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
-        *entry = *theirs;
+        kap_nflog_load(entry, theirs);
     /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
      * Otherwise reconciling does, if the other side has left it with another level than that of an open alert. */
     if (!entry->destination.options) {
         const enum kap_level level = alert->state->level;
-        entry->is_out_of_date |= both_changed && level != KAP_LEVEL_OK && entry->level != level &&
-                                 entry->result == KAP_RESULT_SENT;
-        entry->is_out_of_date |= entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date);
+        if ((both_changed && level != KAP_LEVEL_OK && entry->level != level && entry->result == KAP_RESULT_SENT) ||
+            (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
+            kap_nflog_note_missed_event(entry);
         return;
     }
     if (both_changed && !is_same)
-        kap_nflog_add_levels(entry, get_possible_levels(&ours) | get_possible_levels(theirs));
+        kap_nflog_note_possible_levels(entry, get_possible_levels(&ours) | get_possible_levels(theirs));
     const bool both_notified = both_changed && !is_new && ours.queued_ns && theirs->queued_ns;
-    entry->is_uncertain |= both_notified && ours.is_open != theirs->is_open;
-    entry->is_uncertain |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
-    entry->is_out_of_date |= entry->level != alert->level;
+    if ((both_notified && ours.is_open != theirs->is_open) ||
+        (both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level))
+        kap_nflog_note_unknown_level(entry);
+    if (entry->level != alert->level)
+        kap_nflog_note_missed_event(entry);
 }
 
 /* Resets a contact's pending page that belongs to an earlier episode of the alert. The side that was cut off continued
@@ -70,13 +72,9 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
  * episode before their turn. They do get its recovery, as the old page may have arrived after all. */
 static void reset_stale_page(struct kap_nflog_entry *entry)
 {
-    if (!kap_is_contact(kap_sym_str(entry->handler)) || !kap_nflog_is_pending(entry) ||
-        entry->confirmed_level != KAP_LEVEL_OK)
-        return;
-    entry->is_uncertain |= entry->is_open;
-    entry->is_open = false;
-    entry->level = KAP_LEVEL_OK;
-    entry->result = KAP_RESULT_NONE;
+    if (kap_is_contact(kap_sym_str(entry->handler)) && kap_nflog_is_pending(entry) &&
+        entry->confirmed_level == KAP_LEVEL_OK)
+        kap_nflog_note_stale_page(entry);
 }
 
 /* Returns whether escalation `a` is ahead of `b`: in a later round, at a later step, or begun earlier. */
@@ -143,7 +141,7 @@ void kap_active_alert_mark_uncertain(struct kap_active_alert *alert, const struc
         if (!entry || !entry->destination.options || !kap_nflog_is_pending(theirs) ||
             theirs->confirmed_level == entry->level)
             continue;
-        entry->is_uncertain = true;
-        kap_nflog_add_levels(entry, get_possible_levels(theirs));
+        kap_nflog_note_unknown_level(entry);
+        kap_nflog_note_possible_levels(entry, get_possible_levels(theirs));
     }
 }

@@ -351,13 +351,11 @@ bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, 
             r = kap_str_eq(kap_sym_str(o->nflog[i].handler), contact) ? &o->nflog[i] : r;
         if (!r)
             r = kap_nflog_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
-        r->level = r->confirmed_level = level;
-        r->is_open = level != KAP_LEVEL_OK;
+        kap_nflog_note_level_change(r); /* An earlier record of the contact may have had the row's level. */
+        kap_nflog_note_accepted(r, level, o->level, wall_ns);
+        r->queued_ns = wall_ns;
         o->assumed_level = o->is_nflog_assumed ? o->assumed_level : o->state->sent_level;
         o->is_nflog_assumed = true;
-        r->result = KAP_RESULT_SENT;
-        r->listed_result = level == o->level ? KAP_RESULT_SENT : KAP_RESULT_NONE;
-        r->queued_ns = r->listed_result_ns = wall_ns;
         kap_row_note_change(ts, o);
     }
     kap_unlock(&ts->lock);

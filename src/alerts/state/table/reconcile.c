@@ -244,6 +244,7 @@ static void reconcile_row(struct kap_reconcile *v)
     kap_acknowledgement_reconcile(v);
     kap_announcements_reconcile(v);
     kap_no_data_reconcile(v);
+    kap_active_alert_assert_legal(v->alert);
     log_decisions(v);
     kap_tasks_reconcile(v);
     kap_row_set_timer(v->ts, v->alert, KAP_MAX(v->wake_ns, v->now_ns + 1));

@@ -194,6 +194,7 @@ static bool has_pinned_entry(const struct kap_active_alert *o)
 
 void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
 {
+    kap_active_alert_assert_legal(o);
     ts->table.revision++;
     kap_storm_index(ts, o, o->storm_key);
     if (!o->has_pinned && has_pinned_entry(o)) {

@@ -440,52 +440,6 @@ static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_ale
     return found;
 }
 
-/* Records the result in the entry. Returns true if the row has to be reconciled. */
-static bool apply_result(struct kap_nflog_entry *r, const struct kap_notification_result *n)
-{
-    const bool is_latest = r->tag == n->tag && kap_nflog_is_pending(r);
-    if (n->result == KAP_RESULT_SENT)
-        r->possible_levels = 0;
-    else
-        kap_nflog_add_levels(r, 1U << n->level);
-    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_from_reconcile))
-        r->confirmed_level = n->level;
-    if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
-        r->was_acknowledged = r->is_acknowledged = r->is_acknowledged && n->level != KAP_LEVEL_OK;
-    if (!is_latest)
-        return false;
-    r->result = n->result;
-    if (kap_is_contact(n->handler) && n->result != KAP_RESULT_RETRYING)
-        kap_nflog_set_result_time(r, n->wall_ns);
-    if (n->result == KAP_RESULT_REFUSED)
-        r->is_unanswered = false;
-    r->is_uncertain |= n->result == KAP_RESULT_NONE && r->is_from_reconcile;
-    if (n->result == KAP_RESULT_REFUSED) {
-        r->level = r->confirmed_level;
-        r->is_open = r->confirmed_level != KAP_LEVEL_OK;
-        /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
-        r->is_uncertain |= n->level == KAP_LEVEL_OK && r->is_open && r->destination.options;
-    }
-    return r->is_uncertain || n->result == KAP_RESULT_REFUSED || n->result == KAP_RESULT_NONE;
-}
-
-/* Updates the result that the list of alerts shows, and returns whether it changed. The first success at a level is
- * kept, whereas a failure may be replaced by a success. */
-static bool update_listed_result(const struct kap_active_alert *o, struct kap_nflog_entry *r,
-                                 const struct kap_notification_result *n)
-{
-    /* The receipt of a failed call may overtake the result that the service has accepted the call. */
-    if (r->is_unanswered && r->result == KAP_RESULT_REFUSED)
-        return false;
-    if (n->level != o->level || n->result == KAP_RESULT_NONE || r->listed_result == KAP_RESULT_SENT ||
-        r->listed_result == n->result)
-        return false;
-    r->listed_result = n->result;
-    r->is_unanswered = false;
-    r->listed_result_ns = n->wall_ns;
-    return true;
-}
-
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
 {
     kap_lock(&ts->lock);
@@ -493,13 +447,13 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     const struct kap_state *st = t ? find_and_prefetch(t, n->row.id) : NULL;
     struct kap_active_alert *o = st ? st->active_alert : NULL;
     struct kap_nflog_entry *r = o ? find_entry_for_result(o, n) : NULL;
-    const bool is_list_changed = r && update_listed_result(o, r, n);
+    const bool is_list_changed = r && kap_nflog_note_listed_result(r, n, o->level);
     if (t && kap_is_contact(n->handler))
         kap_contacts_note_attempt(ts, t, n);
     /* Followers learn of a failed attempt only if the listed result changes and the row is logged. Otherwise the
      * attempt must not change the row. */
     if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
-        const bool needs_reconcile = apply_result(r, n);
+        const bool needs_reconcile = kap_nflog_note_result(r, n);
         /* A recovery, or the next step of an escalation, may have waited for this result. */
         if (needs_reconcile ||
             (r->is_open && r->destination.options && (o->level == KAP_LEVEL_OK || kap_is_contact(n->handler))))

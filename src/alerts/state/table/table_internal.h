@@ -205,6 +205,9 @@ struct kap_new_event {
 
 /* Returns whether the handler gets the new event, and records the decision in the notification log. */
 bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
+/* Makes all entries of the handler out of date if the event has changed the level of the row, which must have an active
+ * alert. */
+void kap_due_note_missed_change(const struct kap_new_event *e, const struct kap_handler *h);
 /* Updates the remaining notification log entries after all handlers were decided. The row must have an active alert. */
 void kap_due_finish_event(struct kap_new_event *e);
 /* Returns whether the handler gets the event that kap_topics_repeat() repeats, and updates the notification log. */

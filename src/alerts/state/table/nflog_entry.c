@@ -1,0 +1,344 @@
+/* Makes all changes to the state of a notification log entry. nflog_entry.h lists the states and their rules. */
+#include "alerts/state/table/nflog_entry.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/table/table.h"
+#include "base/memory/mem.h"
+#include "base/time/duration.h"
+
+#include <assert.h>
+
+#define RESULT_DELAY_UNIT_NS (100 * KAP_MS)
+enum { LEVELS_ABOVE_OK = 0xe, UNANSWERED_MAX = 7 };
+
+/* --- Reading --- */
+
+static bool is_contact(const struct kap_nflog_entry *entry)
+{
+    return kap_is_contact(kap_sym_str(entry->handler));
+}
+
+int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry)
+{
+    return entry->queued_ns + entry->result_delay * RESULT_DELAY_UNIT_NS;
+}
+
+bool kap_nflog_is_of_contact(const struct kap_nflog_entry *entry, uint64_t key)
+{
+    return is_contact(entry) && kap_contact_make_key(kap_sym_str(entry->handler), entry->destination) == key;
+}
+
+static bool may_be_unanswered(const struct kap_nflog_entry *entry)
+{
+    return entry->listed_result == KAP_RESULT_REFUSED || entry->listed_result == KAP_RESULT_NONE;
+}
+
+bool kap_nflog_is_legal(const struct kap_nflog_entry *entry)
+{
+    return (!entry->is_acknowledged || entry->was_acknowledged) &&
+           (!entry->is_to_former_address || entry->is_from_reconcile) &&
+           (!entry->is_unanswered || may_be_unanswered(entry)) && entry->listed_result != KAP_RESULT_QUEUED &&
+           (!entry->nunanswered || is_contact(entry)) && !(entry->possible_levels & 1U << KAP_LEVEL_OK);
+}
+
+/* --- Creating and copying --- */
+
+void kap_nflog_init(struct kap_nflog_entry *entry, const struct kap_sym *handler, struct kap_destination to)
+{
+    *entry = (struct kap_nflog_entry){ .handler = handler, .destination = to };
+}
+
+void kap_nflog_load(struct kap_nflog_entry *entry, const struct kap_nflog_entry *stored)
+{
+    *entry = *stored;
+    entry->was_acknowledged |= entry->is_acknowledged; /* Release 0.4.0 has only the second flag. */
+    entry->is_from_reconcile |= entry->is_to_former_address;
+    if (entry->listed_result == KAP_RESULT_QUEUED)
+        entry->listed_result = KAP_RESULT_NONE;
+    entry->is_unanswered &= may_be_unanswered(entry);
+    if (entry->nunanswered && !is_contact(entry))
+        entry->nunanswered = 0;
+    entry->possible_levels &= LEVELS_ABOVE_OK;
+    assert(kap_nflog_is_legal(entry));
+}
+
+void kap_nflog_assume_sent(struct kap_nflog_entry *entry, enum kap_level level, bool is_open, int64_t queued_ns)
+{
+    entry->level = entry->confirmed_level = level;
+    entry->is_open = is_open;
+    entry->queued_ns = queued_ns;
+}
+
+void kap_nflog_inherit_incident(struct kap_nflog_entry *entry, const struct kap_nflog_entry *other)
+{
+    assert(other->is_open);
+    kap_nflog_assume_sent(entry, other->level, true, other->queued_ns);
+    entry->is_acknowledged = other->is_acknowledged;
+    entry->was_acknowledged = other->was_acknowledged;
+    entry->is_uncertain |= other->was_acknowledged && other->is_uncertain; /* Its new incident is still due. */
+}
+
+void kap_nflog_note_regrouped(struct kap_nflog_entry *entry, enum kap_level sent)
+{
+    entry->level = sent;
+    entry->is_open = entry->is_uncertain = sent != KAP_LEVEL_OK;
+}
+
+/* --- Changes of the row --- */
+
+void kap_nflog_note_level_change(struct kap_nflog_entry *entry)
+{
+    entry->listed_result = KAP_RESULT_NONE;
+}
+
+/* An entry stays whole if its destination still has to be sent something. If a pinned handler's recovery is still
+ * pending, its entry keeps only the levels that may be open there. */
+bool kap_nflog_begin_episode(struct kap_nflog_entry *entry)
+{
+    const bool is_pending = kap_nflog_is_pending(entry);
+    entry->thread = 0;
+    entry->announced_by = 0;
+    /* A contact that has refused the recovery is tried again, also if the escalation continues its round. */
+    if (entry->result == KAP_RESULT_REFUSED && is_contact(entry))
+        entry->handler_version = 0;
+    if (entry->level != KAP_LEVEL_OK || entry->is_open || entry->is_uncertain ||
+        (entry->is_from_reconcile && is_pending))
+        return true;
+    const unsigned open_levels = is_pending && entry->destination.options ? kap_nflog_get_levels(entry) : 0;
+    const bool was_acknowledged = entry->was_acknowledged;
+    kap_nflog_init(entry, entry->handler, entry->destination);
+    entry->was_acknowledged = was_acknowledged;
+    entry->possible_levels = open_levels & LEVELS_ABOVE_OK;
+    /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
+    return was_acknowledged || (open_levels && !is_contact(entry));
+}
+
+void kap_nflog_note_missed_event(struct kap_nflog_entry *entry)
+{
+    entry->is_out_of_date = true;
+}
+
+void kap_nflog_compare_level(struct kap_nflog_entry *entry, enum kap_level row_level)
+{
+    entry->is_out_of_date = entry->level != row_level;
+}
+
+void kap_nflog_note_up_to_date(struct kap_nflog_entry *entry, enum kap_level level, enum kap_level row_level)
+{
+    entry->is_acknowledged &= entry->level == level;
+    entry->level = level;
+    entry->is_out_of_date = entry->is_uncertain = false;
+    entry->is_open &= row_level != KAP_LEVEL_OK;
+}
+
+void kap_nflog_note_member_up_to_date(struct kap_nflog_entry *entry, enum kap_level row_level)
+{
+    entry->level = row_level;
+    entry->is_out_of_date = entry->is_uncertain = false;
+    entry->is_open = row_level != KAP_LEVEL_OK;
+}
+
+void kap_nflog_note_renewal(struct kap_nflog_entry *entry, bool makes_calls)
+{
+    assert(entry->is_open);
+    entry->is_uncertain = entry->is_out_of_date = true;
+    entry->is_acknowledged = false;
+    entry->listed_result = KAP_RESULT_NONE;
+    if (makes_calls)
+        entry->confirmed_level = KAP_LEVEL_OK;
+}
+
+/* --- Notifications --- */
+
+static void set_latest_notification(struct kap_nflog_entry *entry, const struct kap_queued_notification *n)
+{
+    entry->queued_ns = n->queued_ns;
+    entry->tag = n->tag;
+    entry->handler_version = n->handler_version;
+    entry->result = n->is_internal ? KAP_RESULT_NONE : KAP_RESULT_QUEUED;
+    entry->is_from_reconcile = n->cause != KAP_CAUSE_NEW_EVENT;
+    entry->is_to_former_address = n->cause == KAP_CAUSE_FORMER_DESTINATION;
+}
+
+void kap_nflog_note_queued(struct kap_nflog_entry *entry, const struct kap_queued_notification *n,
+                           enum kap_level row_level)
+{
+    kap_nflog_note_queued_again(entry, n->level, row_level);
+    set_latest_notification(entry, n);
+}
+
+void kap_nflog_note_group_queued(struct kap_nflog_entry *entry, const struct kap_queued_notification *n)
+{
+    assert(n->cause != KAP_CAUSE_NEW_EVENT);
+    kap_nflog_note_member_up_to_date(entry, n->level);
+    set_latest_notification(entry, n);
+}
+
+void kap_nflog_note_queued_again(struct kap_nflog_entry *entry, enum kap_level level, enum kap_level row_level)
+{
+    entry->is_open |= level != KAP_LEVEL_OK;
+    kap_nflog_note_up_to_date(entry, level, row_level);
+}
+
+/* --- Results --- */
+
+static void set_listed_result(struct kap_nflog_entry *entry, enum kap_send_result result, int64_t wall_ns)
+{
+    assert(result != KAP_RESULT_QUEUED);
+    entry->listed_result = result;
+    entry->listed_result_ns = wall_ns;
+    entry->is_unanswered = false;
+}
+
+static void set_result_time(struct kap_nflog_entry *entry, int64_t wall_ns)
+{
+    const int64_t delay = wall_ns > entry->queued_ns ? (wall_ns - entry->queued_ns) / RESULT_DELAY_UNIT_NS : 0;
+    entry->result_delay = (uint16_t)KAP_MIN(delay, (int64_t)INT16_MAX); /* The encoding has 15 bits. */
+}
+
+/* Records that `level` is the last one that has reached the destination. */
+static void set_arrived_level(struct kap_nflog_entry *entry, enum kap_level level)
+{
+    entry->level = entry->confirmed_level = level;
+    entry->is_open = level != KAP_LEVEL_OK;
+}
+
+bool kap_nflog_note_listed_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n,
+                                  enum kap_level row_level)
+{
+    /* The receipt of a failed call may overtake the result that the service has accepted the call. */
+    if (entry->is_unanswered && entry->result == KAP_RESULT_REFUSED)
+        return false;
+    if (n->level != row_level || n->result == KAP_RESULT_NONE || entry->listed_result == KAP_RESULT_SENT ||
+        entry->listed_result == n->result)
+        return false;
+    set_listed_result(entry, n->result, n->wall_ns);
+    return true;
+}
+
+bool kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n)
+{
+    const bool is_latest = entry->tag == n->tag && kap_nflog_is_pending(entry);
+    if (n->result == KAP_RESULT_SENT)
+        entry->possible_levels = 0;
+    else
+        kap_nflog_note_possible_levels(entry, 1U << n->level);
+    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !entry->is_from_reconcile))
+        entry->confirmed_level = n->level;
+    if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
+        entry->was_acknowledged = entry->is_acknowledged = entry->is_acknowledged && n->level != KAP_LEVEL_OK;
+    if (!is_latest)
+        return false;
+    entry->result = n->result;
+    if (kap_is_contact(n->handler) && n->result != KAP_RESULT_RETRYING)
+        set_result_time(entry, n->wall_ns);
+    entry->is_uncertain |= n->result == KAP_RESULT_NONE && entry->is_from_reconcile;
+    if (n->result == KAP_RESULT_REFUSED) {
+        entry->is_unanswered = false;
+        set_arrived_level(entry, entry->confirmed_level);
+        /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
+        entry->is_uncertain |= n->level == KAP_LEVEL_OK && entry->is_open && entry->destination.options;
+    }
+    return entry->is_uncertain || n->result == KAP_RESULT_REFUSED || n->result == KAP_RESULT_NONE;
+}
+
+void kap_nflog_note_accepted(struct kap_nflog_entry *entry, enum kap_level level, enum kap_level row_level,
+                             int64_t wall_ns)
+{
+    entry->result = KAP_RESULT_SENT;
+    set_arrived_level(entry, level);
+    if (level == row_level)
+        set_listed_result(entry, KAP_RESULT_SENT, wall_ns);
+}
+
+void kap_nflog_note_late_arrival(struct kap_nflog_entry *entry, enum kap_level level)
+{
+    kap_nflog_note_possible_levels(entry, 1U << level);
+    if (kap_nflog_is_pending(entry))
+        return;
+    set_arrived_level(entry, level);
+    entry->is_out_of_date = true;
+}
+
+void kap_nflog_forget_refusal(struct kap_nflog_entry *entry)
+{
+    assert(entry->result == KAP_RESULT_REFUSED);
+    entry->result = KAP_RESULT_NONE;
+}
+
+/* --- Unknown outcomes --- */
+
+void kap_nflog_note_unknown_level(struct kap_nflog_entry *entry)
+{
+    entry->is_uncertain = true;
+}
+
+/* The present `confirmed_level` is added too, so that it is remembered if it changes without a successful delivery. */
+void kap_nflog_note_possible_levels(struct kap_nflog_entry *entry, unsigned levels)
+{
+    entry->possible_levels = (kap_nflog_get_levels(entry) | levels) & LEVELS_ABOVE_OK;
+}
+
+void kap_nflog_note_lost_delivery(struct kap_nflog_entry *entry)
+{
+    assert(kap_nflog_is_pending(entry));
+    entry->is_uncertain |= entry->is_from_reconcile;
+    kap_nflog_note_possible_levels(entry, 1U << entry->level);
+    entry->result = KAP_RESULT_NONE;
+}
+
+void kap_nflog_note_unknown_outcome(struct kap_nflog_entry *entry)
+{
+    assert(kap_nflog_is_pending(entry));
+    entry->is_uncertain = true;
+    entry->result = KAP_RESULT_NONE;
+}
+
+void kap_nflog_note_stale_page(struct kap_nflog_entry *entry)
+{
+    assert(is_contact(entry) && kap_nflog_is_pending(entry));
+    entry->is_uncertain |= entry->is_open;
+    entry->is_open = false;
+    entry->level = KAP_LEVEL_OK;
+    entry->result = KAP_RESULT_NONE;
+}
+
+/* --- Calls and SMS --- */
+
+void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, bool is_undeliverable, int64_t wall_ns)
+{
+    assert(entry->is_open);
+    set_listed_result(entry, KAP_RESULT_REFUSED, wall_ns);
+    entry->is_unanswered = true;
+    entry->is_undeliverable = is_undeliverable;
+    if (!is_contact(entry))
+        return;
+    entry->result = KAP_RESULT_REFUSED;
+    set_arrived_level(entry, KAP_LEVEL_OK);
+    entry->nunanswered += entry->nunanswered < UNANSWERED_MAX;
+    set_result_time(entry, wall_ns);
+}
+
+void kap_nflog_forget_unanswered(struct kap_nflog_entry *entry)
+{
+    entry->nunanswered = 0;
+}
+
+/* --- Acknowledgements --- */
+
+void kap_nflog_note_acknowledged(struct kap_nflog_entry *entry)
+{
+    assert(entry->is_open);
+    entry->is_acknowledged = entry->was_acknowledged = true;
+}
+
+void kap_nflog_note_acknowledgement_ended(struct kap_nflog_entry *entry)
+{
+    entry->is_acknowledged = false;
+}
+
+void kap_nflog_note_stale_incident(struct kap_nflog_entry *entry)
+{
+    assert(entry->is_open);
+    entry->was_acknowledged = true;
+}
