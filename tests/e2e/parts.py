@@ -113,6 +113,7 @@ def run_part(debug: str, release: str, name: str) -> None:
     setattr(unittest, 'main', main)
     cluster.Cluster.ends_by_kill = not cluster.SOAK
     runpy.run_path(file, run_name='__main__')
+    sys.exit(f'{file} has run no test, because it does not end with unittest.main()')
 
 
 if __name__ == '__main__':
