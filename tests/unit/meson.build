@@ -38,6 +38,7 @@ unit_tests = {
         'event',
         'groups',
         'heartbeats',
+        'identity',
         'inhibitions',
         'list',
         'model',

@@ -11,6 +11,7 @@ sources += files(
     'events/details.c',
     'events/event.c',
     'events/event_pool.c',
+    'events/identity.c',
     'events/labels.c',
     'events/posted_event.c',
     'events/rule.c',

@@ -15,7 +15,7 @@
 #include "alerts/notify/content/action_link.h"
 #include "alerts/notify/content/report.h"
 #include "alerts/state/escalation/pages.h"
-#include "alerts/state/events/labels.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/posted_event.h"
 #include "base/containers/map.h"
 #include "base/encoding/percent.h"
@@ -24,6 +24,7 @@
 #include "base/time/duration.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 
 enum {
     /* Maximum length of the text about one alert. With a usual link, an SMS then has at most two segments. */
@@ -32,6 +33,8 @@ enum {
     SPOKEN_ALERTS = 3,
     /* The most alerts that a call or an SMS names. */
     NAMED_MAX = 12,
+    /* Of each further alert that has no rule, a call reads this many characters. */
+    MENTION_CHARS = 40,
     /* An SMS names no further alert beyond this length. Twilio accepts 1,600 characters. */
     SMS_LIST_BYTES = 900,
     /* The numbers of digits that a phone number with its country code can have. */
@@ -204,20 +207,58 @@ static void add_member_headline(struct kap_buf *out, const struct kap_handler_en
     add_headline(out, &single, ev, arena);
 }
 
-/* Stores the open alerts that a combined message names, with the worst first, and returns their number. They are the
- * first `always` ones, and one for each further rule and level, since the person acknowledges them all. */
-static size_t select_named_alerts(const struct kap_link_env *links, size_t always, struct kap_event *ret[NAMED_MAX])
+/* An open alert of a combined message. */
+struct ranked_alert {
+    struct kap_event *ev;
+    /* The digit of its priority, and its place in the message. */
+    char priority;
+    size_t index;
+};
+
+/* Returns the digit of a label `priority` from P1, which is the highest, to P5. The default is P3, as in Opsgenie. */
+static char get_priority(const struct kap_event *ev)
 {
-    size_t n = 0;
-    for (enum kap_level level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
-        for (size_t i = 0; i < links->nevents && n < NAMED_MAX; i++) {
-            bool is_new = links->events[i]->level == level;
-            for (size_t k = 0; k < n && n >= always && is_new; k++)
-                is_new = ret[k]->level != level || !kap_events_have_same_rule(ret[k], links->events[i]);
-            if (is_new)
-                ret[n++] = links->events[i];
-        }
-    return n;
+    const struct kap_str *label = kap_tags_get(ev->tags, kap_sym_c("priority"));
+    if (label && label->n == 2 && toupper((unsigned char)label->p[0]) == 'P' && label->p[1] >= '1' &&
+        label->p[1] <= '5')
+        return label->p[1];
+    return '3';
+}
+
+static int compare_ranks(const void *x, const void *y)
+{
+    const struct ranked_alert *a = x, *b = y;
+    if (a->ev->level != b->ev->level)
+        return (int)b->ev->level - (int)a->ev->level;
+    return a->priority != b->priority ? a->priority - b->priority : (a->index > b->index) - (a->index < b->index);
+}
+
+/* The open alerts of a combined message, with the worst first, and those of them that it reads out or lists. */
+struct alert_ranking {
+    struct ranked_alert *all;
+    size_t n;
+    struct kap_event *named[NAMED_MAX];
+    size_t nnamed;
+};
+
+/* Sorts the alerts by level and priority, and selects those that the message names. They are the first `always` ones,
+ * and one for each further rule and level, since the person acknowledges them all. The result is in the arena. */
+static struct alert_ranking rank_alerts(const struct kap_link_env *links, size_t always, struct kap_arena *arena)
+{
+    struct alert_ranking r = { .all = KAP_ARENA_ARRAY(arena, struct ranked_alert, links->nevents + 1) };
+    for (size_t i = 0; i < links->nevents; i++)
+        if (links->events[i]->level != KAP_LEVEL_OK)
+            r.all[r.n++] = (struct ranked_alert){ links->events[i], get_priority(links->events[i]), i };
+    qsort(r.all, r.n, sizeof *r.all, compare_ranks);
+    for (size_t i = 0; i < r.n && r.nnamed < NAMED_MAX; i++) {
+        struct kap_event *ev = r.all[i].ev;
+        bool is_new = true;
+        for (size_t k = 0; k < r.nnamed && r.nnamed >= always && is_new; k++)
+            is_new = r.named[k]->level != ev->level || !kap_events_have_same_rule(r.named[k], ev);
+        if (is_new)
+            r.named[r.nnamed++] = ev;
+    }
+    return r;
 }
 
 /* Returns whether the message is the test of a contact, which is the only one with a receiver but no attempt. */
@@ -268,14 +309,13 @@ static void add_status_callback(struct kap_buf *form, const struct kap_handler_e
 /* Appends a line for each rule and level of a combined SMS, unless its title describes all alerts alike. */
 static void add_written_list(struct kap_buf *text, const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    struct kap_event *named[NAMED_MAX];
-    const size_t n = select_named_alerts(&env->links, 0, named);
-    bool is_mixed = n > 1;
+    const struct alert_ranking r = rank_alerts(&env->links, 0, arena);
+    bool is_mixed = r.nnamed > 1;
     for (size_t i = 0; i < env->links.nevents; i++)
         is_mixed |= env->links.events[i]->level == KAP_LEVEL_OK;
-    for (size_t i = 0; i < n && is_mixed && text->n < SMS_LIST_BYTES; i++) {
+    for (size_t i = 0; i < r.nnamed && is_mixed && text->n < SMS_LIST_BYTES; i++) {
         kap_buf_addc(text, '\n');
-        add_member_headline(text, env, named[i], arena);
+        add_member_headline(text, env, r.named[i], arena);
     }
 }
 
@@ -298,17 +338,16 @@ static void add_sms(struct kap_buf *form, struct kap_buf *plain_form, const stru
 
 /* --- Calls --- */
 
-/* Appends the names of the rules that none of the `n` named alerts has, since the key acknowledges their alerts too. */
-static void add_further_rules(struct kap_buf *speech, const struct kap_link_env *links, struct kap_event *const *named,
-                              size_t n)
+/* Appends the names of the rules that none of the named alerts has, since the key acknowledges their alerts too. */
+static void add_further_rules(struct kap_buf *speech, const struct alert_ranking *r)
 {
     struct kap_map *rules = kap_map_new();
     const char *separator = ", of the rules ";
-    for (size_t i = 0; i < n; i++)
-        (void)kap_map_put(rules, *kap_event_get_alertname(named[i]), rules);
-    for (size_t i = 0; i < links->nevents; i++) {
-        const struct kap_str rule = *kap_event_get_alertname(links->events[i]);
-        if (links->events[i]->level == KAP_LEVEL_OK || kap_map_put(rules, rule, rules))
+    for (size_t i = 0; i < r->nnamed; i++)
+        (void)kap_map_put(rules, kap_identity_get_rule(r->named[i]), rules);
+    for (size_t i = 0; i < r->n; i++) {
+        const struct kap_str rule = kap_identity_get_rule(r->all[i].ev);
+        if (rule.n == 0 || kap_map_put(rules, rule, rules))
             continue;
         kap_buf_adds(speech, separator);
         kap_text_add_valid(speech, rule);
@@ -317,19 +356,37 @@ static void add_further_rules(struct kap_buf *speech, const struct kap_link_env 
     kap_map_free(rules);
 }
 
+/* Appends the beginning of the name of each alert that has no rule to stand for it, and was not named already. */
+static void add_further_names(struct kap_buf *speech, const struct alert_ranking *r)
+{
+    const char *separator = ". Among them: ";
+    for (size_t i = 0, nseen = 0; i < r->n; i++) {
+        const struct kap_event *ev = r->all[i].ev;
+        if (nseen < r->nnamed && r->named[nseen] == ev) {
+            nseen++;
+        } else if (kap_identity_get_rule(ev).n == 0) {
+            KAP_AUTO_BUF struct kap_buf name = { 0 };
+            kap_identity_write_name(ev, &name);
+            kap_buf_adds(speech, separator);
+            kap_text_add_valid(speech, kap_strn(name.p, kap_prefix_length(kap_buf_str(&name), MENTION_CHARS)));
+            separator = "; ";
+        }
+    }
+}
+
 /* Appends the number of the alerts in a combined call, and some of them. */
 static void add_spoken_list(struct kap_buf *speech, const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    struct kap_event *named[NAMED_MAX];
-    const size_t n = select_named_alerts(&env->links, SPOKEN_ALERTS, named);
+    const struct alert_ranking r = rank_alerts(&env->links, SPOKEN_ALERTS, arena);
     kap_buf_addf(speech, "%zu alerts", env->links.nevents);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < r.nnamed; i++) {
         kap_buf_adds(speech, ". ");
-        add_member_headline(speech, env, named[i], arena);
+        add_member_headline(speech, env, r.named[i], arena);
     }
-    if (env->links.nevents > n)
-        kap_buf_addf(speech, ". And %zu more", env->links.nevents - n);
-    add_further_rules(speech, &env->links, named, n);
+    if (env->links.nevents > r.nnamed)
+        kap_buf_addf(speech, ". And %zu more", env->links.nevents - r.nnamed);
+    add_further_rules(speech, &r);
+    add_further_names(speech, &r);
 }
 
 static void add_speech(struct kap_buf *form, const struct kap_handler_env *env, struct kap_str speech,

@@ -2,7 +2,7 @@
  * The fields have Alertmanager's names and order. Each has a name for templates and a key for JSON. */
 #include "alerts/notify/content/group_data.h"
 
-#include "alerts/state/events/labels.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
@@ -96,7 +96,7 @@ static struct kap_tvalue make_status(enum kap_level level)
 
 static struct kap_tvalue make_alert(struct builder *b, const struct kap_grouped_alert *a)
 {
-    const unsigned long long fingerprint = kap_labels_get_fingerprint(a->labels);
+    const unsigned long long fingerprint = kap_identity_make_fingerprint(a->id, a->labels);
     const struct kap_tvalue values[ALERT_FIELDS] = {
         make_status(a->level),
         make_labels(b, a->labels),

@@ -14,7 +14,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/contacts.h"
-#include "alerts/state/events/labels.h"
+#include "alerts/state/events/identity.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 

@@ -2,7 +2,6 @@
  * the functions. */
 #include "alerts/state/events/labels.h"
 
-#include "alerts/state/events/posted_event.h"
 #include "base/daemon/cell_identity.h"
 #include "base/memory/mem.h"
 
@@ -71,15 +70,6 @@ void kap_labels_set_texts(struct kap_event *ev)
         title = kap_labels_find_annotation(ev, titles[i]);
     ev->message = title.n ? title : ev->id;
     ev->details = kap_labels_find_annotation(ev, "description");
-}
-
-bool kap_events_have_same_rule(const struct kap_event *a, const struct kap_event *b)
-{
-    /* Open-ended alerts have no rule, and may be about anything although they share a name. */
-    if (kap_event_get_origin(a) || kap_event_get_origin(b))
-        return kap_str_eq(a->id, b->id);
-    return kap_str_eq(a->task, b->task) && kap_str_eq(a->node, b->node) &&
-           kap_str_eq(*kap_event_get_alertname(a), *kap_event_get_alertname(b));
 }
 
 bool kap_labels_are_from_cell(const struct kap_tags *tags, const struct kap_field *fields, size_t nfields)

@@ -28,7 +28,4 @@ bool kap_labels_are_from_cell(const struct kap_tags *tags, const struct kap_fiel
 /* Returns the user who has ended the alert `id` according to the message of its recovery, or an empty string. */
 struct kap_str kap_labels_find_ending_user(struct kap_str id, struct kap_str message);
 
-/* Returns whether one rule has raised both events: the same alert node, or a sender with the same `alertname`. */
-bool kap_events_have_same_rule(const struct kap_event *a, const struct kap_event *b);
-
 #endif

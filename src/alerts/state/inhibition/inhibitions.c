@@ -4,9 +4,11 @@
  * definitions, so it is neither stored nor replicated.
  *
  * As in Alertmanager, a missing label equals an empty one, and sources count even if they are silenced or inhibited. An
- * alert that matches both sides is inhibited only by sources that are not targets. */
+ * alert that matches both sides is inhibited only by sources that are not targets. Unlike there, alerts that are only
+ * named after their route (identity.h) do not count as having an equal `alertname`. */
 #include "alerts/state/inhibition/inhibitions.h"
 
+#include "alerts/state/events/identity.h"
 #include "alerts/state/table/encoding.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
@@ -45,13 +47,36 @@ static struct kap_str as_key(const uint64_t *number)
     return kap_strn((const char *)number, sizeof *number);
 }
 
+/* Returns whether one of the matchers asks for this `alertname` by spelling it out. */
+static bool asks_for_alertname(const struct kap_matcher_list *list, struct kap_str alertname)
+{
+    for (size_t i = 0; i < list->n; i++) {
+        const struct kap_matcher *m = &list->v[i];
+        if (m->is_equal && kap_str_is(m->name, "alertname") && memmem(m->value.p, m->value.n, alertname.p, alertname.n))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the hash by which a label of `equal` is compared. An alert without a rule has its ID in place of its
+ * `alertname`. Otherwise the common inhibition of warnings by a critical alert with the same `alertname` would let one
+ * team's overdue heartbeat mute those of all teams. */
+static uint64_t hash_equal_label(const struct kap_inhibition *in, const struct kap_event *ev, struct kap_str name)
+{
+    const struct kap_str value = kap_event_get_label(ev, name);
+    if (kap_str_is(name, "alertname") && kap_identity_is_named_after_route(ev) &&
+        !asks_for_alertname(&in->source, value) && !asks_for_alertname(&in->target, value))
+        return mix_hash(kap_str_hash(value), kap_str_hash(ev->id));
+    return kap_str_hash(value);
+}
+
 /* Returns the key of the event's bucket. It includes the run of a replay, so that a replay inhibits only its own
  * alerts. */
 static uint64_t hash_equal_labels(const struct kap_inhibition *in, const struct kap_event *ev)
 {
     uint64_t hash = ev->is_replayed ? kap_str_hash(ev->run) : 0;
     for (size_t i = 0; i < in->nequal; i++)
-        hash = mix_hash(mix_hash(hash, i), kap_str_hash(kap_event_get_label(ev, in->equal[i])));
+        hash = mix_hash(mix_hash(hash, i), hash_equal_label(in, ev, in->equal[i]));
     return hash;
 }
 

@@ -3,7 +3,7 @@
  * event, and its annotations, generatorURL and endsAt as fields. This file reverses that. */
 #include "api/compat/alertmanager/alertmanager.h"
 
-#include "alerts/state/events/labels.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -35,7 +35,7 @@ static json_t *recover_posted_members(const struct kap_event *ev)
 
 /* --- Writing the alert --- */
 
-/* Writes the labels, and their fingerprint as Alertmanager computes it. */
+/* Writes the labels, and the alert's fingerprint. */
 static void write_labels(const struct kap_event *ev, struct kap_json *j)
 {
     const struct kap_tags *labels = kap_event_copy_labels(ev);
@@ -44,7 +44,7 @@ static void write_labels(const struct kap_event *ev, struct kap_json *j)
     for (uint32_t i = 0; i < labels->n; i++)
         kap_json_member_str(j, labels->v[i].key->s, labels->v[i].val);
     kap_json_object_end(j);
-    snprintf(hash, sizeof hash, "%016llx", (unsigned long long)kap_labels_get_fingerprint(labels));
+    snprintf(hash, sizeof hash, "%016llx", (unsigned long long)kap_identity_make_fingerprint(ev->id, labels));
     kap_json_member_str(j, "fingerprint", kap_str(hash));
     kap_tags_unref(labels);
 }

@@ -3,7 +3,9 @@
 #include "driver.h"
 #include "seeded.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/no_data.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "config/definitions/inhibitions.h"
 
 #define BY_LEVEL "{source: severity=critical, target: severity=warning, equal: host}"
@@ -44,6 +46,49 @@ WORLD_TEST(a_new_leader_sends_a_target_when_its_last_source_stops_matching)
     raise_at_host(w, "u", "power", "b", KAP_LEVEL_CRITICAL);
     advance(w, KAP_S);
     SENT(w, "chat:WARNING");
+}
+
+static void post_open_ended(struct world *w, struct kap_open_ended_alert alert)
+{
+    struct kap_buf command = { 0 };
+    alert.time_ns = alert.since_ns = w->now_ns;
+    alert.summary = alert.key;
+    struct kap_event *ev = kap_open_ended_event_new(&alert);
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+/* Returns whether a critical alert inhibits a warning that has the same origin and `alertname`, but another key. */
+static bool inhibits_its_namesake(struct world *w, const char *origin, const char *alertname, const char *inhibition)
+{
+    struct kap_open_ended_alert alert = { .origin = origin,
+                                          .topic = KAP_STR("u"),
+                                          .key = kap_str(alertname),
+                                          .name = kap_str(alertname),
+                                          .level = KAP_LEVEL_CRITICAL };
+    KAP_AUTO_FREE char *key = kap_asprintf("b%s", alertname), *id = kap_asprintf("%s:b%s", origin, alertname);
+    set_inhibition(w, inhibition);
+    post_open_ended(w, alert);
+    alert.topic = KAP_STR("t");
+    alert.key = kap_str(key);
+    alert.level = KAP_LEVEL_WARNING;
+    post_open_ended(w, alert);
+    return listed(follower(w), row_of("t", id)).is_inhibited;
+}
+
+WORLD_TEST(an_alertname_is_equal_only_if_a_sender_gave_it_or_the_inhibition_asks_for_it)
+{
+    static const char usual[] = "{source: severity=critical, target: severity=warning, equal: [namespace, alertname]}";
+    assert_false(inhibits_its_namesake(w, KAP_ORIGIN_OPSGENIE, "Opsgenie", usual));
+    assert_false(inhibits_its_namesake(w, KAP_ORIGIN_PERSON, "RaisedByHand", usual));
+    assert_true(inhibits_its_namesake(w, KAP_ORIGIN_OPSGENIE, "DiskFull", usual));
+    assert_true(inhibits_its_namesake(
+        w, KAP_ORIGIN_OPSGENIE, "Opsgenie",
+        "{source: [severity=critical, alertname=Opsgenie], target: severity=warning, equal: alertname}"));
+    assert_false(inhibits_its_namesake(
+        w, KAP_ORIGIN_OPSGENIE, "Opsgenie",
+        "{source: [severity=critical, 'alertname=~.+'], target: [severity=warning, alertname!=x], equal: alertname}"));
 }
 
 /* Raises a source whose data then stop, which its task notices after `limit_ns`. */

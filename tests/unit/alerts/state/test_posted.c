@@ -1,6 +1,7 @@
 /* Open-ended alerts, the topics of schedules, and how the alert table tells an expired alert from a resolved one. */
 #include "driver.h"
 
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/posted.h"
