@@ -201,17 +201,6 @@ struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
     return ret;
 }
 
-/* Returns the resolved steps of a schedule, or NULL if it does not exist. */
-static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
-{
-    struct kap_oncall *o = ctx;
-    kap_lock(&o->lock);
-    const struct plan *p = kap_map_get(o->schedules, schedule);
-    struct kap_steps *ret = p ? oncall_resolve_steps(p, now_ns) : NULL;
-    kap_unlock(&o->lock);
-    return ret;
-}
-
 /* Returns a single step that has this person, or nobody if the person is unknown. */
 static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
 {
@@ -221,6 +210,44 @@ static struct kap_steps *get_person_step(void *ctx, struct kap_str id)
     add_person(&(struct step_builder){ o, ret, &ret->v[ret->n++] }, id);
     kap_unlock(&o->lock);
     return ret;
+}
+
+/* Returns the resolved steps of a schedule, which may be a personal one, or NULL if it does not exist. */
+static struct kap_steps *get_schedule_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
+{
+    struct kap_oncall *o = ctx;
+    if (kap_schedule_is_personal(schedule)) {
+        struct kap_steps *own = get_person_step(o, kap_strn(schedule.p + 1, schedule.n - 1));
+        if (own->v[0].n)
+            return own;
+        kap_steps_free(own);
+        return NULL;
+    }
+    kap_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    struct kap_steps *ret = p ? oncall_resolve_steps(p, now_ns) : NULL;
+    kap_unlock(&o->lock);
+    return ret;
+}
+
+/* Calls fn() with the ID of each schedule, and with each name of each person. */
+static void each_name(void *ctx, kap_name_fn *fn, void *fn_ctx)
+{
+    struct kap_oncall *o = ctx;
+    struct kap_str id;
+    void *value;
+    kap_lock(&o->lock);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, &id, NULL);)
+        fn(fn_ctx, id, id, KAP_NAME_KIND_TEAM);
+    for (size_t i = 0; kap_map_next(o->people, &i, &id, &value);) {
+        const struct person *p = value;
+        fn(fn_ctx, id, id, KAP_NAME_KIND_PERSON);
+        for (size_t k = 0; k < p->names.n; k++)
+            fn(fn_ctx, p->names.v[k], id, KAP_NAME_KIND_ALIAS);
+        for (size_t k = 0; k < p->addresses.n; k++)
+            fn(fn_ctx, p->addresses.v[k], id, KAP_NAME_KIND_ADDRESS);
+    }
+    kap_unlock(&o->lock);
 }
 
 /* --- Listing contacts --- */
@@ -264,6 +291,8 @@ static void each_schedule_contact(void *ctx, struct kap_str schedule, void (*fn)
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     list_schedule(&l, schedule);
+    if (kap_schedule_is_personal(schedule))
+        list_contacts(&l, kap_strn(schedule.p + 1, schedule.n - 1));
     for (size_t i = 0; p && i < p->schedule->nsteps; i++)
         if (p->schedule->steps[i].who == KAP_STEP_SCHEDULE)
             list_schedule(&l, p->schedule->steps[i].schedule);
@@ -305,6 +334,6 @@ static uint64_t get_revision(void *ctx)
 struct kap_schedules oncall_make_callbacks(struct kap_oncall *o)
 {
     return (struct kap_schedules){
-        o, get_revision, get_schedule_steps, get_person_step, get_contact_handler, each_schedule_contact
+        o, get_revision, get_schedule_steps, get_person_step, get_contact_handler, each_schedule_contact, each_name
     };
 }

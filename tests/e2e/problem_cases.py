@@ -576,6 +576,18 @@ def define_no_handler(scene):
     scene.add_handler('kapacitor', 'ops', scene.sink)
 
 
+# Senders
+
+
+@case('ResponderUnknown', is_quick=True)
+def name_an_unknown_team(scene):
+    scene.start()
+    scene.add_handler('alertmanager', 'ops', scene.open_sink())
+    scene.first.request('POST', '/v2/alerts', {'message': 'The shop is down', 'responders': [{'name': 'Shop'}]})
+    yield
+    scene.add_handler('shop', 'chat', scene.open_sink())
+
+
 # Routing
 
 

@@ -51,6 +51,26 @@ struct kap_steps *kap_steps_new(void);
 /* Frees the steps, and releases the handlers of their contacts. Accepts NULL. */
 void kap_steps_free(struct kap_steps *s);
 
+/* Each person has a *personal schedule*, such as "@ann", whose only step notifies that person. No definition can have
+ * such an ID. */
+#define KAP_PERSONAL_SCHEDULE_PREFIX "@"
+static inline bool kap_schedule_is_personal(struct kap_str schedule)
+{
+    return kap_str_has_prefix(schedule, KAP_STR(KAP_PERSONAL_SCHEDULE_PREFIX));
+}
+
+/* Where a name comes from, in order of precedence: the ID of a schedule or topic, the ID of a person, that person's
+ * list `names`, or the mail address of a contact. */
+enum kap_name_kind {
+    KAP_NAME_KIND_TEAM,
+    KAP_NAME_KIND_PERSON,
+    KAP_NAME_KIND_ALIAS,
+    KAP_NAME_KIND_ADDRESS,
+    KAP_NAME_KINDS
+};
+/* Receives a name of the schedule or person `id`. The strings are valid only during the call. */
+typedef void kap_name_fn(void *ctx, struct kap_str name, struct kap_str id, enum kap_name_kind kind);
+
 /* The callbacks by which the alert table reads people and schedules. They may be called with the lock of the topics
  * held, because they take only a lock that comes later in the lock order. */
 struct kap_schedules {
@@ -66,6 +86,8 @@ struct kap_schedules {
     /* Calls `fn` with the ID of each contact of all people who belong to the schedule. */
     void (*contacts)(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact),
                      void *fn_ctx);
+    /* Calls `fn` with each name of all schedules and people. */
+    void (*names)(void *ctx, kap_name_fn *fn, void *fn_ctx);
 };
 
 #endif

@@ -46,6 +46,7 @@ sources += files(
     'table/table.c',
     'table/threads.c',
     'topics/compaction.c',
+    'topics/recipients.c',
     'topics/routing.c',
     'topics/states.c',
     'topics/topics.c',

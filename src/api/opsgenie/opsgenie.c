@@ -11,6 +11,7 @@
 #include "api/console/alerts/alert_acknowledge.h"
 #include "api/v1/resource.h"
 #include "api/v1/senders.h"
+#include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
 #include "base/numbers/uuid.h"
 #include "base/time/duration.h"
@@ -90,12 +91,12 @@ static enum kap_status read_body(struct call *call, json_t **ret)
 
 /* --- Creating an alert --- */
 
-/* The distinct topics that get an alert. */
+/* The distinct topics that get an alert. Each responder and the default have up to two. */
 struct topics {
-    struct kap_str v[KAP_OPSGENIE_RESPONDERS_MAX + 1];
+    struct kap_str v[2 * (KAP_OPSGENIE_RESPONDERS_MAX + 1)];
     size_t n;
-    /* The last responder that names no topic and no schedule, or an empty string. */
-    struct kap_str unknown;
+    /* The last responder that is unknown or ambiguous, and a sentence that says so. Both are empty if there is none. */
+    struct kap_str unknown, warning;
 };
 
 static void add_topic(struct topics *all, struct kap_str topic)
@@ -106,27 +107,44 @@ static void add_topic(struct topics *all, struct kap_str topic)
     all->v[all->n++] = topic;
 }
 
-/* Each responder that names a topic or a schedule gets the alert. If there is none, or one is unknown, it also goes to
- * the topic or schedule that its key is named after, which stands for Opsgenie's integration, or else to the default
- * topic of posted alerts. */
-static struct topics choose_topics(const struct call *call, const struct kap_opsgenie_alert *request)
+static void add_recipient(struct topics *all, const struct kap_recipient *to)
+{
+    for (size_t i = 0; i < to->n; i++)
+        add_topic(all, to->topics[i]);
+}
+
+/* Adds the topics of a responder. If it is unknown or ambiguous, that becomes a problem, because senders do not read
+ * the warning in the response. */
+static void add_responder(const struct call *call, struct kap_str name, struct topics *all)
 {
     struct kap_arena *arena = kap_request_arena(call->rq);
+    const struct kap_recipient to = kap_api_find_recipient(call->api, name, arena);
+    add_recipient(all, &to);
+    if (to.n && !to.ambiguity)
+        return;
+    all->unknown = name;
+    all->warning = kap_str(
+        kap_arena_printf(arena, "the responder \"%.*s\" %s", KAP_STR_ARG(name), kap_api_explain_recipient(&to, arena)));
+    kap_problem_raise(KAP_PROBLEM_RESPONDER_UNKNOWN, name, "%s, so an alert for it went to the default topic",
+                      all->warning.p);
+}
+
+/* Each responder gets the alert. If there is none, or one is unknown, it also goes to the team that its key is named
+ * after, which stands for Opsgenie's integration, or else to the default topic of posted alerts. */
+static struct topics choose_topics(const struct call *call, const struct kap_opsgenie_alert *request)
+{
     struct topics all = { .n = 0 };
-    bool needs_default = request->nresponders == 0;
-    for (size_t i = 0; i < request->nresponders; i++) {
-        const struct kap_str topic = kap_api_find_paged_topic(call->api, request->responders[i], arena);
-        needs_default |= topic.n == 0;
-        if (topic.n)
-            add_topic(&all, topic);
-        else
-            all.unknown = request->responders[i];
-    }
+    for (size_t i = 0; i < request->nresponders; i++)
+        add_responder(call, request->responders[i], &all);
+    if (request->nresponders && all.unknown.n == 0)
+        return all;
     const struct kap_str token = kap_request_get_login(call->rq)->token;
-    const struct kap_str own = needs_default && token.n ? kap_api_find_paged_topic(call->api, token, arena)
-                                                        : KAP_STR("");
-    if (needs_default)
-        add_topic(&all, own.n ? own : KAP_STR(KAP_POSTED_TOPIC));
+    struct kap_recipient team = { .n = 0 };
+    if (token.n)
+        team = kap_topics_find_recipient(call->api->topics, token, KAP_LOOKUP_TEAM, kap_request_arena(call->rq));
+    add_recipient(&all, &team);
+    if (team.n == 0 || team.ambiguity)
+        add_topic(&all, KAP_STR(KAP_POSTED_TOPIC));
     return all;
 }
 
@@ -137,7 +155,6 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
     struct kap_open_ended_alert *alert = &request->alert;
     const struct topics topics = choose_topics(call, request);
     const struct kap_str token = kap_request_get_login(call->rq)->token;
-    enum kap_status status = KAP_OK;
     alert->time_ns = alert->since_ns = kap_clock_wall(call->api->clock);
     if (alert->key.n == 0)
         alert->key = kap_str(call->id);
@@ -145,23 +162,14 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
         json_object_set_new(alert->labels, "integration", kap_json_tree_str(token));
     if (topics.unknown.n)
         json_object_set_new(alert->labels, "unknown_responder", kap_json_tree_str(topics.unknown));
-    for (size_t i = 0; i < topics.n && status == KAP_OK; i++) {
-        alert->topic = topics.v[i];
-        struct kap_event *ev = kap_open_ended_event_new(alert);
-        status = kap_api_submit_open_ended(call->api, ev, &call->err);
-        kap_event_unref(ev);
-    }
-    KAP_TRY(status);
+    KAP_TRY(kap_api_submit_open_ended(call->api, alert, topics.v, topics.n, &call->err));
     KAP_TRY(kap_api_await_submitted(call->api, &call->err));
     if (topics.n == 1 && kap_str_is(topics.v[0], KAP_POSTED_TOPIC) &&
         !kap_topics_has_handlers(call->api->topics, topics.v[0]))
         return kap_fail(&call->err, KAP_EINVAL,
                         "the alert is open, but nobody is paged: neither a responder nor the token has the name of a "
                         "topic or a schedule, and the topic " KAP_POSTED_TOPIC " has no handler");
-    if (topics.unknown.n)
-        call->warning = kap_arena_printf(kap_request_arena(call->rq),
-                                         "the responder \"%.*s\" is neither a topic with handlers nor a schedule",
-                                         KAP_STR_ARG(topics.unknown));
+    call->warning = topics.warning.p;
     return KAP_OK;
 }
 

@@ -32,6 +32,7 @@ sources += files(
     'forwarding/proxy_rpc.c',
     'health/problem_checks.c',
     'health/problem_handlers.c',
+    'health/problem_responders.c',
     'health/problem_settings.c',
     'health/problem_tasks.c',
     'health/problem_tokens.c',

@@ -8,12 +8,11 @@
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
-#include "oncall/oncall.h"
-
-#include <ctype.h>
 
 /* The first protocol between members that has heartbeats, the topics of schedules and the command to close an alert. */
 enum { SENDERS_PROTOCOL = 8 };
+/* The first protocol whose members have personal schedules. */
+enum { PEOPLE_PROTOCOL = 9 };
 
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err)
 {
@@ -31,25 +30,19 @@ struct kap_str kap_api_get_sender_tail(const struct kap_request *rq)
     return kap_strn(tail.p, tail.n - kap_str_has_suffix(tail, KAP_STR("/")));
 }
 
-static struct kap_str find_exact_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
+struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
 {
-    struct kap_str schedule = kap_topic_get_schedule(name);
-    if (schedule.n == 0 && !kap_topic_is_anonymous(name) && kap_topics_has_handlers(api->topics, name))
-        return name;
-    schedule = schedule.n ? schedule : name;
-    json_auto_t *definition = kap_id_valid(schedule) ? kap_oncall_get(api->oncall, KAP_ONCALL_SCHEDULE, schedule)
-                                                     : NULL;
-    return definition ? kap_str(kap_arena_printf(arena, KAP_SCHEDULE_TOPIC_PREFIX "%.*s", KAP_STR_ARG(schedule)))
-                      : KAP_STR("");
+    const struct kap_recipient to = kap_topics_find_recipient(api->topics, name, KAP_LOOKUP_TEAM_OR_PERSON, arena);
+    const bool has_person = to.n && kap_schedule_is_personal(kap_topic_get_schedule(to.topics[to.n - 1]));
+    return has_person && kap_cluster_has_older_member(api->cluster, PEOPLE_PROTOCOL)
+               ? kap_topics_find_recipient(api->topics, name, KAP_LOOKUP_TEAM, arena)
+               : to;
 }
 
-struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
+const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena)
 {
-    const struct kap_str exact = find_exact_topic(api, name, arena);
-    char *lower = kap_arena_printf(arena, "%.*s", KAP_STR_ARG(name));
-    for (char *c = lower; *c; c++)
-        *c = (char)tolower((unsigned char)*c);
-    return exact.n ? exact : find_exact_topic(api, kap_str(lower), arena);
+    return to->ambiguity ? kap_arena_printf(arena, "is ambiguous, because it could mean %s", to->ambiguity)
+                         : "is neither a topic with handlers nor a schedule, nor the name of a person";
 }
 
 static void send_command(const struct kap_api *api, const struct kap_buf *command)
@@ -59,7 +52,7 @@ static void send_command(const struct kap_api *api, const struct kap_buf *comman
     kap_alerts_send_command(api->alerts, kap_buf_str(command));
 }
 
-enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_event *ev, struct kap_error *err)
+static enum kap_status submit_event(const struct kap_api *api, const struct kap_event *ev, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     if (kap_topics_count_open_rows(api->topics) >= KAP_OPEN_ENDED_ROWS_MAX &&
@@ -69,6 +62,20 @@ enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struc
     kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
     send_command(api, &command);
     return KAP_OK;
+}
+
+enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_open_ended_alert *alert,
+                                          const struct kap_str *topics, size_t n, struct kap_error *err)
+{
+    struct kap_open_ended_alert copy = *alert;
+    enum kap_status status = KAP_OK;
+    for (size_t i = 0; i < n && status == KAP_OK; i++) {
+        copy.topic = topics[i];
+        struct kap_event *ev = kap_open_ended_event_new(&copy);
+        status = submit_event(api, ev, err);
+        kap_event_unref(ev);
+    }
+    return status;
 }
 
 enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_str name, struct kap_error *err)

@@ -5,6 +5,7 @@
 #define KAP_API_V1_SENDERS_H
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
 
 /* Returns KAP_ESTATE while a member runs a release that lacks heartbeats and open-ended alerts, or while this member
@@ -12,13 +13,16 @@
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err);
 /* Returns the rest of the request's path without a final slash, which senders often add. */
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq);
-/* Returns the topic that pages `name`, which is the topic with that name if it has handlers, and otherwise that of the
- * schedule with that name. "schedule:NAME" always means the schedule. If there is neither, the name is tried in lower
- * case. Returns an empty string if that fails too. The result is `name` itself, or in the arena. */
-struct kap_str kap_api_find_paged_topic(const struct kap_api *api, struct kap_str name, struct kap_arena *arena);
+/* Returns the team or the person with this name. People are not found while a member runs a release that could not
+ * page them. The strings of the result are in the arena. */
+struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct kap_str name, struct kap_arena *arena);
+/* Returns the end of a sentence that begins with the name of an unknown or ambiguous recipient. It is in the arena. */
+const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena);
 
-/* Passes the event of an open-ended alert to the leader. Returns KAP_ELIMIT for a new alert if too many are open. */
-enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_event *ev, struct kap_error *err);
+/* Passes an open-ended alert to the leader, once for each of the `n` topics. Its own `topic` is ignored. Returns
+ * KAP_ELIMIT for a new alert if too many are open. */
+enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_open_ended_alert *alert,
+                                          const struct kap_str *topics, size_t n, struct kap_error *err);
 /* Passes a ping to the leader. Returns KAP_ENOTFOUND if no heartbeat has this name. */
 enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_str name, struct kap_error *err);
 /* Waits until the leader has executed what was submitted. Returns KAP_ESTATE if that takes more than five seconds. This

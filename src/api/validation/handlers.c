@@ -204,7 +204,9 @@ void kap_validate_stored_handlers(const struct kap_validation_site *site,
     KAP_AUTO_FREE struct kap_listed_handler *all = kap_topics_list_handlers(site->topics, &n);
     for (size_t i = 0; i < n; i++) {
         struct kap_handler *h = all[i].handler;
-        validation_check_service(&v, h->type, h->options);
+        /* No user has defined the handler in the topic of a schedule, so nobody could correct or delete it. */
+        if (kap_topic_get_schedule(kap_sym_str(all[i].topic)).n == 0)
+            validation_check_service(&v, h->type, h->options);
         if (json_array_size(findings))
             fn(ctx, kap_sym_str(all[i].topic), h->id, kap_json_get_cstr(json_array_get(findings, 0), "message"));
         json_array_clear(findings);

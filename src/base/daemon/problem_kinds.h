@@ -247,6 +247,13 @@ KIND(NOT_MONITORED, "NotMonitored", "", CLUSTER, WARNING, 0, NEVER, POLLED,
      "The topic `kapacitor` has no handler.",
      "[Define a handler](monitoring.md#alerts-about-the-server) for the topic `kapacitor`.")
 
+/* Programs that send alerts. */
+KIND(RESPONDER_UNKNOWN, "ResponderUnknown", "responder", CLUSTER, WARNING, 0, NEVER, 86400,
+     "The responder {subject} [is/was] unknown",
+     "In the last day, an alert has [named a responder](../guides/senders.md#who-is-paged) that fits no topic, "
+     "schedule or person, or fits several. It went to the default topic.",
+     "Correct the name in the sender, define a schedule with that name, or add it to a person's `names`.")
+
 /* The server process and its files. */
 KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,
      "The server on {host} [has/had] crashed",

@@ -29,8 +29,9 @@ enum { KAP_IP_BYTES = 46 }; /* Buffer size for an IP address as text, including 
  *   1 to 5  Kapacitor 0.1.0 to 0.3.0, whose members are refused
  *   6       Kapacitor 0.4.0
  *   7       Kapacitor 0.5.0
- *   8       Kapacitor 0.6.0 */
-enum { KAP_RPC_PROTOCOL_MIN = 6, KAP_RPC_PROTOCOL_MAX = 8 };
+ *   8       Kapacitor 0.6.0
+ *   9       Kapacitor 0.7.0 */
+enum { KAP_RPC_PROTOCOL_MIN = 6, KAP_RPC_PROTOCOL_MAX = 9 };
 /* The version of the frame format, the size of a header, and the largest size of a body. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 

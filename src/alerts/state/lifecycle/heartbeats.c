@@ -4,7 +4,7 @@
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/table/table_internal.h"
-#include "alerts/state/topics/routing.h"
+#include "alerts/state/topics/recipients.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -42,14 +42,12 @@ static const struct kap_heartbeat_rule *find_rule(const struct kap_topics *ts, s
     return rule == &deleted_rule ? NULL : rule;
 }
 
-/* Returns the topic of the heartbeat's alert. As for a page by hand, a name means the topic if that has handlers, and
- * otherwise the schedule of that name, if there is one. */
-static struct kap_str find_topic(struct kap_topics *ts, const struct kap_heartbeat_rule *rule, struct kap_arena *arena)
+/* Returns the topics of the heartbeat's alert. An unknown name is taken as a topic, so that the alert is listed. */
+static struct kap_recipient find_recipient(struct kap_topics *ts, const struct kap_heartbeat_rule *rule,
+                                           struct kap_arena *arena)
 {
-    const struct kap_topic *t = kap_topics_find(ts, rule->topic);
-    if ((t && kap_topic_handler_at(t, 0)) || !kap_escalation_get_steps(ts, rule->topic, kap_clock_wall(ts->opts.clock)))
-        return rule->topic;
-    return kap_str(kap_arena_printf(arena, KAP_SCHEDULE_TOPIC_PREFIX "%.*s", KAP_STR_ARG(rule->topic)));
+    const struct kap_recipient to = kap_topics_find_recipient_locked(ts, rule->topic, KAP_LOOKUP_TEAM_OR_PERSON, arena);
+    return to.n ? to : (struct kap_recipient){ .topics = { rule->topic }, .n = 1 };
 }
 
 void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_rule *rule)
@@ -94,11 +92,12 @@ bool kap_heartbeats_need_row(const struct kap_topics *ts, struct kap_str topic, 
 struct heartbeat {
     struct kap_topics *ts;
     const struct kap_heartbeat_rule *rule;
-    struct kap_str name, topic, alert_id;
+    struct kap_str name, alert_id;
+    struct kap_recipient to;
     /* The row in KAP_PINGS_TOPIC from which the interval counts, and its time, or 0 if it does not exist yet. */
     struct kap_str last_id;
     int64_t last_ns;
-    /* The heartbeat's open alert in its topic, or NULL. */
+    /* The heartbeat's open alert in one of its topics, or NULL. */
     struct kap_active_alert *alert;
 };
 
@@ -124,6 +123,13 @@ static struct kap_str make_declaration_id(struct kap_str name, struct kap_arena 
     return kap_str(kap_arena_printf(arena, "%.*s" DECLARATION_SUFFIX, KAP_STR_ARG(name)));
 }
 
+/* Returns the heartbeat's alert if it is open in this topic, and otherwise NULL. */
+static struct kap_active_alert *find_open_alert(const struct heartbeat *h, struct kap_str topic)
+{
+    struct kap_active_alert *alert = kap_row_find(h->ts, topic, h->alert_id);
+    return alert && alert->level != KAP_LEVEL_OK ? alert : NULL;
+}
+
 static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str name,
                                        const struct kap_heartbeat_rule *rule, struct kap_arena *arena)
 {
@@ -133,12 +139,12 @@ static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str nam
     struct heartbeat h = { .ts = ts,
                            .rule = rule,
                            .name = name,
-                           .topic = find_topic(ts, rule, arena),
+                           .to = find_recipient(ts, rule, arena),
                            .alert_id = kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena),
                            .last_id = last_id,
                            .last_ns = last ? KAP_MIN(KAP_MAX(last->time_ns, 1), KAP_NO_EXPIRY_NS) : 0 };
-    struct kap_active_alert *alert = kap_row_find(ts, h.topic, h.alert_id);
-    h.alert = alert && alert->level != KAP_LEVEL_OK ? alert : NULL;
+    for (size_t i = 0; i < h.to.n && !h.alert; i++)
+        h.alert = find_open_alert(&h, h.to.topics[i]);
     return h;
 }
 
@@ -151,10 +157,10 @@ static bool has_ping(const struct heartbeat *h, struct kap_arena *arena)
 /* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. */
 static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
 {
-    const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->topic, h->alert_id);
+    const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->to.topics[0], h->alert_id);
     const bool was_ended_by_user =
         ended && ended->time_ns > h->last_ns + h->rule->interval_ns && ended->time_ns <= wall_ns &&
-        kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->topic, h->alert_id, arena)).n;
+        kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->to.topics[0], h->alert_id, arena)).n;
     return (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
 }
 
@@ -185,8 +191,10 @@ void kap_topics_each_heartbeat(struct kap_topics *ts, kap_heartbeat_fn *fn, void
         if (rule == &deleted_rule)
             continue;
         const struct heartbeat h = read_heartbeat(ts, name, rule, arena);
-        const struct kap_topic *t = kap_topics_find(ts, h.topic);
-        fn(ctx, name, h.topic, h.alert && !(t && kap_topic_handler_at(t, 0)));
+        for (size_t k = 0; k < h.to.n; k++) {
+            const struct kap_topic *t = kap_topics_find(ts, h.to.topics[k]);
+            fn(ctx, name, h.to.topics[k], find_open_alert(&h, h.to.topics[k]) && !kap_topic_handler_at(t, 0));
+        }
     }
     kap_unlock(&ts->lock);
 }
@@ -216,10 +224,13 @@ static void set_last_time(struct kap_str id, const char *message, int64_t time_n
     raise_event(&row, id, KAP_LEVEL_OK, effects);
 }
 
-/* Opens the heartbeat's alert, or raises its level. */
-static void raise_alert(const struct heartbeat *h, int64_t due_ns, int64_t wall_ns, struct kap_arena *arena,
-                        struct kap_effects *effects)
+/* Opens the heartbeat's alert in one of its topics, or raises its level there, unless it has that level already. */
+static void raise_alert(const struct heartbeat *h, struct kap_str topic, int64_t due_ns, int64_t wall_ns,
+                        struct kap_arena *arena, struct kap_effects *effects)
 {
+    const struct kap_active_alert *row = find_open_alert(h, topic);
+    if (row && row->level >= h->rule->level)
+        return;
     KAP_AUTO_BUF struct kap_buf facts = { 0 };
     json_auto_t *labels = json_copy(h->rule->labels);
     json_object_set_new(labels, "heartbeat", kap_json_tree_str(h->name));
@@ -230,7 +241,7 @@ static void raise_alert(const struct heartbeat *h, int64_t due_ns, int64_t wall_
     kap_buf_addc(&facts, '.');
     const struct kap_open_ended_alert alert = {
         .origin = KAP_ORIGIN_HEARTBEAT,
-        .topic = h->topic,
+        .topic = topic,
         .key = h->name,
         .name = KAP_STR(ALERT_NAME),
         .level = h->rule->level,
@@ -242,7 +253,7 @@ static void raise_alert(const struct heartbeat *h, int64_t due_ns, int64_t wall_
         .description = kap_buf_str(&facts),
         .labels = labels,
     };
-    raise_event(&alert, h->alert_id, h->alert ? h->alert->level : KAP_LEVEL_OK, effects);
+    raise_event(&alert, h->alert_id, row ? row->level : KAP_LEVEL_OK, effects);
 }
 
 /* Callback for kap_sources_end() that ends each source with the reason that `ctx` points to. */
@@ -251,21 +262,23 @@ static const char *get_reason(void *ctx, const struct kap_alert_source *s)
     return *(const char **)ctx;
 }
 
-/* Ends the alert. With an empty `reason` it is a recovery, and keeps its message. */
-static void end_alert(struct kap_topics *ts, struct kap_active_alert *alert, const char *reason,
-                      struct kap_effects *effects)
+static bool has_topic(const struct kap_recipient *to, struct kap_str topic)
 {
-    kap_sources_end(ts, alert, effects, get_reason, (void *)&reason);
+    for (size_t i = 0; to && i < to->n; i++)
+        if (kap_str_eq(to->topics[i], topic))
+            return true;
+    return false;
 }
 
-/* Ends the alerts with this ID that were raised in another topic than `topic`. */
-static void end_other_alerts(struct kap_topics *ts, struct kap_str id, struct kap_str topic, const char *reason,
-                             struct kap_effects *effects)
+/* Ends the alert with this ID in all topics except those of `kept`, which may be NULL. With an empty `reason` it is a
+ * recovery, and keeps its message. */
+static void end_alert(struct kap_topics *ts, struct kap_str id, const struct kap_recipient *kept, const char *reason,
+                      struct kap_effects *effects)
 {
     struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_row_next_of_task(ts, KAP_STR(ALERT_NAME), id, &at));)
-        if (o->level != KAP_LEVEL_OK && !o->is_published && !kap_str_eq(kap_sym_str(o->topic->name), topic))
-            end_alert(ts, o, reason, effects);
+        if (o->level != KAP_LEVEL_OK && !o->is_published && !has_topic(kept, kap_sym_str(o->topic->name)))
+            kap_sources_end(ts, o, effects, get_reason, (void *)&reason);
 }
 
 /* --- Pings --- */
@@ -282,9 +295,8 @@ void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_
     if (!last || last->time_ns < time_ns ||
         kap_str_is(read_message(ts, KAP_STR(KAP_PINGS_TOPIC), name, arena), DECLARED))
         set_last_time(name, PINGED, time_ns, effects);
-    struct kap_active_alert *alert = rule ? read_heartbeat(ts, name, rule, arena).alert : NULL;
-    if (alert && wall_ns < time_ns + rule->interval_ns)
-        end_alert(ts, alert, "", effects);
+    if (rule && wall_ns < time_ns + rule->interval_ns)
+        end_alert(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), NULL, "", effects);
 }
 
 void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev, struct kap_effects *effects)
@@ -315,8 +327,8 @@ static void drop_last_time(struct kap_topics *ts, struct kap_str id, struct kap_
 static void remove_rows(struct kap_topics *ts, struct kap_str name, struct kap_arena *arena,
                         struct kap_effects *effects)
 {
-    end_other_alerts(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), KAP_STR(""),
-                     "its heartbeat was deleted", effects);
+    end_alert(ts, kap_open_ended_make_id(KAP_ORIGIN_HEARTBEAT, name, arena), NULL, "its heartbeat was deleted",
+              effects);
     drop_last_time(ts, name, effects);
     drop_last_time(ts, make_declaration_id(name, arena), effects);
 }
@@ -325,7 +337,7 @@ static void remove_rows(struct kap_topics *ts, struct kap_str name, struct kap_a
 static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena,
                                struct kap_effects *effects)
 {
-    end_other_alerts(h->ts, h->alert_id, h->topic, "its heartbeat has another topic now", effects);
+    end_alert(h->ts, h->alert_id, &h->to, "its heartbeat has another topic now", effects);
     /* A time in the future stems from a wrong clock, and would delay the alert. */
     if (h->last_ns == 0 || h->last_ns > wall_ns + CHECK_NS) {
         set_last_time(h->last_id, has_ping(h, arena) && !h->alert ? PINGED : DECLARED, wall_ns, effects);
@@ -333,13 +345,13 @@ static int64_t check_heartbeat(const struct heartbeat *h, int64_t wall_ns, struc
     }
     const int64_t due_ns = get_due_time(h, wall_ns, arena);
     if (wall_ns >= due_ns) {
-        if (!h->alert || h->alert->level < h->rule->level)
-            raise_alert(h, due_ns, wall_ns, arena, effects);
+        for (size_t i = 0; i < h->to.n; i++)
+            raise_alert(h, h->to.topics[i], due_ns, wall_ns, arena, effects);
         return INT64_MAX;
     }
     /* The other side of a partition has received a ping, or the interval was made longer. */
     if (h->alert && due_ns > h->alert->open_ns && has_ping(h, arena))
-        end_alert(h->ts, h->alert, "", effects);
+        end_alert(h->ts, h->alert_id, NULL, "", effects);
     return due_ns;
 }
 

@@ -42,7 +42,7 @@ void kap_topics_set_heartbeat(struct kap_topics *ts, struct kap_str name, struct
 size_t kap_topics_count_heartbeats(struct kap_topics *ts);
 /* `topic` is that of the heartbeat's alert. `is_unheard` means that the alert is open in a topic without handlers. */
 typedef void kap_heartbeat_fn(void *ctx, struct kap_str name, struct kap_str topic, bool is_unheard);
-/* Calls `fn` for each heartbeat, in no particular order. It runs with the lock held. */
+/* Calls `fn` for each topic of each heartbeat, in no particular order. It runs with the lock held. */
 void kap_topics_each_heartbeat(struct kap_topics *ts, kap_heartbeat_fn *fn, void *ctx);
 
 struct kap_heartbeat_status {

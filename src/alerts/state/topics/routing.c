@@ -301,13 +301,21 @@ static void write_receiver(struct route *r, const struct kap_topic *t, const str
 
 void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
 {
+    kap_topics_write_routes(ts, ev, &ev->topic, 1, j);
+}
+
+void kap_topics_write_routes(struct kap_topics *ts, const struct kap_event *ev, const struct kap_str *topics, size_t n,
+                             struct kap_json *j)
+{
     struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
     kap_json_member_array(j, "receivers");
     kap_lock(&ts->lock);
-    const struct kap_str schedule = kap_topic_get_schedule(ev->topic);
-    if (schedule.n && kap_escalation_get_steps(ts, schedule, r.wall_ns))
-        (void)kap_topics_find_or_add(ts, ev->topic);
-    add_topic(&r, ev->topic);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str schedule = kap_topic_get_schedule(topics[i]);
+        if (schedule.n && kap_escalation_get_steps(ts, schedule, r.wall_ns))
+            (void)kap_topics_find_or_add(ts, topics[i]);
+        add_topic(&r, topics[i]);
+    }
     for (size_t i = 0; i < r.ntopics; i++) {
         const struct kap_topic *t = r.topics[i];
         r.ev.topic = kap_sym_str(t->name);

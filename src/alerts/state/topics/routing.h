@@ -15,6 +15,9 @@ struct kap_str kap_topic_get_schedule(struct kap_str topic);
 /* Writes the members "receivers" and "reaches-somebody" into the open JSON object, for a new alert with this event. It
  * includes the topics that `publish` handlers would pass the event to. */
 void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j);
+/* Does the same for an alert that is raised in these `n` topics instead of the event's own. */
+void kap_topics_write_routes(struct kap_topics *ts, const struct kap_event *ev, const struct kap_str *topics, size_t n,
+                             struct kap_json *j);
 /* Calls `fn` with the definition of each defined handler of the topic. `fn` must not call the registry of topics. */
 void kap_topics_each_spec(struct kap_topics *ts, struct kap_str topic,
                           void (*fn)(void *ctx, const struct kap_handler_spec *spec), void *ctx);

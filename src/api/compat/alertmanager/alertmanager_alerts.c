@@ -8,7 +8,7 @@
 
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
-#include "alerts/state/topics/topics.h"
+#include "alerts/state/topics/recipients.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -92,11 +92,12 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, int64_t timeout
 /* Returns the topic for an alert whose label "topic" has the value `label`. Many rules use that label for something
  * else, such as a Kafka topic. So it counts only if that topic has handlers, if the default topic has none, or if it
  * names the topic of the server's own alerts. */
-static struct kap_str choose_topic(const struct kap_api *api, struct kap_str label)
+static struct kap_str choose_topic(const struct kap_api *api, struct kap_str label, struct kap_arena *arena)
 {
-    const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) || kap_topics_has_handlers(api->topics, label) ||
+    const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) ||
+                          kap_topics_find_recipient(api->topics, label, KAP_LOOKUP_TOPIC, arena).n ||
                           !kap_topics_has_handlers(api->topics, KAP_STR(KAP_POSTED_TOPIC));
-    return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
+    return is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
 }
 
 /* Puts the event into `topic`, which also sets its ID and tags. Returns true if an alert with that ID is open there. */
@@ -119,12 +120,13 @@ bool kap_api_is_alert_open(const struct kap_api *api, json_t *labels)
 }
 
 /* Sets the topic, the ID and the tags of an event. If the alert is already open in the other possible topic, it stays
- * there, so that defining or removing handlers does not move it. */
+ * there, so that defining or removing handlers does not move it. A reserved topic is never possible. */
 static void assign_topic(const struct kap_api *api, struct kap_event *ev, json_t *labels)
 {
-    const struct kap_str label = kap_json_get_str(labels, "topic"), topic = choose_topic(api, label);
-    if (label.n == 0 ||
-        !set_topic_and_check_open(api, kap_str_eq(topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label, ev, labels))
+    const struct kap_str label = kap_json_get_str(labels, "topic"), fallback = KAP_STR(KAP_POSTED_TOPIC);
+    const bool has_choice = label.n && !kap_topic_is_reserved(label);
+    const struct kap_str topic = has_choice ? choose_topic(api, label, ev->arena) : fallback;
+    if (!has_choice || !set_topic_and_check_open(api, kap_str_eq(topic, label) ? fallback : label, ev, labels))
         (void)set_topic_and_check_open(api, topic, ev, labels);
 }
 

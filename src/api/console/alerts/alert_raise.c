@@ -1,4 +1,4 @@
-/* POST /alerts/raise, by which a person pages a topic or an on-call schedule. The alert is open-ended
+/* POST /alerts/raise, by which a person pages a team or another person. The alert is open-ended
  * (alerts/state/events/posted_event.h), so it stays open until somebody ends it. The response says who is notified. */
 #include "alerts/state/topics/routing.h"
 #include "api/console/routes.h"
@@ -54,9 +54,10 @@ static enum kap_status read_labels(json_t *labels, json_t *ret, struct kap_error
     return KAP_OK;
 }
 
-/* Fills in the topic, level, texts and labels of the alert. Its `labels` must be an empty object. */
+/* Fills in the first topic, the level, the texts and the labels of the alert, and sets `ret_to` to all its topics. Its
+ * `labels` must be an empty object. */
 static enum kap_status read_alert(const struct kap_api *api, struct kap_request *rq, const json_t *body,
-                                  struct kap_open_ended_alert *ret, struct kap_error *err)
+                                  struct kap_open_ended_alert *ret, struct kap_recipient *ret_to, struct kap_error *err)
 {
     struct kap_str target, level, by;
     KAP_TRY(read_text(body, "topic", NAME_BYTES_MAX, &target, err));
@@ -69,10 +70,11 @@ static enum kap_status read_alert(const struct kap_api *api, struct kap_request 
         return kap_fail(err, KAP_EINVAL, "an alert needs a topic or a schedule, and a message");
     if (level.n && (!kap_level_parse(level, &ret->level) || ret->level == KAP_LEVEL_OK))
         return kap_fail(err, KAP_EINVAL, "the level must be info, warning or critical");
-    ret->topic = kap_api_find_paged_topic(api, target, kap_request_arena(rq));
-    if (ret->topic.n == 0)
-        return kap_fail(err, KAP_ENOTFOUND, "nobody is paged: \"%.*s\" is neither a topic with handlers nor a schedule",
-                        KAP_STR_ARG(target));
+    *ret_to = kap_api_find_recipient(api, target, kap_request_arena(rq));
+    if (ret_to->n == 0)
+        return kap_fail(err, KAP_ENOTFOUND, "nobody is paged: \"%.*s\" %s", KAP_STR_ARG(target),
+                        kap_api_explain_recipient(ret_to, kap_request_arena(rq)));
+    ret->topic = ret_to->topics[0];
     by = kap_request_user(rq).n ? kap_request_user(rq) : by;
     if (by.n)
         json_object_set_new(ret->labels, "raised_by", kap_json_tree_str(by));
@@ -80,7 +82,8 @@ static enum kap_status read_alert(const struct kap_api *api, struct kap_request 
 }
 
 /* Responds with the alert's name and its route. The status is 202 if the leader has not confirmed it yet. */
-static void reply_with_route(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev)
+static void reply_with_route(const struct kap_api *api, struct kap_request *rq, const struct kap_event *ev,
+                             const struct kap_recipient *to)
 {
     struct kap_error ignored;
     struct kap_json j;
@@ -91,7 +94,7 @@ static void reply_with_route(const struct kap_api *api, struct kap_request *rq, 
     kap_json_member_str(&j, "id", ev->id);
     kap_json_member_cstr(&j, "level", kap_level_name(ev->level));
     kap_json_member_bool(&j, "confirmed", is_confirmed);
-    kap_topics_write_route(api->topics, ev, &j);
+    kap_topics_write_routes(api->topics, ev, to->topics, to->n, &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, is_confirmed ? 200 : 202, NULL);
 }
@@ -101,6 +104,7 @@ static void raise_alert(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     json_auto_t *body = kap_body_object(rq), *labels = json_object();
     const int64_t now_ns = kap_clock_wall(api->clock);
+    struct kap_recipient to = { .n = 0 };
     struct kap_error err;
     kap_uuid random;
     if (!body)
@@ -113,12 +117,12 @@ static void raise_alert(void *ctx, struct kap_request *rq)
                                           .time_ns = now_ns,
                                           .since_ns = now_ns,
                                           .labels = labels };
-    const bool is_valid = read_alert(api, rq, body, &alert, &err) == KAP_OK &&
+    const bool is_valid = read_alert(api, rq, body, &alert, &to, &err) == KAP_OK &&
                           kap_api_check_senders_ready(api, &err) == KAP_OK;
     struct kap_event *ev = is_valid ? kap_open_ended_event_new(&alert) : NULL;
-    if (ev && kap_api_submit_open_ended(api, ev, &err) == KAP_OK) {
+    if (ev && kap_api_submit_open_ended(api, &alert, to.topics, to.n, &err) == KAP_OK) {
         kap_actor_note_subject("alert", ev->topic, ev->id);
-        reply_with_route(api, rq, ev);
+        reply_with_route(api, rq, ev, &to);
     } else {
         kap_reply_error(rq, kap_api_get_sender_status(err.status), "%s", err.msg);
     }

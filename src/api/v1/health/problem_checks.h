@@ -28,6 +28,9 @@ bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why);
 /* Raises problems for handlers and schedules whose alerts reach nobody. Part of kap_problems_run_checks(). */
 void kap_problems_check_handlers(const struct kap_api *api);
 
+/* Ends the problems about responders that are no longer unknown. Part of kap_problems_run_checks(). */
+void kap_problems_check_responders(const struct kap_api *api);
+
 /* Raises problems for tokens that are in use, and expire soon or have expired. Part of kap_problems_run_checks(). */
 void kap_problems_check_tokens(const struct kap_api *api);
 

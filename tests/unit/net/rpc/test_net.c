@@ -643,14 +643,14 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
         const char *refusal; /* NULL: understood */
     } cases[] = {
         { 2, 6, 6, NULL }, /* Kapacitor 0.4.0 */
-        { 1, 9, KAP_RPC_PROTOCOL_MAX, NULL },
-        { 9, 10, 0,
-          "no common protocol version: Kapacitor 0.1.0 supports 9 to 10, Kapacitor " KAP_VERSION
-          " supports 6 to 8; see docs/operation/upgrade.md" },
+        { 1, 10, KAP_RPC_PROTOCOL_MAX, NULL },
+        { 10, 11, 0,
+          "no common protocol version: Kapacitor 0.1.0 supports 10 to 11, Kapacitor " KAP_VERSION
+          " supports 6 to 9; see docs/operation/upgrade.md" },
         { 3, 2, 0, "hello has a bad identity" },
         { 2, 5, 0, /* the versions of Kapacitor 0.3.0 */
           "no common protocol version: Kapacitor 0.1.0 supports 2 to 5, Kapacitor " KAP_VERSION
-          " supports 6 to 8; upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
+          " supports 6 to 9; upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
           "see docs/operation/upgrade.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
