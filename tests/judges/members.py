@@ -55,13 +55,14 @@ class Member(Host):
         self.name, self.log = name, self.folder / 'stderr.log'
         self.program = self.build / 'cmd/kapacitord'
         self.trouble = DOWN  # why it takes no data, or ''
+        self.is_removed = False  # An operator has removed it from the cluster, but it may still run.
         self.strikes: list[float] = []  # when it was killed, frozen or cut off
         self.freezes: list[tuple[float, float]] = []  # when it was frozen, and thawed
         self.environment: list[str] = []  # NAME=VALUE
 
     @property
     def well(self) -> bool:
-        return not self.trouble
+        return not self.trouble and not self.is_removed
 
     def configure(self, sections: str, hostname: str = '', debian: bool = False) -> None:
         """debian: the machine's own name is 127.0.1.1 in /etc/hosts, as Debian's installer writes it."""

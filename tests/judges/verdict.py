@@ -8,7 +8,7 @@ UNTIMED_REPORT = 2.0  # seconds in which a member on a busy machine tells the ot
 # The properties of docs/internals/protocol.md, each with the findings that violate it. A lost point shows in a value or a count.
 PROPERTIES = {
     '1 Availability': ('lost', 'late', 'pause', 'no response', 'other levels', 'promise 4'),
-    '2 Durability': ('wrong', 'false', 'wrong value stays', 'window miscounted', 'aggregated events', 'falsely dead'),
+    '2 Durability': ('wrong', 'false', 'false recovery', 'wrong value stays', 'window miscounted', 'falsely dead'),
     '3 Convergence': ('several views', 'the clone keeps running', 'status has a problem', 'status untrue', 'impaired and not reported',
                       'list of alerts', 'list of incidents', 'last message differs', 'last message is an old state', 'promise 2', 'promise 8'),
     '4 Once': ('twice', 'a call is repeated', 'promise 6'),

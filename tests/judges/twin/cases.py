@@ -5,6 +5,8 @@ from random import Random
 
 from faults import RANKS, choose, steps_of
 
+from .stories import FAULT_BEGINS, FAULT_ENDS
+
 KINDS = ('kill', 'stop', 'freeze', 'dark', 'deafen', 'split', 'part', 'roll', 'all', 'unfed')
 TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay', 'named')
 INSTEAD = {'fill': 'unfed', 'free': 'fed'}      # no disk gets full here
@@ -16,7 +18,7 @@ class Case:
     members: int = 3
     redundancy: int = 0         # [cluster] task-redundancy
     feed: str = 'telegraf'      # telegraf, subscription or balancer, as in the rig; backup: a balancer with one active member; none;
-                                # one: all hosts write only to the member `target`
+                                # one: all hosts write only to the member `target`; list: the hosts try all members in turn, well or not
     steps: str = ''             # '20 kill first; 30 start first': second, and a step of the rig
     interval: int = 1           # seconds between points
     skew: float = 0             # the members' clocks are right, so many seconds ahead, as many behind, and so on in turn
@@ -79,8 +81,8 @@ def make_table() -> dict[str, Case]:
     table = {}
     roles = (('leader', 'first', 'second'), ('follower', 'second', 'first'))
     for (fault, (begin, end)), (role, struck, other), members in product(SINGLE_FAULTS.items(), roles, (2, 3)):
-        case = Case(members, steps=f'12.5 {begin}; 57.5 {end}'.replace('{}', struck), within=30,
-                    extras='local,filler' if fault == 'narrow-link' else 'local')
+        case = Case(members, steps=f'{FAULT_BEGINS} {begin}; {FAULT_ENDS} {end}'.replace('{}', struck), within=30,
+                    extras='local,senders' + ',filler' * (fault == 'narrow-link'))
         clients = {'all': case, 'subscription': replace(case, feed='subscription'), 'other': replace(case, feed='one', target=other)}
         if fault not in UNREACHABLE:
             clients['struck'] = replace(case, feed='one', target=struck)

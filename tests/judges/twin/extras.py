@@ -28,6 +28,7 @@ TASKS = {
     'udf': {'udf': CPU + "@average().field('v').size(3).as('v')" + alert('"v" > 50') + CHANGES},
     'filler': {},       # points that no task reads, but that load the links
     'local': {},        # an agent on each member's machine, whose points no task reads
+    'senders': {},      # the alerts of other sources than tasks: see stories.py
     'ballast': {'large': source('ballast') + "|window().periodCount(100000).everyCount(BALLAST)|count('v').as('v')" + alert('TRUE')},
 }
 

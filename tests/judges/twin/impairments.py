@@ -20,7 +20,8 @@ class ImpairingStage(Stage):
         self.relieved = threading.Event()
         self.sole_receiver: Member | None = None    # the only member that the hosts write to
         self.apart_since = 0.0      # when an impairment began that counts as a partition
-        self.is_disconnected = False
+        self.disconnected_since = 0.0
+        self.poor_links: list[tuple[float, float]] = []     # from the begin of each poor connection until the members had one view
         self.rejoined_after: list[float] = []       # seconds from the end of each poor connection until the members had one view
 
     def impair(self, member: Member) -> None:
@@ -32,7 +33,7 @@ class ImpairingStage(Stage):
         """Notes that the member cannot work with the others. It stands back only for a majority that gets the data too.
         Otherwise the members behave as in a partition."""
         self.impair(member)
-        self.is_disconnected = True
+        self.disconnected_since = time.monotonic()
         if len(self.rank) == 2 or member is self.sole_receiver:
             self.apart_since = time.monotonic()
         member.strikes.append(time.monotonic())
@@ -97,12 +98,13 @@ class ImpairingStage(Stage):
         """Members that a poor connection has parted test it before they merge, so their partition ends with their next view."""
         super().heal()
         self.relieve()
-        if self.is_disconnected:
+        if self.disconnected_since:
             healed = time.monotonic()
             while not self.has_one_view() and time.monotonic() < healed + CONVERGE:
                 time.sleep(0.2)
             self.rejoined_after.append(time.monotonic() - healed)
-            self.is_disconnected = False
+            self.poor_links.append((self.disconnected_since, time.monotonic()))
+            self.disconnected_since = 0.0
         if self.apart_since:
             self.splits.append((self.apart_since, time.monotonic()))
             self.apart_since = 0.0

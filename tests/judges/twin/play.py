@@ -24,8 +24,14 @@ from wire import Wire
 
 from . import extras, workload
 from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
+from .findings import Findings
 from .impairments import ImpairingStage
-from .judge import SINGLE, judge
+from .judge import judge
+from .limits import PAUSE, PROMISED, Limits
+from .messages import SINGLE
+from .senders import Senders, define_receivers
+from .senders_judge import SendersJudge
+from .stories import ESCALATION, RECEIVERS
 
 ACTIONS = (*KINDS, *TRAITS)
 CONFIG = '''http = {{log-enabled = false}}
@@ -61,7 +67,9 @@ class Both(ImpairingStage):
         self.hub = self.network.address[HUB]
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
-        self.acted: list[float] = []
+        self.acted: list[tuple[float, float, int]] = []     # when each action of people was first asked for and accepted, and its tick
+        self.step_times: list[tuple[float, float]] = []     # when each step of the schedule began and was over
+        self.darkened: list[tuple[str, float]] = []     # when a member was cut off from everything
         self.unfed_since: dict[str, float] = {}
         self.unfed_times: list[tuple[str, float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
@@ -125,6 +133,8 @@ class Both(ImpairingStage):
             wait_until('each server has subscribed', lambda: self.subscribers() == case.members + 1, 90)
         for member in (self.single, self.everyone[0]):
             self.define(member)
+            if 'senders' in self.extras:
+                define_receivers(member, self.url)
         self.cluster.wait_for_tasks(set(self.tasks), self.is_balanced)
         wait_until('the tasks of the single server run', lambda: self.single.running() >= set(self.tasks), 60)
         for member in (self.single, self.everyone[0]):
@@ -167,9 +177,9 @@ class Both(ImpairingStage):
             return member
 
         choices = {'subscription': [], 'none': [], 'balancer': [lambda: self.single, balanced], 'backup': [lambda: self.single, balanced],
-                   'one': [lambda: self.single, lambda: self.sole_receiver],
+                   'one': [lambda: self.single, lambda: self.sole_receiver], 'list': [lambda: self.single, lambda: next(turn)],
                    'telegraf': [lambda member=member: member for member in (self.single, *self.everyone)]}
-        every = 0.1 if self.is_balanced else self.case.interval
+        every = 0.1 if self.is_balanced or self.case.feed == 'list' else self.case.interval
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
         if self.is_balanced:
             self.stalls = outputs[1].stalls
@@ -202,13 +212,14 @@ class Both(ImpairingStage):
             self.wait_until((tick + 0.6) * self.case.interval)
             if tick == extras.RELOAD:
                 self.write_limit(40)
+            asked = time.monotonic()
             while not (member := random.choice(self.everyone)).well \
                     or self.tries_again((answer := member.call(method, API + path, body))[0]):
                 time.sleep(0.1)
             if answer[0] != (expected := self.single.call(method, API + path, body))[0]:
                 self.verdict.find('other status', f'{method} {path}: {member.name} answers {answer}, the single server {expected[0]}')
-            self.acted.append(time.monotonic())
-            print(f'{self.acted[-1] - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
+            self.acted.append((asked, time.monotonic(), tick))
+            print(f'{time.monotonic() - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
 
     def tries_again(self, status: int) -> bool:
         """What was defined on the other side of a partition is unknown until the sides have merged."""
@@ -237,6 +248,10 @@ class Both(ImpairingStage):
         for member in some or self.everyone:
             (member.folder / 'next-clock').write_text(f'{ahead:+}\n')
             (member.folder / 'next-clock').replace(member.folder / 'clock')
+
+    def dark(self, member: Member) -> None:
+        self.darkened.append((member.name, time.monotonic()))
+        super().dark(member)
 
     def uplink(self, member: Member) -> None:
         """A step: the member reaches only the other members. `heal` ends it."""
@@ -276,7 +291,8 @@ class Both(ImpairingStage):
         self.heals.append(time.monotonic())
 
     def remove(self, member: Member) -> None:
-        member.trouble = 'removed'
+        """A step: an operator removes the member, and leaves it running."""
+        member.is_removed = True
         super().remove(member)
 
     def add(self, member: Member) -> None:
@@ -284,7 +300,7 @@ class Both(ImpairingStage):
         self.cluster.other(member).must('kapacitor-ctl', 'member', 'add', f'{member.name}:9091')
         self.cluster.members.append(member)
         self.cluster.settle()
-        member.trouble = ''
+        member.is_removed = False
 
     def find_heal(self, after: float) -> float:
         return min((at for at in self.heals if at > after), default=after)
@@ -305,16 +321,25 @@ class Both(ImpairingStage):
     def wait_until(self, second: float) -> None:
         time.sleep(max(0.0, self.began + second - time.monotonic()))
 
+    def wait_for_fault(self) -> None:
+        """If the first fault is about to begin, waits until it has begun."""
+        schedule = self.case.schedule()
+        while schedule and not self.step_times and time.monotonic() > self.began + schedule[0][0] - 1.5:
+            time.sleep(0.1)
+
     def run(self) -> None:
         self.set_up()
         self.epoch = math.ceil(time.time() / self.case.interval) * self.case.interval
         self.began = time.monotonic() + self.epoch - time.time()
         for work in (self.flow, self.act):
             threading.Thread(target=work, daemon=True).start()
-        end_watch = watch_problems(self.everyone, bool(self.case.steps), self.verdict)
+        senders = Senders(self.single, self.rank, self.wait_until, self.wait_for_fault) if 'senders' in self.extras else None
+        end_watch = watch_problems(self.cluster.members, bool(self.case.steps), self.verdict)
         for second, *step in self.case.schedule():
             self.wait_until(second)
+            began = time.monotonic()
             self.step(*step)
+            self.step_times.append((began, time.monotonic()))
         self.wait_until((workload.TICKS - 1) * self.case.interval + 0.9)
         self.check_alive()
         end_watch()
@@ -322,29 +347,60 @@ class Both(ImpairingStage):
         if not self.has_one_view():
             self.verdict.find('several views')
         self.verdict.notes += [f'waited {seconds:.1f} s for one view after the repair' for seconds in self.rejoined_after]
+        if senders:
+            self.await_senders(senders, facts)
         (self.folder / 'facts.json').write_text(json.dumps(facts))
         judge(facts, self.verdict)
         for member in self.cluster.everyone:
             member.stop()
         for member in self.everyone:
+            was_dark = any(name == member.name for name, _ in self.darkened)     # It has truly reached none of the people.
             for problem in list_false_problems(member):
-                self.verdict.find('false problem', f'{member.name}: {problem}')
+                if not (was_dark and 'nobody in the schedule' in problem):
+                    self.verdict.find('false problem', f'{member.name}: {problem}')
         for defect in self.cluster.defects():
             self.verdict.find('defect', defect)
 
+    def convert_times(self, times: list[float]) -> list[float]:
+        """Returns them as seconds since the first point."""
+        return [round(t - self.began, 3) for t in times]
+
+    def read_journal(self, of_senders: bool) -> list[tuple[float, str, str, str]]:
+        names = {address: name for name, address in self.network.address.items()}
+        return [(*self.convert_times([at]), names[sender], path, body) for at, sender, path, body in list(self.journal)
+                if (path in RECEIVERS) == of_senders]
+
+    def collect_senders(self, senders: Senders) -> dict:
+        """Returns the facts about the alerts of other sources than tasks."""
+        return {'lists': senders.fetch_lists([self.single, *self.cluster.members]), 'journal': self.read_journal(of_senders=True),
+                'names': dict(senders.names), 'failures': list(senders.failures),
+                'requests': [(*self.convert_times(request[:2]), *request[2:]) for request in list(senders.requests)]}
+
+    def await_senders(self, senders: Senders, facts: dict) -> None:
+        """Adds their facts when nothing is missing any more, or when an escalation that the last fault has delayed is overdue."""
+        repaired = facts['steps'][-1][1] if facts['steps'] else 0
+        self.wait_until(repaired + PAUSE)
+        while True:
+            facts['senders'], findings = self.collect_senders(senders), Findings()
+            SendersJudge(facts, Limits(facts, self.verdict.is_timed), findings).compare()
+            is_complete = not any(kind in ('lost', 'last message differs', 'list of alerts') for kind, _ in findings.examples)
+            if is_complete or time.monotonic() > self.began + repaired + ESCALATION + PROMISED:
+                return
+            time.sleep(2)
+
     def facts(self) -> dict:
         """All that the judge needs. Times are seconds since the first point."""
-        def since(times: list[float]) -> list[float]:
-            return [round(t - self.began, 3) for t in times]
-        names = {address: name for name, address in self.network.address.items()}
-        journal = [(*since([at]), names[sender], path, body) for at, sender, path, body in list(self.journal)]
+        since, journal = self.convert_times, self.read_journal(of_senders=False)
         lists = {member.name: {what: member.call('GET', f'{API}/alerts/{what}')[1] for what in
-                               ('events?limit=1000', 'incidents')} for member in (self.single, *self.everyone)}
+                               ('events?limit=1000', 'incidents')} for member in (self.single, *self.cluster.members)}
         for member in self.everyone:
             if member.well and (status := member.run('kapacitor-ctl', 'status')).returncode:
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
-                'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member}, 'acted': since(self.acted),
+                'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member},
+                'acted': [(*since(times), tick) for *times, tick in self.acted], 'steps': [since(times) for times in self.step_times],
+                'poor links': [since(times) for times in self.poor_links],
+                'cuts': [since([at, self.find_heal(at)]) for _, at in self.darkened] + [since(times) for times in self.poor_links],
                 'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
                 'returned apart': [(name, *since(times)) for name, *times in self.returned_apart()], 'expected': self.list_expected(),
                 'agent cut off': [since([at, self.find_heal(at)]) for name, at in self.suspensions if name == self.rank[self.case.agent].name],

@@ -6,8 +6,10 @@ from random import Random
 from typing import Iterator
 
 TICKS, STEADY = 84, 66      # data come for so many ticks; from STEADY on no value changes
+ACKNOWLEDGE, MUTE = 15, 17  # after these ticks an alert is acknowledged, and a silence is added
 CHANGE = 35                 # after this tick the task `redefined` is changed
 DEADMAN = 10                # ticks in an interval of the task `deadman`
+COLLECT = 4                 # seconds for which the handler `aggregate` collects events
 HOSTS = [f'h{n}' for n in range(5)]
 # Slow series: (measurement, host): the ticks between which it is 1. They change far from what people do, see ACTIONS.
 EPISODES = {('down', 'h0'): (6, 58), ('disk', 'h0'): (22, 42),      # inhibited from beginning to end
@@ -82,13 +84,15 @@ HANDLERS = [        # topic, ID, kind, options, more. Each `post` sends to the p
     ('cpu', 'match', 'post', {}, {'match': 'level() == CRITICAL AND "host" != \'h1\''}),
     ('cpu', 'onward', 'publish', {'topics': ['ops']}, {'match': 'changed() == TRUE'}),
     ('ops', 'published', 'post', {}, {}),
-    ('cpu', 'collect', 'aggregate', {'id': 'all', 'topic': 'sums', 'interval': 4 * 10**9, 'message': '{{ .Count }}'}, {}),
+    ('cpu', 'collect', 'aggregate', {'id': 'all', 'topic': 'sums', 'interval': COLLECT * 10**9, 'message': '{{ .Count }}'}, {}),
     ('sums', 'aggregate', 'post', {}, {}),
     ('services', 'service', 'post', {}, {}),
 ]
 SILENT = {'loop', 'stats', 'fleetout'}      # tasks that send nothing to a path of their own
-BY_CLOCK = {'deadman', 'stats', 'unaligned', 'inhibited', 'silenced', 'service', 'scraped', 'up', 'norows'}    # only their levels can be compared
-BY_PEOPLE = {'silenced', 'service', 'taken'}
+# The paths whose messages depend on a server's clock, each with the ticks by which two servers that are well may differ.
+BY_CLOCK = {'deadman': DEADMAN, 'stats': 4, 'unaligned': 4, 'inhibited': 0, 'silenced': 0, 'service': 0, 'scraped': 3, 'up': 3, 'norows': 12}
+# The streams that people mute, each with the tick of that action and the measurement of its episode.
+MUTED_BY = {('taken', 'h0'): (ACKNOWLEDGE, 'raid')} | {(path, host): (MUTE, 'service') for path in ('silenced', 'service') for host in HOSTS[:3]}
 SILENCE = {'id': 'work', 'topic': 'services', 'tags': {'host': 'h[012]'}, 'duration': '1h', 'comment': 'maintenance'}
 
 
@@ -100,7 +104,7 @@ def script(task: str, template: str, url: str, interval: int) -> str:
 def actions(url: str, interval: int) -> list[tuple[int, str, str, dict | None]]:
     """What people do: tick, method, path, body."""
     changed = script('redefined', TASKS['redefined'], url, interval).replace("'first'", "'second'")
-    return [(15, 'POST', '/alerts/take', {'alerts': [{'topic': 'raid', 'id': 'h0'}], 'by': 'ann'}),
-            (17, 'POST', '/alerts/silences', SILENCE),
+    return [(ACKNOWLEDGE, 'POST', '/alerts/take', {'alerts': [{'topic': 'raid', 'id': 'h0'}], 'by': 'ann'}),
+            (MUTE, 'POST', '/alerts/silences', SILENCE),
             (CHANGE, 'PATCH', '/tasks/redefined', {'script': changed, 'reload': True}),
             (54, 'DELETE', '/alerts/silences/work', None)]

@@ -1,0 +1,164 @@
+"""The documented limits of the cluster, and the messages to which the faults of a case let them apply.
+
+A method named `excuse_..` returns the allowance that covers a deviation, or None. All times are seconds since the first point."""
+from allowances import Allowance
+from faults import MERGE
+from verdict import UNTIMED_REPORT
+
+from .messages import Message, Stream
+from .workload import CHANGE, COLLECT, DEADMAN, EPISODES, MUTED_BY
+
+PAUSE = 10          # seconds after the single server: the longest pause of the guide, and 2 more
+REROUTED = 20       # the same while a member reaches only the other members, and until a starved leader has handed over
+PROMISED = 30       # seconds within which an alert is sent, and members reach one view, under any one fault
+
+GUIDE, DETAILS, PROTOCOL = 'concepts/cluster.md', 'internals/cluster.md', 'internals/protocol.md'
+IN_PROGRESS = Allowance('repeats of deliveries in progress', GUIDE, 'deliveries in progress')
+LATEST_EVENT = Allowance('repeats of a latest event', GUIDE, "an alert's latest event")
+BOTH_SIDES = Allowance('messages of both sides', GUIDE, 'events that both sides raise')
+RETURNED_APART = Allowance('repeats of a member that returned into a partition', DETAILS, 'restarts while it is cut off')
+REQUEST_IN_PROGRESS = Allowance('repeats of requests in progress', DETAILS, 'A request in progress may be repeated')
+WRITTEN_AGAIN = Allowance('points written again', DETAILS, 'a change of the members may repeat some')
+LACKS_DATA = Allowance('messages of a side that lacks data', GUIDE, 'a side of a partition lacks data')
+REFUSED = Allowance('alerts about refused points', GUIDE, 'a `deadman` may report their hosts')
+ANTICIPATED = Allowance('changes that the other side had made', PROTOCOL, 'a change to the level that the source already has')
+UNAWARE = Allowance('messages of a side that lacks a response', 'guides/oncall.md', 'During a partition both sides escalate')
+OLD_SCRIPT = Allowance('messages of the former script', DETAILS, 'reaches the others within a moment, or when they return')
+UNCOLLECTED = Allowance('events that `aggregate` lost', 'internals/alerts.md', 'those of the losing side are lost')
+ALL_DOWN = Allowance('delays while all members were down', GUIDE, 'all members are down')
+CLIENT_WAITS = Allowance('delays of a client', GUIDE, 'a client waits for a member that hangs')
+BUFFERED = Allowance('delays of points in a partition', DETAILS, 'a minority buffers its points for InfluxDB')
+UNPINGED = Allowance('heartbeats of a side without pings', 'guides/heartbeats.md', 'a partition that gets no pings')
+AFTER_MERGE = Allowance('delays until the sides met', GUIDE, 'When the sides meet again')
+LATE_EXPIRY = Allowance('late expiries', 'internals/alerts.md', 'its sender can repeat it')
+ALLOWANCES = [value for value in list(globals().values()) if isinstance(value, Allowance)]
+
+
+class Limits:
+    def __init__(self, facts: dict, is_timed: bool) -> None:
+        self.facts, self.interval = facts, facts['case']['interval']
+        self.report = 1 if is_timed else UNTIMED_REPORT     # seconds until the other members know of a delivery
+
+    # --- Partitions ---
+
+    def find_partitions(self, at: float) -> list[tuple[float, float]]:
+        return [(begin, end) for begin, end in self.facts['splits'] if begin - 0.5 < at < end + MERGE]
+
+    def find_merge(self, begin: float, end: float) -> float:
+        """Returns the time from which the sides of a partition may merge. Over a poor link they keep trying."""
+        return begin if any(since < end and begin < until for since, until in self.facts['poor links']) else end - 1
+
+    def find_spread(self, accepted: float, member: str) -> float:
+        """Returns when a member has a definition. That crosses no partition, and a member that fails during one keeps it until it is back."""
+        for begin, end in self.facts['splits'] + [times for name, *times in self.facts['returned apart'] if name == member]:
+            if begin - 0.5 < accepted < end + MERGE:
+                accepted = min((at for at in self.facts['returns'] if at > end), default=end) + MERGE
+        return accepted
+
+    # --- Repeated and reordered messages ---
+
+    def was_in_progress(self, message: Message) -> bool:
+        strikes = self.facts['strikes'][message.sender] + [begin for begin, _ in self.facts['outages']]
+        is_starved = message.sender == self.facts['ranks']['first'] and any(begin < message.came < end for begin, end in self.facts['slowdowns'])
+        return is_starved or any(message.came - 1 < at < message.came + self.report for at in strikes)
+
+    def was_suspended(self, message: Message) -> bool:
+        """Returns whether its sender was frozen or cut off as it sent the message. That member cannot know when the message has arrived."""
+        return any(name == message.sender and abs(message.came - at) < 1 for name, at in self.facts['suspensions'])
+
+    def excuse_repetition(self, copies: list[Message], again: Message, earlier: list[Message]) -> Allowance | None:
+        """`copies` are the earlier messages that `again` repeats, and `earlier` are all earlier ones of its stream."""
+        own_copies = sum(m.sender == again.sender for m in copies)
+        if len(copies) >= 3 or own_copies >= 2:
+            return None
+        if self.was_in_progress(copies[-1]):
+            return IN_PROGRESS
+        for begin, end in {partition for m in copies for partition in self.find_partitions(m.came)}:
+            if self.find_merge(begin, end) < again.came < end + PROMISED:
+                return LATEST_EVENT
+            if again.came < end and not own_copies and sum(m.came > begin - 0.5 for m in copies) == 1:
+                return BOTH_SIDES
+        if any(again.sender == name and left - 0.5 < copies[0].came and again.came < end + MERGE for name, left, end in self.facts['returned apart']):
+            return RETURNED_APART
+        follows_suspension = any(self.was_suspended(m) and (m in copies or (m.time < again.time and len(copies) == 1)) for m in earlier)
+        follows_return = any(at < again.came < at + MERGE for at in self.facts['returns'])
+        is_latest = all(m.time <= again.time for m in earlier)
+        return LATEST_EVENT if is_latest and (follows_suspension or follows_return) else None
+
+    def excuse_repeated_request(self, due: Message | None, again: Message) -> Allowance | None:
+        """A request of `httpPost` was assigned to the member when it was struck. Another one has made it meanwhile."""
+        return REQUEST_IN_PROGRESS if due and any(abs(at - due.came) < 1 for at in self.facts['strikes'][again.sender]) else None
+
+    def excuse_repeated_point(self, again: Message) -> Allowance | None:
+        disturbances = self.facts['steps'] + self.facts['splits'] + self.facts['poor links']
+        return WRITTEN_AGAIN if any(begin < again.came < end + PROMISED for begin, end in disturbances) else None
+
+    def excuse_disorder(self, message: Message, newer: list[Message], waited: float) -> Allowance | None:
+        """Each side of a partition keeps the order of its own messages. The server may have collected the message for `waited` seconds."""
+        has_restarted = any(name == message.sender and left < message.came for name, left, _ in self.facts['returned apart'])
+        for partition in self.find_partitions(message.came) + self.find_partitions(message.came - waited):
+            if has_restarted or message.came > self.find_merge(*partition) or all(m.sender != message.sender for m in newer):
+                return BOTH_SIDES
+        return None
+
+    # --- False and lost messages ---
+
+    def is_unaware(self, stream: Stream, message: Message) -> bool:
+        """Returns whether the message is true, and the acknowledgement or silence that mutes it was made on another side of a partition."""
+        if stream not in MUTED_BY:
+            return False
+        muting_tick, measurement = MUTED_BY[stream]
+        begin, end = EPISODES[measurement, stream[1]]
+        spreads = [(asked, accepted, self.find_spread(accepted, message.sender)) for asked, accepted, tick in self.facts['acted'] if tick == muting_tick]
+        return (message.level == 'CRITICAL') == (begin <= message.time / self.interval < end) and \
+            any(known > accepted and asked < message.came < known + PAUSE for asked, accepted, known in spreads)
+
+    def find_misled(self, stream: Stream, cluster: list[Message]) -> dict[Message, Allowance]:
+        """Returns the messages of members that lack something that only the other side of a partition has. After the partition,
+        another member may only repeat them."""
+        misled: dict[Message, Allowance] = {}
+        for n, m in enumerate(cluster):
+            copies = [first for first in misled if first.key == m.key]
+            if any(m.sender == name and left < m.came < end + MERGE and m.time <= end for name, left, end in self.facts['gaps']):
+                misled[m] = LACKS_DATA
+            elif stream[0] == 'deadman' and m.level == 'CRITICAL' and self.find_partitions(m.came) and \
+                    any(m.time - DEADMAN * self.interval < at < m.time for at in self.facts['refusals']):
+                misled[m] = REFUSED
+            elif self.is_unaware(stream, m):
+                misled[m] = UNAWARE
+            elif copies and self.excuse_repetition(copies, m, cluster[:n]) == LATEST_EVENT:
+                misled[m] = LATEST_EVENT
+        return misled
+
+    def excuse_loss(self, due: Message, before: float, misled: list[Message]) -> Allowance | None:
+        """After a partition, the cluster drops a change to a level that the side with a gap has reached since the time `before`."""
+        is_merged = any(due.came > end - 1 for _, _, end in self.facts['gaps'])
+        return ANTICIPATED if is_merged and any(before < m.time <= due.time and m.level and m.level == due.level for m in misled) else None
+
+    def excuse_uncollected(self, due: Message) -> Allowance | None:
+        """The events that `aggregate` holds in memory are lost when their side merges or fails, or when all members are down."""
+        ends = [(begin if self.facts['returns'] else self.find_merge(begin, end) - PAUSE, end) for begin, end in self.facts['splits']]
+        return UNCOLLECTED if any(begin - COLLECT - 1 < due.time < end + MERGE for begin, end in ends + self.facts['outages']) else None
+
+    def excuse_old_script(self, due: Message, sent: Message) -> Allowance | None:
+        """Either script may get a point that is on its way while the task is changed."""
+        return OLD_SCRIPT if any(due.came < self.find_spread(accepted, sent.sender) and sent.came > CHANGE * self.interval
+                                 for _, accepted, tick in self.facts['acted'] if tick == CHANGE) else None
+
+    # --- Delays ---
+
+    def find_pause(self, due: Message) -> float:
+        """Returns the seconds by which the message of a point may follow that of the single server."""
+        is_rerouted = any(begin - 0.5 < due.came < end for begin, end in self.facts['uplinks'] + self.facts['slowdowns'])
+        return max(REROUTED if is_rerouted else PAUSE, self.facts['case']['within'])
+
+    def is_late(self, since: float, came: float, pause: float) -> bool:
+        return came - since > pause + self.facts['late']
+
+    def excuse_delay(self, path: str, due: Message, came: float, pause: float) -> Allowance | None:
+        """The pause counts from when a member could have the data."""
+        if any(begin < came and due.came < end + PAUSE and not self.is_late(end, came, pause + PROMISED) for begin, end in self.facts['outages']):
+            return ALL_DOWN
+        waits = {CLIENT_WAITS: self.facts['agent cut off' if path == 'own' else 'stalls'], BUFFERED: self.facts['splits'] * (path == 'out')}
+        return next((allowance for allowance, times in waits.items() for begin, end in times
+                     if begin - 0.5 < due.came < end and not self.is_late(end, came, pause)), None)

@@ -1,0 +1,121 @@
+"""Compares what the cluster and the single server have sent about the alerts of stories.py.
+
+Each server stamps these events with its own clock. So the judge compares the levels that each receiver gets, and when it gets them."""
+from typing import NamedTuple
+
+from allowances import Allowance
+from faults import MERGE
+
+from .findings import Findings
+from .limits import AFTER_MERGE, LATE_EXPIRY, LATEST_EVENT, PAUSE, PROMISED, UNAWARE, UNPINGED, Limits
+from .messages import SINGLE, Message, Stream, read_streams
+from .stories import DIRECT_TOPIC, LIFETIME, RECEIVERS, TOPIC, list_stories
+
+MUTING_VERBS = ('acknowledge', 'silence', 'close', 'end')
+EXPIRING = {story.name for story in list_stories() if story.source == 'prometheus' and story.steps[-1][1] == 'abandon'}
+
+
+class Request(NamedTuple):
+    asked: float
+    accepted: float
+    story: str
+    verb: str
+    member: str
+
+
+class SendersJudge:
+    def __init__(self, facts: dict, limits: Limits, findings: Findings) -> None:
+        self.facts, self.recorded, self.limits, self.findings = facts, facts['senders'], limits, findings
+        self.streams = read_streams(self.recorded['journal'], facts['epoch'], self.recorded['names'])
+        self.requests = [Request(*request) for request in self.recorded['requests']]
+        self.lists = {name: self.read_list(name, response) for name, response in self.recorded['lists'].items()}
+
+    def read_list(self, server: str, response: str) -> dict[str, tuple] | None:
+        """Returns the level and the state of each open alert, by its story."""
+        rows = self.findings.read_rows(server, response, 'events')
+        return None if rows is None else {self.recorded['names'].get(row['id'], row['id']): (row['level'], row['state'])
+                                          for row in rows if row['topic'] in (TOPIC, DIRECT_TOPIC)}
+
+    def compare(self) -> None:
+        for failure in self.recorded['failures']:
+            self.findings.note('no response', ('api', 'senders'), failure)
+        for stream, (single, cluster) in sorted(self.streams.items()):
+            self.compare_stream(stream, single, cluster)
+        due = self.lists[SINGLE]
+        for name, rows in self.lists.items():
+            if due is not None and rows is not None and rows != due:
+                self.findings.note('list of alerts', (TOPIC, name), f'differs in {sorted(rows.items() ^ due.items())}')
+        # Without this check, two servers that send nothing would agree.
+        sent = {(path, story.partition('-')[0]) for (path, story), (single, _) in self.streams.items() if single}
+        for stream in {(path, story.source) for path in RECEIVERS for story in list_stories()} - sent:
+            self.findings.note('nothing from the single server', stream, '')
+
+    def compare_stream(self, stream: Stream, single: list[Message], cluster: list[Message]) -> None:
+        """Each message of the cluster is the next one of the single server, a repetition of its own last one, or else false."""
+        self.findings.compared += len(single)
+        missing, copies, mistake = list(single), [], None
+        for n, message in enumerate(cluster):
+            if copies and copies[0].level == message.level:
+                allowance = self.limits.excuse_repetition(copies, message, cluster[:n]) or self.excuse_repeated_recovery(copies, message)
+                self.findings.note_unless(allowance, 'twice', stream, f'{copies[-1]} and from {message.sender} at {message.came:.1f} s')
+                copies.append(message)
+                continue
+            copies = [message]
+            if missing and missing[0].level == message.level:
+                self.check_time(stream, missing.pop(0), message)
+                mistake = None
+            elif message.level == 'OK':
+                is_correction = mistake and not self.is_open(stream[1], message.came + PAUSE)
+                self.findings.note_unless(mistake if is_correction else None, 'false recovery', stream, message)
+            else:
+                mistake = self.excuse_page(stream[1], message)
+                self.findings.note_unless(mistake, 'false', stream, message)
+        for message in missing:
+            self.findings.note('lost', stream, message)
+        if not missing and cluster and (cluster[-1].level != 'OK') != self.is_open(stream[1], float('inf')):
+            self.findings.note('last message differs', stream, cluster[-1])
+
+    def is_open(self, story: str, at: float) -> bool:
+        """Returns whether the single server had the alert open. It has sent nothing about an alert that is silenced throughout."""
+        messages = self.streams.get(('ann', story), ([], []))[0]
+        if not messages:
+            return story in (self.lists[SINGLE] or {})
+        return ['OK', *(m.level for m in messages if m.came < at)][-1] != 'OK'
+
+    def check_time(self, stream: Stream, due: Message, message: Message) -> None:
+        if self.limits.is_late(due.came, message.came, PROMISED):
+            self.findings.note_unless(self.excuse_delay(stream[1], due, message), 'late', stream,
+                                      f'{message}, {message.came - due.came:.1f} s after the single server')
+        if self.limits.is_late(message.came, due.came, PAUSE):
+            self.findings.note('early', stream, f'{message}, {due.came - message.came:.1f} s before the single server')
+
+    def list_requests(self, story: str, begin: float, end: float) -> list[Request]:
+        return [request for request in self.requests if request.story == story and begin - 0.5 < request.accepted < end + MERGE]
+
+    def excuse_repeated_recovery(self, copies: list[Message], again: Message) -> Allowance | None:
+        """A member that was cut off had the alert open until it returned. A page must not be repeated for that reason."""
+        is_at_return = any(begin < copies[0].came < end + MERGE and end - 1 < again.came < end + PROMISED for begin, end in self.facts['cuts'])
+        return LATEST_EVENT if is_at_return and again.level == 'OK' and len(copies) == 1 else None
+
+    def excuse_page(self, story: str, message: Message) -> Allowance | None:
+        """The sender of the message lacked the requests that another side of a partition had accepted."""
+        for begin, end in self.limits.find_partitions(message.came):
+            requests = [request for request in self.list_requests(story, begin, end) if request.asked < message.came]
+            if requests and all(request.member != message.sender for request in requests):
+                verbs = {request.verb for request in requests}
+                return UNAWARE if verbs.intersection(MUTING_VERBS) else UNPINGED if 'ping' in verbs else None
+        return None
+
+    def excuse_delay(self, story: str, due: Message, message: Message) -> Allowance | None:
+        """No alert expires while a member may have posts that the others lack. An alert that is closed on one side of a partition and
+        posted again on the other, where it is still open, begins anew when the sides meet."""
+        if story in EXPIRING and due.level == 'OK' and self.facts['steps'] and self.facts['steps'][0][0] < due.came and \
+                not self.limits.is_late(self.facts['steps'][-1][1] + LIFETIME, message.came, PROMISED):
+            return LATE_EXPIRY
+        for begin, end in self.facts['splits']:
+            requests = self.list_requests(story, begin, end)
+            for closed, posted in zip(requests, requests[1:]):
+                if (closed.verb, posted.verb) == ('close', 'open') and closed.member != posted.member and posted.asked < due.came and \
+                        not self.limits.is_late(due.came + end - posted.accepted, message.came, PROMISED):
+                    return AFTER_MERGE
+        return None
