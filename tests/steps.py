@@ -130,7 +130,7 @@ def list_short_steps(b: Builds, seed: int) -> list[Step]:
             *(make_step(simulators, f'sim/{name}', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS={runs} {b.release}/tests/sim/sim_{name}')
               for name, runs in SIMULATORS.items()),
             *(Step(f'judges/{name}.verdict', Load.COMPUTES, f'{PYTHON} tests/judges/test_{name}.py', subject='the judges, with planted faults')
-              for name in ('rig', 'night')),
+              for name in ('rig', 'twin', 'night')),
             make_step('cases recorded from Kapacitor 1.5.7', 'golden', Load.WAITS, f'scripts/run-golden {b.release} --timed no', slots=3),
             make_step('the clustering guide on live data', 'walk-through', Load.WAITS, f'ONCE=1 scripts/walk {b.release}'),
             *(make_step("the manual's guarantees, with real servers", f'e2e/{test}', Load.WAITS,
