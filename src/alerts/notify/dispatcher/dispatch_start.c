@@ -114,8 +114,7 @@ static struct job *make_job(struct kap_dispatch *d, struct send_queue *sq, struc
         kap_awaited_skip(&sq->awaited, q->first->order, dispatch_now(d));
     }
     fill_job(d, j, t, max);
-    if (kap_pages_are_checked(h))
-        dispatch_check_pages(d, j);
+    dispatch_check_pages(d, j);
     assert(j->n > 0);
     return j;
 }

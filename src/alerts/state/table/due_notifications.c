@@ -590,15 +590,28 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
     return kap_topic_matches_event(v->alert->topic, h, &ev);
 }
 
+/* Returns whether the entry's handler has a pending notification of this level that was queued for another address. */
+static bool is_pending_for_other_address(const struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                                         enum kap_level level)
+{
+    for (const struct kap_nflog_entry *other = o->nflog; other < o->nflog + o->nflog_count; other++)
+        if (other != r && other->handler == r->handler && other->level == level && kap_nflog_is_pending(other) &&
+            !other->is_to_former_address)
+            return true;
+    return false;
+}
+
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level previous)
 {
     struct kap_event *from = get_event_to_send(v, r->destination.options != NULL),
                      *ev = kap_event_derive(from, from->topic);
     ev->previous = ev->level_before = previous;
     /* A repetition needs an Idempotency-Key of its own, so its `nth` comes from the clock. A first notification keeps
-     * the event's key, which is the same on both sides of a partition. */
-    ev->nth = r->is_open && r->level == ev->level ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT)
-                                                  : from->nth;
+     * the event's key, which is the same on both sides of a partition. One that replaces a pending notification
+     * counts as a repetition, so that kap_topics_is_queued_again() can distinguish the two. */
+    const bool is_repetition = (r->is_open && r->level == ev->level) ||
+                               (h && is_pending_for_other_address(v->alert, r, ev->level));
+    ev->nth = is_repetition ? (uint32_t)(v->now_ns / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT) : from->nth;
     struct kap_queued_notification n = describe_notification(h, v->alert, ev, v->now_ns);
     n.cause = h ? KAP_CAUSE_RECONCILE : KAP_CAUSE_FORMER_DESTINATION;
     kap_nflog_note_queued(r, &n, v->alert->level);

@@ -475,6 +475,22 @@ bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name ro
     return found;
 }
 
+bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    const struct kap_notification_result n = { .handler = handler,
+                                               .tag = kap_notification_tag(ev->time_ns, ev->level, ev->nth) };
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *own = o ? find_entry_for_result(o, &n) : NULL;
+    const struct kap_nflog_entry *latest = own && own->tag == n.tag && kap_nflog_is_pending(own)
+                                               ? kap_nflog_find_latest(o, handler)
+                                               : NULL;
+    const bool ret = latest && latest->tag != n.tag && latest->level == ev->level && kap_nflog_is_pending(latest) &&
+                     latest->is_from_reconcile && !latest->is_to_former_address;
+    kap_unlock(&ts->lock);
+    return ret;
+}
+
 /* Returns the bits (1 << level) of the levels at which other rows with the same task and event ID are open at the
  * destination. */
 static unsigned find_shared_levels(const struct kap_topics *ts, const struct kap_active_alert *o,

@@ -142,6 +142,10 @@ struct kap_notification_result {
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *r);
 /* Returns whether the latest notification that the handler's endpoint accepted for the row had a level above OK. */
 bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
+/* Returns whether the event was queued for a former address of the handler, and reconciling has queued it again for the
+ * present one. A waiting delivery goes to the address that its handler has at the attempt, so the caller drops this
+ * one, or both would arrive there. Any thread may call it. */
+bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler);
 /* Returns the bits (1 << level) of the other levels that the delivery of this event has to end. This is for handlers
  * with `alert_per_level`, whose service keeps a separate alert for each level. The levels follow from the results of
  * earlier deliveries. If those are unknown or `ts` is NULL, all other levels count, unless the event's previous level

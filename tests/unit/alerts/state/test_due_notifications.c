@@ -132,6 +132,50 @@ WORLD_TEST(a_new_address_is_sent_a_problem_that_came_back_during_a_silence)
     SENT(w, "old:CRITICAL new:CRITICAL");
 }
 
+/* Returns whether the dispatcher would drop the event of the row t/x with this time and `nth` for the handler h. */
+static bool is_dropped(struct kap_topics *ts, enum kap_level level, int64_t time_ns, uint32_t nth)
+{
+    const struct kap_event ev = {
+        .topic = KAP_STR("t"), .id = KAP_STR("x"), .level = level, .time_ns = time_ns, .nth = nth
+    };
+    return kap_topics_is_queued_again(ts, &ev, KAP_STR("h"));
+}
+
+WORLD_TEST(a_waiting_notification_is_dropped_if_it_is_queued_again_for_a_new_address)
+{
+    const uint32_t nth = w->nth;
+    define(w, "t", "h", "chat", "old", "");
+    const int64_t time_ns = w->now_ns;
+    w->failing = "";
+    raise_level(w, KAP_LEVEL_WARNING);
+    define(w, "t", "h", "chat", "old", ", repeat: 1h");
+    assert_false(is_dropped(leader(w), KAP_LEVEL_WARNING, time_ns, nth));
+    const uint32_t second_nth = (uint32_t)((w->now_ns + KAP_US) / KAP_MS % KAP_NTH_ACKNOWLEDGEMENT);
+    define(w, "t", "h", "chat", "new", "");
+    SENT(w, "old:WARNING new:WARNING");
+    assert_int_equal(w->last.tag, kap_notification_tag(time_ns, KAP_LEVEL_WARNING, second_nth));
+    for (size_t i = 0; i < MEMBERS; i++) {
+        assert_true(is_dropped(w->members[i], KAP_LEVEL_WARNING, time_ns, nth));
+        assert_false(is_dropped(w->members[i], KAP_LEVEL_WARNING, time_ns, second_nth));
+    }
+    w->failing = NULL;
+    settle(w);
+    assert_false(is_dropped(leader(w), KAP_LEVEL_WARNING, time_ns, nth)); /* A dead letter can still be replayed. */
+}
+
+WORLD_TEST(a_waiting_notification_stays_if_the_new_address_is_not_sent_the_alert)
+{
+    const uint32_t nth = w->nth;
+    define(w, "t", "h", "pager", "old", "");
+    const int64_t time_ns = w->now_ns;
+    w->failing = "";
+    raise_level(w, KAP_LEVEL_WARNING);
+    silence(w, SILENCE);
+    define(w, "t", "h", "pager", "new", "");
+    SENT(w, "old:WARNING");
+    assert_false(is_dropped(leader(w), KAP_LEVEL_WARNING, time_ns, nth));
+}
+
 WORLD_TEST(a_renamed_handler_repeats_nothing)
 {
     define(w, "t", "a", "pager", "pager", "");
