@@ -1838,7 +1838,7 @@ paths:
                         kind: {type: string}
                         result: {type: string, enum: [sent, retrying, refused, not reached, not sent]}
                         time: {type: string, format: date-time, description: When it was sent or tried last.}
-                        reason: {type: string, description: Why it was not sent.}
+                        reason: {type: string, description: 'Why it was not sent, or where `publish` or `aggregate` has sent it.'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

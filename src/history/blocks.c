@@ -329,7 +329,9 @@ static bool read_change(const struct block_reader *ch, struct kap_reader *names,
     if (!kap_history_matches(q->event, a->id) || !kap_history_matches(q->task, a->task) ||
         !kap_history_matches(q->topic, topic) || !is_in_range(q, c.at_ns))
         return true;
-    a->topics[a->ntopics++] = kap_sym(topic);
+    const struct kap_sym *const topics[] = { kap_sym(topic) };
+    a->topics = topics;
+    a->ntopics = 1;
     a->node = kap_get_bytes(names, "node");
     a->name = kap_get_bytes(names, "name");
     a->level = (enum kap_level)(levels & LEVEL_MASK);

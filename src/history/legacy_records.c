@@ -58,7 +58,9 @@ static bool read_change(const struct kap_history_reader *rd, int64_t at_ns, stru
     if (!kap_history_matches(rd->q->event, a->id) || !kap_history_matches(rd->q->task, a->task) ||
         !kap_history_matches(rd->q->topic, topic) || r->bad)
         return true;
-    a->topics[a->ntopics++] = kap_sym(topic);
+    const struct kap_sym *const topics[] = { kap_sym(topic) };
+    a->topics = topics;
+    a->ntopics = 1;
     a->node = kap_history_read_string(r);
     a->level = (enum kap_level)(kap_snap_get_byte(r) & 3);
     a->previous = (enum kap_level)(kap_snap_get_byte(r) & 3);

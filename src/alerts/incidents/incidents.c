@@ -438,6 +438,8 @@ static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a
         const struct kap_sym *tag = find_host(a, &host);
         p = add_episode(x, &alert, a->open_ns, tag, host);
     }
+    if (a->level > p->info.level) /* The title is that of the worst level. */
+        p->info.title = KAP_STR("");
     if (a->level != KAP_LEVEL_OK && has_opaque_id(a))
         set_title(p, a->message);
     p->has_opening |= is_opening;

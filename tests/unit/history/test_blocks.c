@@ -23,6 +23,7 @@ struct sample {
     char id[32], message[64];
     struct kap_field fields[2];
     const struct kap_tags *tags;
+    const struct kap_sym *topic;
     struct kap_listed_alert alert;
 };
 
@@ -31,6 +32,7 @@ static void make(struct sample *s, int i)
     snprintf(s->id, sizeof s->id, "host-%d", i % HOSTS);
     snprintf(s->message, sizeof s->message, "%s says %d", s->id, i);
     s->tags = kap_tags_new(&(struct kap_tag){ kap_sym_c("host"), kap_str(s->id) }, 1);
+    s->topic = kap_sym_c("main:cpu:alert2");
     s->fields[0] = (struct kap_field){ kap_sym_c("value"), kap_value_f(i * 0.5) };
     s->fields[1] = (struct kap_field){ kap_sym_c("text"), kap_value_s(kap_str(s->message)) };
     s->alert = (struct kap_listed_alert){ .task = KAP_STR("cpu"),
@@ -46,7 +48,7 @@ static void make(struct sample *s, int i)
                                           .message = kap_str(s->message),
                                           .fields = s->fields,
                                           .nfields = 2,
-                                          .topics = { kap_sym_c("main:cpu:alert2") },
+                                          .topics = &s->topic,
                                           .ntopics = 1,
                                           .by = i % 7 ? KAP_STR("") : KAP_STR("ann"),
                                           .note = i % 7 ? KAP_STR("") : KAP_STR("looks at it"),

@@ -65,7 +65,7 @@ static void raise_event(const struct member *members, int event, unsigned presen
 {
     static char message[5000]; /* so that there are several pages */
     memset(message, 'm', sizeof message);
-    const struct kap_listed_alert alert = { .topics = { kap_sym(KAP_STR("t")) },
+    const struct kap_listed_alert alert = { .topics = (const struct kap_sym *[]){ kap_sym_c("t") },
                                             .ntopics = 1,
                                             .id = KAP_STR("a"),
                                             .task = KAP_STR("task"),

@@ -67,6 +67,7 @@ void kap_alert_changes_flush(struct kap_alert_changes *q)
     for (size_t i = 0; i < all.n; i++) {
         if (i + 1 < all.n && all.v[i + 1].ev)
             kap_event_prefetch(all.v[i + 1].ev);
+        all.v[i].alert.topics = all.v[i].topics;
         q->opts.changed(q->opts.ctx, &all.v[i]);
         kap_event_unref(all.v[i].ev);
         kap_free(all.v[i].texts);

@@ -14,6 +14,8 @@ struct kap_alert_changes;
 struct kap_alert_change {
     /* The alert after the change, without its results and escalations. */
     struct kap_listed_alert alert;
+    /* The first topics of the alert. The queue makes `alert.topics` point here when it reports the change. */
+    const struct kap_sym *topics[8];
     /* Reference to the event whose data `alert` borrows. */
     struct kap_event *ev;
     /* Owned memory for further strings of `alert`, such as `by` and `note`. It may be NULL. */

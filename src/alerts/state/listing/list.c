@@ -1,6 +1,6 @@
 /* Builds the list of open and recent alerts of list.h from the rows of the alert table. The control loop needs the
  * table's lock, so the rows are copied in short batches with their events still encoded, and are decoded without the
- * lock. The latest copy of the whole list is cached, and shared between readers. */
+ * lock after each batch. The latest copy of the whole list is cached, and shared between readers. */
 #include "alerts/state/listing/list.h"
 
 #include "alerts/state/events/posted_event.h"
@@ -8,23 +8,24 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 
 /* How long a large list is reused although the table has changed. */
 #define STALE_LIST_NS (250 * KAP_MS)
 enum {
-    /* Number of rows that are copied before the lock is released for a moment. */
+    /* Number of rows, and bytes of their events, that are copied before the lock is released to decode them. */
     BATCH_ROWS = 1000,
+    BATCH_BYTES = 1 << 20,
     /* A list with more alerts than this counts as large. */
     LARGE_LIST_ALERTS = 2000,
-    /* Maximum number of rows that are combined into one alert. */
-    ROWS_MAX = 32,
 };
 
 /* One copied alert. */
 struct copy {
     struct kap_listed_alert alert;
-    /* The alert's encoded event, from which decode_copy() completes `alert`. */
+    /* The alert's encoded event, until decode_copy() has completed `alert` from it. It is in a temporary arena, because
+     * it may have long details that the list does not show. */
     struct kap_str event;
     /* The alert is open, and has a category or there are inhibitions by labels. */
     bool may_be_inhibited;
@@ -73,6 +74,30 @@ static bool is_listed(const struct kap_active_alert *o, int64_t now_ns)
            (o->worst != KAP_LEVEL_OK && now_ns - o->timestamps.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
 }
 
+bool kap_rows_are_parts(const struct kap_active_alert *a, const struct kap_active_alert *b)
+{
+    return a != b && a->rule == b->rule && !a->is_published && !b->is_published &&
+           !kap_topic_is_anonymous(kap_sym_str(a->topic->name)) && !kap_topic_is_anonymous(kap_sym_str(b->topic->name));
+}
+
+static bool has_ended_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
+{
+    return a->level == KAP_LEVEL_OK && a->timestamps.reached_ns[KAP_LEVEL_OK] < b->timestamps.began_ns;
+}
+
+/* Returns a positive number if the alert shows part `a` rather than `b`, a negative one in the opposite case, and 0 if
+ * that does not matter. Of two with one level the newer one is shown, which is the less likely to be acknowledged. */
+static int compare_parts(const struct kap_active_alert *a, const struct kap_active_alert *b)
+{
+    if (a->level != b->level)
+        return (int)a->level - (int)b->level;
+    if (a->level != KAP_LEVEL_OK)
+        return (a->level_ns > b->level_ns) - (a->level_ns < b->level_ns);
+    if (has_ended_before(a, b) || has_ended_before(b, a))
+        return has_ended_before(b, a) ? 1 : -1;
+    return (int)a->worst - (int)b->worst;
+}
+
 /* Returns whether `a` ranks before `b` as the alert's main row. The main row is in the named topic of the alert node,
  * otherwise in its anonymous topic, and otherwise in one that the alert is published to. */
 static bool ranks_before(const struct kap_active_alert *a, const struct kap_active_alert *b)
@@ -86,28 +111,39 @@ static bool ranks_before(const struct kap_active_alert *a, const struct kap_acti
                   b_ns = kap_alert_timestamps_latest(&b->timestamps);
     if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
         return a_ns > b_ns; /* The node has got another topic, so the newer row comes first. */
-    return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
+    const int order = kap_rows_are_parts(a, b) ? compare_parts(a, b) : 0;
+    return order ? order > 0 : kap_sym_cmp(a->topic->name, b->topic->name) < 0;
 }
 
-/* Stores the listed rows of the alert of `o` in `ret`, the main one first, and returns their number. Rows that ended
- * before the main row began are left out. */
-static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_alert *o, int64_t now_ns,
-                              const struct kap_active_alert *ret[ROWS_MAX])
+/* Returns the main row of the alert of `o`, which must be listed. */
+static const struct kap_active_alert *find_main_row(struct kap_topics *ts, const struct kap_active_alert *o,
+                                                    int64_t now_ns)
 {
-    size_t n = 0, kept = 1;
+    const struct kap_active_alert *other, *best = NULL;
+    for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));)
+        if (is_listed(other, now_ns) && (!best || ranks_before(other, best)))
+            best = other;
+    assert(best);
+    return best;
+}
+
+/* Stores the listed rows of an alert in `ret` by their rank, and returns their number. Rows that ended before the main
+ * row began are left out. */
+static size_t find_alert_rows(struct kap_topics *ts, const struct kap_active_alert *main_row, int64_t now_ns,
+                              const struct kap_active_alert *ret[KAP_LISTED_TOPICS])
+{
+    size_t n = 1;
     const struct kap_active_alert *other;
-    for (size_t at = 0; n < ROWS_MAX && (other = kap_row_next_of_alert(ts, o, &at));) {
-        if (!is_listed(other, now_ns))
+    ret[0] = main_row;
+    for (size_t at = 0; n < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, main_row, &at));) {
+        if (other == main_row || !is_listed(other, now_ns) || has_ended_before(other, main_row))
             continue;
         size_t i = n++;
-        for (; i > 0 && ranks_before(other, ret[i - 1]); i--)
+        for (; i > 1 && ranks_before(other, ret[i - 1]); i--)
             ret[i] = ret[i - 1];
         ret[i] = other;
     }
-    for (size_t i = 1; i < n; i++)
-        if (ret[i]->level != KAP_LEVEL_OK || ret[i]->timestamps.reached_ns[KAP_LEVEL_OK] >= ret[0]->timestamps.began_ns)
-            ret[kept++] = ret[i];
-    return KAP_MIN(n, kept);
+    return n;
 }
 
 /* Returns the rule of the source that determines the row's level. If tasks share the event ID, the row's own rule may
@@ -134,17 +170,15 @@ void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_a
                                     .changed_ns = kap_alert_timestamps_latest(&o->timestamps),
                                     .no_data_ns = kap_no_data_get_start(o),
                                     .timestamps = o->timestamps,
-                                    .topics = { o->topic->name },
+                                    .topics = &o->topic->name,
                                     .ntopics = 1,
                                     .by = KAP_STR(""),
                                     .note = KAP_STR("") };
 }
 
-/* Adds the topic, the delivery results and the escalations of one row to its alert. */
+/* Adds the delivery results and the escalations of one row to its alert. */
 static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o, struct kap_arena *arena)
 {
-    if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
-        a->topics[a->ntopics++] = o->topic->name;
     if (o->level == a->level)
         a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&o->timestamps));
     a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
@@ -170,22 +204,47 @@ static void add_row(struct kap_listed_alert *a, const struct kap_active_alert *o
     }
 }
 
-/* Adds the alert that consists of these rows to the set, with its event still encoded, and returns it. */
-static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_active_alert **rows,
-                             size_t n)
+/* Adapts the alert to the parts among its rows. It has begun with the first of them, and an acknowledgement has to
+ * cover the last one too. */
+static void combine_parts(struct kap_listed_alert *a, const struct kap_active_alert *const *rows, size_t n)
 {
-    const struct kap_active_alert *o = rows[0];
+    size_t nopen = 1, nworst = 1;
+    for (size_t i = 1; i < n; i++) {
+        if (!kap_rows_are_parts(rows[0], rows[i]))
+            continue;
+        a->open_ns = KAP_MIN(a->open_ns, rows[i]->open_ns);
+        if (rows[i]->level == KAP_LEVEL_OK)
+            continue;
+        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_timestamps_latest(&rows[i]->timestamps));
+        nopen++;
+        nworst += rows[i]->level == a->level;
+    }
+    a->nworst_parts = nopen > 1 ? nworst : 0;
+}
+
+/* Adds the alert with the main row `o` to the set, and returns it. Its event is still encoded, and is in `events`. */
+static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_active_alert *o,
+                             int64_t now_ns, struct kap_arena *events)
+{
+    const struct kap_active_alert *rows[KAP_LISTED_TOPICS];
+    const size_t n = find_alert_rows(ts, o, now_ns, rows);
+    const struct kap_sym **topics = KAP_ARENA_ARRAY(to->arena, const struct kap_sym *, n);
     struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
     kap_listed_alert_init(&c->alert, o);
     c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
-    for (size_t i = 0; i < n; i++)
+    c->alert.topics = topics;
+    c->alert.ntopics = n;
+    for (size_t i = 0; i < n; i++) {
+        topics[i] = rows[i]->topic->name;
         add_row(&c->alert, rows[i], to->arena);
+    }
+    combine_parts(&c->alert, rows, n);
     if (o->past_ack) {
         c->alert.by = kap_arena_str(to->arena, o->past_ack->by);
         c->alert.note = kap_arena_str(to->arena, o->past_ack->note);
         c->alert.by_ns = o->past_ack->since_ns;
     }
-    c->event = kap_arena_str(to->arena, kap_row_get_representative(ts, o));
+    c->event = kap_arena_str(events, kap_row_get_representative(ts, o));
     c->may_be_inhibited = (o->has_category || kap_map_len(ts->table.inhibitions)) && o->level != KAP_LEVEL_OK;
     c->next = to->first;
     to->first = c;
@@ -231,6 +290,7 @@ static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena 
     struct kap_event *ev;
     if (kap_event_decode(c->event, &ev, NULL) != KAP_OK)
         ev = kap_event_new();
+    c->event = KAP_STR("");
     kap_listed_alert_describe(a, ev);
     a->id = id;
     a->tags = kap_tags_ref(ev->tags);
@@ -248,31 +308,45 @@ static void decode_copy(struct kap_topics *ts, struct copy *c, struct kap_arena 
 
 /* --- The whole list --- */
 
+/* Copies and decodes the alerts from the position `*at` of the index on, and returns whether that has reached its end.
+ * With `is_limited` it stops after one batch. The caller holds the lock, which is released for the decoding. */
+static bool copy_batch(struct kap_topics *ts, struct kap_listed_alerts *all, size_t *at, bool is_limited)
+{
+    KAP_AUTO_ARENA struct kap_arena *events = kap_arena_new();
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    const struct copy *decoded = all->first;
+    const struct kap_active_alert *o = NULL;
+    for (size_t nrows = 0, bytes = 0;
+         (!is_limited || (nrows < BATCH_ROWS && bytes < BATCH_BYTES)) && (o = kap_table_next(&ts->table.by_alert, at));
+         nrows++)
+        if (is_listed(o, now_ns) && find_main_row(ts, o, now_ns) == o)
+            bytes += add_copy(ts, all, o, now_ns, events)->event.n;
+    const bool is_complete = !o;
+    kap_unlock(&ts->lock);
+    for (struct copy *c = all->first; c != decoded; c = c->next)
+        decode_copy(ts, c, all->arena);
+    kap_lock(&ts->lock);
+    return is_complete;
+}
+
 /* Copies all listed alerts. The caller holds the lock, which is released after each batch. If the index was rebuilt
- * meanwhile, its rows have other positions, so copying starts again and runs without pauses. */
+ * meanwhile, its rows have other positions, so copying starts again and takes all rows as one batch. */
 static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
 {
-    const struct kap_table *index = &ts->table.by_alert;
-    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    const struct kap_active_alert *o, *rows[ROWS_MAX];
+    const uint32_t rebuilt = ts->table.by_alert.rebuilt;
+    const uint64_t revision = ts->table.revision;
     struct kap_listed_alerts *all = copies_new();
-    const uint32_t rebuilt = index->rebuilt;
-    bool pauses = true;
-    all->revision = ts->table.revision;
-    for (size_t i = 0, nchecked = 1; (o = kap_table_next(index, &i)); nchecked++) {
-        const size_t n = is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
-        if (n && rows[0] == o)
-            (void)add_copy(ts, all, rows, n);
-        if (!pauses || nchecked % BATCH_ROWS)
-            continue;
+    bool is_complete = false;
+    for (size_t at = 0; !is_complete && ts->table.by_alert.rebuilt == rebuilt;)
+        is_complete = copy_batch(ts, all, &at, true);
+    if (!is_complete) {
         kap_unlock(&ts->lock);
+        kap_listed_alerts_unref(all);
+        all = copies_new();
         kap_lock(&ts->lock);
-        if (index->rebuilt == rebuilt)
-            continue;
-        pauses = false;
-        i = all->n = 0;
-        all->first = NULL;
+        (void)copy_batch(ts, all, &(size_t){ 0 }, false);
     }
+    all->revision = revision;
     return all;
 }
 
@@ -298,8 +372,6 @@ static struct kap_listed_alerts *get_all_alerts(struct kap_topics *ts)
     kap_unlock(&ts->lock);
     if (cached)
         return cached;
-    for (struct copy *c = all->first; c; c = c->next)
-        decode_copy(ts, c, all->arena);
     all->made_ns = kap_clock_mono(ts->opts.clock);
     atomic_init(&all->refs, 2);
     kap_lock(&ts->lock);
@@ -328,13 +400,13 @@ const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct ka
 {
     struct kap_topics *ts = l->ts;
     const int64_t now_ns = kap_clock_wall(ts->opts.clock);
-    const struct kap_active_alert *rows[ROWS_MAX];
+    KAP_AUTO_ARENA struct kap_arena *events = kap_arena_new_small();
     if (!l->found)
         l->found = copies_new();
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, topic, id);
-    const size_t n = o && is_listed(o, now_ns) ? find_alert_rows(ts, o, now_ns, rows) : 0;
-    struct copy *c = n ? add_copy(ts, l->found, rows, n) : NULL;
+    struct copy *c = o && is_listed(o, now_ns) ? add_copy(ts, l->found, find_main_row(ts, o, now_ns), now_ns, events)
+                                               : NULL;
     kap_unlock(&ts->lock);
     if (c)
         decode_copy(ts, c, l->found->arena);

@@ -2,7 +2,9 @@
  * A *listing* copies them from the alert table (table.h).
  *
  * The table has one row for each topic and event ID, so an alert that goes to several topics has several rows. A listed
- * *alert* combines the rows with the same event ID that one alert node has caused.
+ * *alert* combines the rows with the same event ID that one alert node has caused. Usually these are copies of each
+ * other. But a sender may post one ID to several topics, with different levels and at different times. These rows are
+ * the *parts* of the alert, each of which is muted by itself. The alert then shows its worst part.
  *
  * Ownership: listed alerts are copies that are valid until their listing is freed. Threads: a listing is used by one
  * thread at a time, and never by the control loop, as it may block. */
@@ -12,7 +14,7 @@
 #include "alerts/silences/silences.h"
 
 enum {
-    KAP_LISTED_TOPICS = 8,     /* Maximum number of topics that are listed for an alert. */
+    KAP_LISTED_TOPICS = 256,   /* Maximum number of topics that are listed for an alert. */
     KAP_LISTED_ENDED = 10000,  /* Maximum number of ended rows that are kept for the list. */
     KAP_LISTED_ENDED_S = 3600, /* Seconds for which an ended row is kept for the list. */
     KAP_LISTED_MESSAGE = 2000, /* Messages and string fields are cut to this many bytes. */
@@ -55,7 +57,7 @@ struct kap_listed_alert {
     int64_t time_ns;
     /* Data times at which the alert left OK, reached its present level, and ended. `ended_ns` is 0 while it is open. */
     int64_t open_ns, level_ns, ended_ns;
-    /* Wall-clock time at which the last of the alert's rows reached the present level. */
+    /* Wall-clock time at which the last of the alert's rows reached the present level, or any open part its own. */
     int64_t changed_ns;
     /* Wall-clock time since which the open alert has had no data, or 0 if it has data. */
     int64_t no_data_ns;
@@ -67,8 +69,11 @@ struct kap_listed_alert {
     struct kap_field *fields;
     size_t nfields;
     /* Topics of the alert. The main one is first, which is the named topic of its node if it has one. */
-    const struct kap_sym *topics[KAP_LISTED_TOPICS];
+    const struct kap_sym *const *topics;
     size_t ntopics;
+    /* If the alert has several open parts, the number of those with its level, whose topics come first. It is 0
+     * otherwise. */
+    size_t nworst_parts;
     /* Topic that the alert was moved from and that its silences may name, or NULL. */
     const struct kap_sym *former_topic;
     struct kap_listed_result *results;

@@ -272,18 +272,20 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     if (!needs_inlines && !needs_incident && !needs_storm)
         return;
     struct kap_listed_alert alert;
+    const struct kap_sym *const topic = v->alert->topic->name;
     kap_listed_alert_init(&alert, v->alert);
+    alert.topics = &topic;
     alert.id = kap_arena_str(arena, kap_state_id(v->alert->state));
     kap_unlock(&ts->lock);
     if (needs_inlines)
-        d->load_inlines(d->ctx, kap_sym_str(alert.topics[0]));
+        d->load_inlines(d->ctx, kap_sym_str(topic));
     v->earlier_alerts = earlier;
     v->nearlier_alerts = needs_incident ? d->find_earlier_alerts(d->ctx, &alert, arena, earlier, EARLIER_ALERTS_MAX)
                                         : 0;
     if (needs_storm)
         v->storm = d->find_storm(d->ctx, &alert, holds_page);
     kap_lock(&ts->lock);
-    v->alert = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
+    v->alert = kap_row_find(ts, kap_sym_str(topic), alert.id);
 }
 
 /* Reconciles the row with the earliest timer, and runs its effects. Returns how many rows of a batch that counts for,

@@ -169,11 +169,17 @@ bool kap_alert_table_describe_change(struct kap_topics *ts, const struct kap_act
     kap_listed_alert_init(&ret->alert, o);
     kap_listed_alert_describe(&ret->alert, ret->ev);
     ret->alert.former_topic = o->former_topic;
+    ret->topics[0] = o->topic->name;
     const struct kap_active_alert *other;
-    for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
-        if (other != o &&
-            (other->level != KAP_LEVEL_OK || other->timestamps.reached_ns[KAP_LEVEL_OK] >= o->timestamps.began_ns))
-            ret->alert.topics[ret->alert.ntopics++] = other->topic->name;
+    for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));) {
+        if (other == o ||
+            (other->level == KAP_LEVEL_OK && other->timestamps.reached_ns[KAP_LEVEL_OK] < o->timestamps.began_ns))
+            continue;
+        if (ret->alert.ntopics < KAP_COUNT(ret->topics))
+            ret->topics[ret->alert.ntopics++] = other->topic->name;
+        if (kap_rows_are_parts(o, other)) /* All parts belong to one episode of an incident. */
+            ret->alert.open_ns = KAP_MIN(ret->alert.open_ns, other->open_ns);
+    }
     if (!o->past_ack)
         return true;
     const struct kap_past_acknowledgement *a = o->past_ack;

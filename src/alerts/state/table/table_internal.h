@@ -386,8 +386,10 @@ const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const 
 
 /* --- list.c: the list of alerts for the API --- */
 /* Initialises `a` with the fields that the active alert provides. kap_listed_alert_describe() adds those of the
- * event. */
+ * event. Its `topics` are valid only while the lock is held. */
 void kap_listed_alert_init(struct kap_listed_alert *a, const struct kap_active_alert *o);
+/* Returns whether two rows of one alert are different parts of it (list.h). */
+bool kap_rows_are_parts(const struct kap_active_alert *a, const struct kap_active_alert *b);
 void kap_listed_alerts_unref(struct kap_listed_alerts *all);
 /* Removes the cached copy of the list if it is older than a second, and returns it for the caller to release. Otherwise
  * returns NULL. */

@@ -214,13 +214,15 @@ enum kap_unsent_reason {
     KAP_UNSENT_INHIBITED,
     /* The alert's task is disabled or deleted. */
     KAP_UNSENT_STOPPED,
+    /* The handler sends nothing itself, but has passed the event on to other topics. */
+    KAP_UNSENT_PASSED_ON,
 };
 
 /* A handler or contact, and why it is not sent an event. The strings are valid only during the callback. */
 struct kap_topic_receiver {
     struct kap_str id;
     const char *kind;
-    const char *mismatch; /* Explanation for the user, with KAP_UNSENT_MATCH and KAP_UNSENT_INHIBITED. */
+    const char *mismatch; /* Explanation for the user, with the reasons MATCH, INHIBITED and PASSED_ON. */
     enum kap_unsent_reason reason;
 };
 /* Calls `fn` for each handler of the topic, with the reason why it is not sent the latest event of the ID. `fn` must

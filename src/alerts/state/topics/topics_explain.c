@@ -15,6 +15,8 @@ struct query {
     struct kap_topics *ts;
     /* Active alert of the event's row. It is NULL if the event is from the history, or if the row has none. */
     const struct kap_active_alert *alert;
+    /* The event is from the history. The caller then knows whether it was muted. */
+    bool is_past;
 };
 
 /* Appends what inhibits the event. */
@@ -30,6 +32,28 @@ static enum kap_unsent_reason explain_inhibition(const struct query *v, struct k
     return KAP_UNSENT_INHIBITED;
 }
 
+/* Appends what an internal handler does with an event that it gets. */
+static enum kap_unsent_reason explain_passing_on(const struct kap_handler *h, struct kap_buf *out)
+{
+    const struct kap_strings targets = kap_handler_get_targets(h);
+    for (size_t i = 0; i < targets.n; i++)
+        kap_buf_addf(out, "%s%.*s", i ? ", " : "published to ", KAP_STR_ARG(targets.v[i]));
+    for (const struct kap_prop *p = h->type->props; p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && p->option && strcmp(p->option, "topic") == 0)
+            kap_buf_addf(out, "published to %.*s, as part of an aggregate",
+                         KAP_STR_ARG(*(const struct kap_str *)((const char *)h->options + p->offset)));
+    if (out->n)
+        return KAP_UNSENT_PASSED_ON;
+    kap_buf_adds(out, "it drops the alert on purpose");
+    return KAP_UNSENT_MATCH;
+}
+
+/* Returns whether the entry's handler was given an event since the row reached its level. `r` may be NULL. */
+static bool has_got_level(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    return r && r->queued_ns >= o->timestamps.reached_ns[o->level];
+}
+
 /* Returns the first reason why the handler is not sent the event, and may append an explanation to `mismatch`. `match`
  * is the text of the handler's expression. */
 static enum kap_unsent_reason find_unsent_reason(const struct query *v, const struct kap_handler *h, const char *match,
@@ -37,14 +61,18 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
 {
     if (h->disabled)
         return KAP_UNSENT_DISABLED;
-    if (!kap_handler_is_in_hours(h, v->wall_ns))
-        return KAP_UNSENT_HOURS;
     const uint64_t address = kap_handler_has_groups(h) ? kap_group_find_address(h, v->ev) : h->destination.address;
     const struct kap_nflog_entry *r = v->alert ? kap_nflog_find(v->alert, h->name, address) : NULL;
+    if (h->type->internal && has_got_level(v->alert, r)) /* Such a handler has no results that would show this. */
+        return explain_passing_on(h, mismatch);
+    if (!kap_handler_is_in_hours(h, v->wall_ns))
+        return KAP_UNSENT_HOURS;
     if (r && kap_due_is_refused(r, h))
         return KAP_UNSENT_REFUSED;
     if (kap_topic_explain_mismatch(v->topic, h, match, v->ev, mismatch))
         return KAP_UNSENT_MATCH;
+    if (h->type->internal && v->is_past)
+        return explain_passing_on(h, mismatch);
     if (v->alert && kap_inhibitors_mute_event(v->ts, v->ev))
         return explain_inhibition(v, mismatch);
     if (v->alert && v->alert->level && kap_rule_is_stopped(v->ts, v->alert->rule))
@@ -150,6 +178,6 @@ void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
-        report_all_handlers(&(struct query){ t, ev, wall_ns, ts, NULL }, fn, ctx);
+        report_all_handlers(&(struct query){ t, ev, wall_ns, ts, NULL, true }, fn, ctx);
     kap_unlock(&ts->lock);
 }

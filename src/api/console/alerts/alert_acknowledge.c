@@ -78,7 +78,7 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
     /* An acknowledgement that is to be removed or replaced may still name the alert by its former topic. */
     if (a->former_topic) {
         struct kap_listed_alert former = *a;
-        former.topics[0] = a->former_topic;
+        former.topics = &a->former_topic;
         former.ntopics = 1;
         kap_listed_alert_add_to_silence(&former, t->entry_flags, t->entries);
     }

@@ -35,8 +35,8 @@ static void list_events(void *ctx, struct kap_request *rq)
 /* --- A single alert --- */
 
 /* Describes an alert by the latest event that its topic has. This is for alerts that are not listed, such as those that
- * ended more than an hour ago. The result borrows from `ev`. */
-static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev)
+ * ended more than an hour ago. The result borrows from `ev` and `topic`. */
+static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev, const struct kap_sym *const *topic)
 {
     return (struct kap_listed_alert){ .task = ev->task,
                                       .node = ev->node,
@@ -53,7 +53,7 @@ static struct kap_listed_alert make_alert_from_event(const struct kap_event *ev)
                                       .message = ev->message,
                                       .fields = ev->fields,
                                       .nfields = ev->nfields,
-                                      .topics = { kap_sym(ev->topic) },
+                                      .topics = topic,
                                       .ntopics = 1,
                                       .by = KAP_STR(""),
                                       .note = KAP_STR("") };
@@ -75,7 +75,8 @@ static void show_event(void *ctx, struct kap_request *rq)
     struct alert_selection s;
     struct kap_error err;
     if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) == KAP_OK) {
-        const struct kap_listed_alert unlisted = make_alert_from_event(ev);
+        const struct kap_sym *const own_topic = kap_sym(ev->topic);
+        const struct kap_listed_alert unlisted = make_alert_from_event(ev, &own_topic);
         const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
         struct alert_item it = alert_make_item(&s, a ? a : &unlisted);
         struct kap_json j;

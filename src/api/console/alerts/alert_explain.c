@@ -82,7 +82,7 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         [KAP_UNSENT_STOPPED] = "its task is disabled or deleted",
         [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
     };
-    if (r->reason == KAP_UNSENT_MATCH || r->reason == KAP_UNSENT_INHIBITED)
+    if (r->reason == KAP_UNSENT_MATCH || r->reason == KAP_UNSENT_INHIBITED || r->reason == KAP_UNSENT_PASSED_ON)
         kap_buf_adds(ret, r->mismatch);
     else if ((r->reason == KAP_UNSENT_NO_REASON || r->reason == KAP_UNSENT_TURN) && silences.n)
         kap_buf_add(ret, silences);
@@ -98,7 +98,8 @@ void kap_alert_explain_receiver(struct kap_json *j, struct kap_str topic, const 
     kap_json_member_str(j, "topic", topic);
     kap_json_member_str(j, "handler", r->id);
     kap_json_member_str(j, "kind", kap_str(r->kind));
-    kap_json_member_str(j, "result", notified ? notified->result : KAP_STR("not sent"));
+    kap_json_member_str(j, "result",
+                        notified ? notified->result : kap_str(r->reason == KAP_UNSENT_PASSED_ON ? "sent" : "not sent"));
     if (notified) {
         kap_json_member_str(j, "time", notified->time);
     } else {

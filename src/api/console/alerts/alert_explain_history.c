@@ -27,6 +27,8 @@ struct past_state {
     bool is_found, was_muted;
     /* The alert as it was. Its texts are in `arena`, and it holds a reference to its tags. */
     struct kap_listed_alert alert;
+    /* The only topic of `alert`. */
+    const struct kap_sym *topic;
     /* When the alert reached that level, by the wall clock. */
     int64_t since_ns;
     /* Time of the data that next changed the level, or INT64_MAX if none has. */
@@ -51,6 +53,7 @@ static bool find_state(void *ctx, const struct kap_recorded_change *c)
     p->is_found = true;
     p->was_muted = c->silenced;
     p->since_ns = c->at_ns;
+    p->topic = a->topics[0];
     p->alert = (struct kap_listed_alert){
         .task = kap_arena_str(p->arena, a->task),
         .node = kap_arena_str(p->arena, a->node),
@@ -61,7 +64,7 @@ static bool find_state(void *ctx, const struct kap_recorded_change *c)
         .time_ns = a->time_ns,
         .open_ns = a->open_ns,
         .tags = a->tags ? kap_tags_ref(a->tags) : NULL,
-        .topics = { a->topics[0] },
+        .topics = &p->topic,
         .ntopics = 1,
     };
     return false;
@@ -143,7 +146,10 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     struct response *a = ctx;
     json_auto_t *v = extract_notification(a->notifications, a->topic, r->id);
     const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
-    kap_alert_explain_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
+    struct kap_topic_receiver receiver = *r;
+    if (r->reason == KAP_UNSENT_PASSED_ON && a->silences.n) /* A muted event is not passed on. */
+        receiver.reason = KAP_UNSENT_NO_REASON;
+    kap_alert_explain_receiver(&a->j, a->topic, &receiver, v ? &notified : NULL, a->silences);
 }
 
 /* Writes the receivers of the remaining notifications. These are handlers in the task's script, which belong to another

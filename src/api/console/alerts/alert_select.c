@@ -69,15 +69,28 @@ static bool is_silenced(const struct alert_selection *s, const struct kap_listed
     return silenced;
 }
 
+/* Returns whether somebody is still notified of a part of the alert that has its level, although another part is muted.
+ */
+static bool has_unmuted_part(const struct alert_selection *s, const struct kap_listed_alert *a)
+{
+    struct kap_listed_alert part = *a;
+    part.ntopics = 1;
+    for (part.topics = a->topics; part.topics < a->topics + a->nworst_parts; part.topics++)
+        if (!is_silenced(s, &part))
+            return true;
+    return false;
+}
+
 struct alert_item alert_make_item(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     struct alert_item it = { .alert = a, .level = a->level, .ack_by = KAP_STR(""), .ack_note = KAP_STR("") };
     if (a->ended_ns)
         return (struct alert_item){ a, KAP_ALERT_ENDED, a->worst, a->by, a->note, a->by_ns, NULL };
-    const bool has_silences = s->api->silences && kap_silences_any(kap_stored_silences_registry(s->api->silences));
-    if (has_silences && find_acknowledgement(s, &it))
+    const bool may_be_muted = s->api->silences && kap_silences_any(kap_stored_silences_registry(s->api->silences)) &&
+                              !has_unmuted_part(s, a);
+    if (may_be_muted && find_acknowledgement(s, &it))
         it.state = KAP_ALERT_ACKNOWLEDGED;
-    else if (a->is_inhibited || (has_silences && is_silenced(s, a)))
+    else if (a->is_inhibited || (may_be_muted && is_silenced(s, a)))
         it.state = KAP_ALERT_SILENCED;
     return it;
 }

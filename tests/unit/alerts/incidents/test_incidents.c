@@ -29,6 +29,10 @@ static int rack_of(int h)
 static struct kap_listed_alert alert_of(const char *rule, const char *host, int64_t begun_s,
                                         const struct kap_tags *tags)
 {
+    static const struct kap_sym *topics[1024]; /* Each of the latest alerts has an element. */
+    static size_t n;
+    const struct kap_sym **topic = &topics[n++ % KAP_COUNT(topics)];
+    *topic = kap_sym_c(*rule ? rule : "t");
     return (struct kap_listed_alert){ .task = kap_str(rule),
                                       .node = KAP_STR("alert2"),
                                       .id = kap_str(host),
@@ -37,7 +41,7 @@ static struct kap_listed_alert alert_of(const char *rule, const char *host, int6
                                       .open_ns = (NOON_S + begun_s) * KAP_S,
                                       .time_ns = (NOON_S + begun_s) * KAP_S,
                                       .tags = tags,
-                                      .topics = { kap_sym_c(*rule ? rule : "t") },
+                                      .topics = topic,
                                       .ntopics = 1 };
 }
 
@@ -216,7 +220,7 @@ TEST(a_shared_label_is_not_a_host)
         KAP_AUTO_BUF struct kap_buf id = { 0 };
         kap_labels_write_id(KAP_STR("Slow"), tags, kap_str(c[0]), &id);
         struct kap_listed_alert a = alert_of("Slow", id.p, 0, tags);
-        a.topics[0] = kap_sym_c(c[0]);
+        a.topics = (const struct kap_sym *[]){ kap_sym_c(c[0]) };
         struct kap_incidents *x = kap_incidents_new();
         assert_true(kap_incidents_note(x, &a));
         expect(x, c[5]);

@@ -128,6 +128,67 @@ WORLD_TEST_WITH(topics_share_an_alert, setup, teardown)
     assert_string_equal(reported(w), "x OK>CRITICAL,");
 }
 
+/* Posts the alert x to the topic, with the topic's name as its message. */
+static void post_part(struct world *w, const char *topic, enum kap_level level, int64_t after_s)
+{
+    struct kap_event *ev = event_at(w, "t", "x", level, after_s);
+    ev->topic = ev->message = kap_arena_str(ev->arena, kap_str(topic));
+    submit(w, ev);
+}
+
+WORLD_TEST_WITH(an_alert_shows_its_worst_part, setup, teardown)
+{
+    post_part(w, "db", KAP_LEVEL_WARNING, 0);
+    post_part(w, "web", KAP_LEVEL_CRITICAL, 10);
+    post_part(w, "app", KAP_LEVEL_INFO, 20);
+    assert_int_equal(size_of(leader(w)), 1);
+    const struct kap_listed_alert *a = find(w, "db", "x");
+    assert_int_equal(a->level, KAP_LEVEL_CRITICAL);
+    assert_int_equal(a->open_ns, START_NS);
+    assert_int_equal(a->nworst_parts, 1);
+    STR_EQ(a->message, "web");
+    post_part(w, "db", KAP_LEVEL_CRITICAL, 30);
+    assert_int_equal(find(w, "web", "x")->nworst_parts, 2);
+    STR_EQ(find(w, "web", "x")->message, "db");
+    post_part(w, "db", KAP_LEVEL_OK, 40);
+    post_part(w, "web", KAP_LEVEL_OK, 40);
+    a = find(w, "db", "x");
+    assert_int_equal(a->ended_ns, 0);
+    STR_EQ(a->message, "app");
+    post_part(w, "app", KAP_LEVEL_OK, 50);
+    assert_int_equal(find(w, "app", "x")->worst, KAP_LEVEL_CRITICAL);
+}
+
+WORLD_TEST_WITH(an_acknowledgement_covers_a_lower_part_that_came_later, setup, teardown)
+{
+    define(w, "db", "chat", "chat", "db", ", repeat: 10m");
+    post_part(w, "web", KAP_LEVEL_CRITICAL, 0);
+    post_part(w, "db", KAP_LEVEL_WARNING, 10);
+    acknowledge(w, row_of("web", "x"), "ann", (struct kap_silence_alert){ 0 });
+    advance(w, 11 * KAP_MINUTE);
+    SENT(w, "db:WARNING");
+}
+
+WORLD_TEST_WITH(a_list_keeps_no_details, setup, teardown)
+{
+    enum { ALERTS = 200, DETAILS_BYTES = 60000 };
+    static char details[DETAILS_BYTES];
+    struct kap_decision d = { 0 };
+    memset(details, 'd', sizeof details);
+    for (int i = 0; i < ALERTS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "job-%d", i);
+        struct kap_event *ev = event_now(w, "t", id, KAP_LEVEL_CRITICAL);
+        ev->details = kap_strn(details, sizeof details);
+        kap_topics_apply(follower(w), ev, w->now_ns, &d);
+        kap_event_unref(ev);
+    }
+    kap_decision_done(&d);
+    const size_t before = ALLOCATED_BYTES();
+    assert_int_equal(size_of(follower(w)), ALERTS); /* The table caches the list. */
+    assert_true(ALLOCATED_BYTES() < before + ALERTS * DETAILS_BYTES / 10);
+}
+
 WORLD_TEST_WITH(ended_alerts_are_kept_for_an_hour_with_acknowledgement, setup, teardown)
 {
     raise_at(w, "t", "never", KAP_LEVEL_OK, 0);
@@ -391,7 +452,7 @@ static bool fits(const char *text)
                                   .id = KAP_STR("db-07:/var"),
                                   .message = KAP_STR("96 % used"),
                                   .level = KAP_LEVEL_CRITICAL,
-                                  .topics = { kap_sym_c("disk") },
+                                  .topics = (const struct kap_sym *[]){ kap_sym_c("disk") },
                                   .ntopics = 1 };
     struct kap_alert_filter *f;
     struct kap_error err;

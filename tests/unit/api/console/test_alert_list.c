@@ -295,7 +295,7 @@ static void record_ended_alert(const char *task, const char *dc)
                                         .node = KAP_STR("alert2"),
                                         .id = kap_str(dc),
                                         .message = KAP_STR("ended"),
-                                        .topics = { kap_sym_c("t") },
+                                        .topics = (const struct kap_sym *[]){ kap_sym_c("t") },
                                         .ntopics = 1,
                                         .tags = kap_tags_new(&tag, 1),
                                         .open_ns = NOW_NS - 6 * KAP_HOUR,
