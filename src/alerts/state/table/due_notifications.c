@@ -435,6 +435,50 @@ static bool defer_to_reconcile(struct kap_new_event *e, const struct kap_handler
     return false;
 }
 
+/* Returns whether a handler that gets only the newest state must not be sent the row's latest event, because that is
+ * the recovery of one source and another one keeps the row open. A chat would end on "Resolved" otherwise. The recovery
+ * stands if the handler's `match` excludes that other source at every level, as its end would not be sent. */
+static bool skips_partial_recovery(struct kap_reconcile *v, struct kap_handler *h)
+{
+    if (v->alert->state->level != KAP_LEVEL_OK || v->alert->level == KAP_LEVEL_OK || gets_every_event(h))
+        return false;
+    if (!h->match)
+        return true;
+    struct kap_event remaining = kap_event_borrow(kap_reconcile_get_representative(v));
+    remaining.previous = remaining.level_before = KAP_LEVEL_OK;
+    for (int level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--) {
+        remaining.level = (enum kap_level)level;
+        if (kap_topic_matches_event(v->alert->topic, h, &remaining))
+            return true;
+    }
+    return false;
+}
+
+/* Leaves a recovery to reconciling if skips_partial_recovery() applies, and returns whether it does. Reconciling sends
+ * the remaining level, unless the handler has that already. */
+static bool defer_partial_recovery(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h)
+{
+    struct kap_reconcile v = { .ts = ts, .alert = e->alert };
+    const bool defers = e->alert && skips_partial_recovery(&v, h);
+    kap_reconcile_done(&v);
+    struct kap_nflog_entry *r = defers ? find_entry(e->alert, &e->pass, h, h->destination) : NULL;
+    if (r)
+        kap_nflog_note_missed_event(r);
+    e->needs_reconcile |= defers;
+    return defers;
+}
+
+/* Returns whether the handler's `match` accepts the new event. A handler that has skipped the recoveries of other
+ * sources must see the last one as a change. */
+static bool matches_new_event(const struct kap_new_event *e, struct kap_handler *h)
+{
+    if (!h->match || e->alert->level != KAP_LEVEL_OK || gets_every_event(h))
+        return kap_topic_matches_event(e->topic, h, e->ev);
+    struct kap_event recovery = kap_event_borrow(e->ev);
+    recovery.level_before = e->alert->previous;
+    return kap_topic_matches_event(e->topic, h, &recovery);
+}
+
 /* Returns whether a handler gets a recovery, given whether its `match` accepts it. It gets none if it missed the alert.
  * With `always-end`, it gets one for each alert that it was sent. */
 static bool should_send_recovery(const struct kap_nflog_entry *r, const struct kap_handler *h, bool matches)
@@ -464,6 +508,8 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
         return defer_to_reconcile(e, h);
     if (is_ok && is_pinned(h))
         return decide_pinned_recovery(ts, e, h);
+    if (is_ok && defer_partial_recovery(ts, e, h))
+        return false;
     const bool is_muted = is_muted_or_off(e, h);
     struct kap_nflog_entry *r = get_entry_for_event(e, h, get_destination(ts, h, ev), is_muted, e->was_open);
     if (!r)
@@ -476,7 +522,7 @@ bool kap_due_decide_event(struct kap_topics *ts, struct kap_new_event *e, struct
             kap_nflog_forget_refusal(r);
         return false;
     }
-    bool sends = kap_topic_matches_event(e->topic, h, ev);
+    bool sends = matches_new_event(e, h);
     if (is_ok)
         sends = should_send_recovery(r, h, sends);
     if (sends)
@@ -532,7 +578,8 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
         kap_handler_has_groups(h))
         /* Pinned destinations need no repetition, because merging the rows has marked those that may differ. */
         return false;
-    const bool is_muted = is_muted_or_off(e, h);
+    /* A skipped recovery is treated like a muted event: reconciling repeats the remaining level instead. */
+    const bool is_muted = is_muted_or_off(e, h) || defer_partial_recovery(ts, e, h);
     struct kap_nflog_entry *r = e->alert ? get_entry_for_event(e, h, h->destination, is_muted, false) : NULL;
     const bool sends = !is_muted && kap_topic_matches_event(e->topic, h, e->ev);
     if (r && is_muted) {
@@ -551,11 +598,16 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
 
 /* --- Reconciling --- */
 
-/* Returns the event that a destination is sent. A pinned one follows the level of the row. Others follow the latest
- * event of any source, as the topic does. */
-static struct kap_event *get_event_to_send(struct kap_reconcile *v, bool pinned)
+/* Returns whether the handler is sent the level of the row. The others are sent the latest event of any source, which
+ * is what the topic shows. `h` is NULL for a former destination. */
+static bool follows_row(struct kap_reconcile *v, struct kap_handler *h)
 {
-    return pinned ? kap_reconcile_get_representative(v) : kap_reconcile_get_latest(v);
+    return !h || is_pinned(h) || h->type->escalates || kap_handler_has_groups(h) || skips_partial_recovery(v, h);
+}
+
+static struct kap_event *get_event_to_send(struct kap_reconcile *v, struct kap_handler *h)
+{
+    return follows_row(v, h) ? kap_reconcile_get_representative(v) : kap_reconcile_get_latest(v);
 }
 
 /* Returns where the handler would send the row's alert now. */
@@ -581,8 +633,7 @@ bool kap_due_matches(struct kap_reconcile *v, struct kap_handler *h, enum kap_le
 {
     if (!h->match)
         return true;
-    const struct kap_event *sent = get_event_to_send(v,
-                                                     is_pinned(h) || h->type->escalates || kap_handler_has_groups(h));
+    const struct kap_event *sent = get_event_to_send(v, h);
     if (kap_match_excludes_tags(h->match, sent))
         return false;
     struct kap_event ev = kap_event_borrow(sent);
@@ -603,8 +654,7 @@ static bool is_pending_for_other_address(const struct kap_active_alert *o, const
 
 void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h, enum kap_level previous)
 {
-    struct kap_event *from = get_event_to_send(v, r->destination.options != NULL),
-                     *ev = kap_event_derive(from, from->topic);
+    struct kap_event *from = get_event_to_send(v, h), *ev = kap_event_derive(from, from->topic);
     ev->previous = ev->level_before = previous;
     /* A repetition needs an Idempotency-Key of its own, so its `nth` comes from the clock. A first notification keeps
      * the event's key, which is the same on both sides of a partition. One that replaces a pending notification
@@ -727,7 +777,7 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
 /* Applies rules 2 and 4 to 6 to one handler of the row's topic. */
 static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pass, struct kap_handler *h)
 {
-    const enum kap_level level = is_pinned(h) ? v->alert->level : v->alert->state->level;
+    const enum kap_level level = follows_row(v, h) ? v->alert->level : v->alert->state->level;
     /* If the clock was set back, each refusal would seem older than the handler's replacement, and cause another
      * attempt. */
     h->replaces_ns = KAP_MIN(h->replaces_ns, v->now_ns);
@@ -736,7 +786,7 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
     const bool repeats = h->rules.repeat_ns && level != KAP_LEVEL_OK && !h->type->internal;
     const struct kap_destination to = get_present_destination(v, h);
     const bool needs_entry = level != KAP_LEVEL_OK && (!gets_every_event(h) || repeats) &&
-                             !(h->match && can_omit_entry(v->alert, h, get_event_to_send(v, is_pinned(h)), false));
+                             !(h->match && can_omit_entry(v->alert, h, get_event_to_send(v, h), false));
     struct kap_nflog_entry *r = needs_entry ? ensure_entry(v->alert, pass, h, to, true)
                                             : find_entry(v->alert, pass, h, to);
     if (!r || kap_due_is_refused(r, h))

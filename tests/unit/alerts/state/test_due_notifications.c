@@ -277,6 +277,51 @@ WORLD_TEST(the_last_group_with_an_id_ends_the_incident)
     SENT(w, "log:OK pager:OK");
 }
 
+WORLD_TEST(a_chat_gets_the_recovery_of_the_last_group_with_an_id)
+{
+    add_handler(w, "chat", "");
+    define(w, "t", "changes", "chat", "changes", ", match: 'changed() == TRUE'");
+    raise_of_group(w, "host=a", KAP_LEVEL_WARNING);
+    raise_of_group(w, "host=b", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=c", KAP_LEVEL_CRITICAL);
+    kap_buf_reset(&w->sent);
+    raise_of_group(w, "host=c", KAP_LEVEL_OK);
+    SENT(w, "");
+    raise_of_group(w, "host=b", KAP_LEVEL_OK);
+    SENT(w, "changes:WARNING chat:WARNING");
+    raise_of_group(w, "host=a", KAP_LEVEL_OK);
+    SENT(w, "changes:OK chat:OK");
+}
+
+WORLD_TEST(a_chat_is_sent_the_remaining_group_after_a_silence)
+{
+    add_handler(w, "chat", "");
+    silence(w, SILENCE);
+    raise_of_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=b", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=b", KAP_LEVEL_OK);
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL");
+}
+
+static void raise_of_team(struct world *w, const char *team, enum kap_level level)
+{
+    struct kap_event *ev = event_now(w, "t", "x", level);
+    ev->group = kap_str(team);
+    kap_tags_unref(ev->tags);
+    ev->tags = kap_tags_new(&(struct kap_tag){ kap_sym_c("team"), kap_str(team) }, 1);
+    submit(w, ev);
+}
+
+WORLD_TEST(a_chat_for_one_of_the_groups_with_an_id_gets_the_recovery_of_that_group)
+{
+    add_handler(w, "chat", ", match: '\"team\" == ''db'''");
+    raise_of_team(w, "db", KAP_LEVEL_CRITICAL);
+    raise_of_team(w, "web", KAP_LEVEL_CRITICAL);
+    raise_of_team(w, "db", KAP_LEVEL_OK);
+    SENT(w, "chat:CRITICAL chat:OK");
+}
+
 WORLD_TEST(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group)
 {
     add_handler(w, "pager", ", match: 'changed() == TRUE'");

@@ -481,6 +481,8 @@ static void check_levels(void)
                 assert_true(has_bundle_with(t, i, r->level));
             if (chat && r->latest != KAP_LEVEL_OK)
                 assert_int_equal(r->at[url_number(kap_sym_c(chat))].accepted, r->latest);
+            else if (chat && r->level != KAP_LEVEL_OK) /* One group has recovered, and the other one has not. */
+                assert_int_equal(r->at[url_number(kap_sym_c(chat))].accepted, r->level);
             if (!pager || r->level == KAP_LEVEL_OK)
                 continue;
             assert_int_not_equal(m.incidents[url_number(kap_sym_c(pager))][i], KAP_LEVEL_OK);
