@@ -17,6 +17,9 @@
 
 /* Number of the leader's failed attempts in a row after which it asks the followers. */
 enum { FAILURES_MAX = 4 };
+/* Most queued deliveries that the leader delegates at once, so that the backlog of an outage does not congest a link.
+ */
+enum { QUEUED_MAX = 1024 };
 /* Number of attempts that a follower makes at an event that the leader cannot retry, because it was refused there. */
 enum { ATTEMPTS_AFTER_REFUSAL = 8 };
 /* Flags at the end of PART_DELIVER and PART_DELIVERY_FAILED. Members with protocol 6 neither send nor read them, and
@@ -151,6 +154,23 @@ static struct peer *next_member(struct kap_replog *replog, struct route *route)
     return NULL;
 }
 
+/* Delegates the deliveries to the handler of `like` that are still in the leader's own queue. A handler that is down
+ * makes one attempt at a time, so they would otherwise reach the follower one by one, many seconds apart. */
+static void delegate_queued(struct kap_replog *replog, struct peer *p, const struct pending_delivery *like)
+{
+    size_t count = 0;
+    for (struct pending_event *e = replog->pending.oldest; e && count < QUEUED_MAX; e = e->next)
+        for (size_t i = 0; i < e->ndeliveries; i++) {
+            struct pending_delivery *delivery = &e->deliveries[i];
+            if (delivery->handler != like->handler || !kap_str_eq(e->ev.topic, like->event->ev.topic) ||
+                delivery->is_sent_elsewhere || delivery->was_refused_elsewhere || delivery->next_follower ||
+                !lead_withdraw(replog, delivery))
+                continue;
+            ask_to_deliver(replog, p, delivery);
+            count++;
+        }
+}
+
 void route_note_failure(struct kap_replog *replog, struct pending_delivery *delivery, bool is_unreached)
 {
     struct route *route = get_route(replog, delivery, true);
@@ -161,6 +181,8 @@ void route_note_failure(struct kap_replog *replog, struct pending_delivery *deli
         p = next_member(replog, route);
     if (p && lead_withdraw(replog, delivery))
         ask_to_deliver(replog, p, delivery);
+    if (p && route->member == p->contact.process)
+        delegate_queued(replog, p, delivery);
 }
 
 void route_note_reached(struct kap_replog *replog, const struct pending_delivery *delivery)
@@ -257,8 +279,13 @@ void route_on_failed(struct kap_replog *replog, const struct peer *from, struct 
 void route_note_peer_reached(struct kap_replog *replog, const struct peer *from,
                              const struct pending_delivery *delivery)
 {
-    if (delivery->state == DELIVERY_IN_PROGRESS && delivery->peer_process == from->contact.process)
-        get_route(replog, delivery, true)->member = from->contact.process;
+    if (delivery->state != DELIVERY_IN_PROGRESS || delivery->peer_process != from->contact.process)
+        return;
+    struct route *route = get_route(replog, delivery, true);
+    const bool is_new = route->member != from->contact.process;
+    route->member = from->contact.process;
+    if (is_new && !view_is_draining(replog))
+        delegate_queued(replog, peer_by_process(replog, route->member), delivery);
 }
 
 /* On the leader: takes back the deliveries that are delegated to `process`, or to members outside of the view. */
