@@ -1,4 +1,5 @@
 """The members that a judge runs: each on a machine of its own, with the commands that an operator gives."""
+import ctypes
 import http.client
 import json
 import re
@@ -7,6 +8,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +41,13 @@ def call(address: str, method: str, path: str, body: Any = None, port: int = 909
         return NO_RESPONSE if isinstance(error, TimeoutError) else NO_CONNECTION, repr(error)
     finally:
         connection.close()
+
+
+def enter_network(namespace: str) -> None:
+    """Moves the calling thread to the machine with this network namespace."""
+    with open(f'/run/netns/{namespace}') as network:
+        if ctypes.CDLL(None).setns(network.fileno(), 0):
+            raise OSError(f'cannot enter {namespace}')
 
 
 def wait_until(what: str, condition: Callable[[], object], seconds: float) -> None:
@@ -78,6 +87,11 @@ class Member(Host):
 
     def call(self, method: str, path: str, body: Any = None, **more: Any) -> tuple[int, str]:
         return call(self.address, method, path, body, **more)
+
+    def call_locally(self, method: str, path: str, body: Any = None) -> tuple[int, str]:
+        """Makes the request from the member's own machine."""
+        with ThreadPoolExecutor(1, initializer=enter_network, initargs=(self.network.namespace(self.name),)) as thread:
+            return thread.submit(self.call, method, path, body).result()
 
     def run(self, program: str, *args: str) -> subprocess.CompletedProcess[str]:
         """What an operator types on that machine."""

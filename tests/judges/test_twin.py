@@ -23,7 +23,7 @@ STRUCK = {'strikes': {'a': [BEGIN], 'b': [], 'c': []}}
 FAULTS = {'none': {},
           'kill': STEPS | STRUCK,
           'freeze': STEPS | STRUCK | {'suspensions': [('a', BEGIN)]},
-          'dark': STEPS | STRUCK | {'suspensions': [('a', BEGIN)], 'cuts': [(BEGIN, END)]},
+          'dark': STEPS | STRUCK | {'suspensions': [('a', BEGIN)], 'dark': [('a', BEGIN, END)]},
           'partition': STEPS | {'splits': [(BEGIN, END)]}}
 EXACT = [('each', 'h0'), ('taken', 'h1'), ('redefined', 'h0'), ('httppost', 'h0'), ('aggregate', 'h0'), ('out', 'h0')]
 BY_LEVEL = [('deadman', 'h0'), ('service', 'h3')]
@@ -64,7 +64,7 @@ def make_facts(fault, stream, cluster, single=None, requests=(), **changes):
     facts = {'case': vars(Case()), 'epoch': 0, 'late': 0, 'journal': journal, 'ranks': {'first': 'a'}, 'strikes': {name: [] for name in servers},
              'acted': [(tick + 0.6, tick + 0.7, tick) for tick in (ACKNOWLEDGE, MUTE, CHANGE, 54)],
              'lists': {name: {'events?limit=1000': '{"events": []}', 'incidents': '{"incidents": []}'} for name in servers}}
-    facts |= {key: [] for key in ('expected', 'steps', 'splits', 'cuts', 'poor links', 'outages', 'returned apart', 'returns', 'agent cut off',
+    facts |= {key: [] for key in ('expected', 'steps', 'splits', 'dark', 'poor links', 'outages', 'returned apart', 'returns', 'agent cut off',
                                   'uplinks', 'slowdowns', 'gaps', 'suspensions', 'refusals', 'stalls')}
     if stream[0] in RECEIVERS:
         facts |= {'journal': [], 'senders': {'journal': journal, 'names': {}, 'failures': [], 'lists': dict.fromkeys(servers, '{"events": []}'),
@@ -263,6 +263,11 @@ class Allowances(unittest.TestCase):
         for fault, plot, came, findings in (('dark', 'expired', 80, set()), ('dark', 'expired', 120, {'late'}),
                                             ('dark', 'closed', 80, {'late'}), ('none', 'expired', 80, {'late'})):
             self.assertEqual(find(fault, (TOPIC, f'prometheus-{plot}-first'), [single[0], send(47, 'OK', came=came)], single), findings)
+
+    def test_only_a_request_to_the_member_without_a_network_may_wait_for_its_return(self):
+        single = [send(2), send(20, 'OK')]
+        for member, findings in ('a', set()), ('b', {'late'}):
+            self.assertEqual(find('dark', OF_SENDERS[0], [single[0], send(20, 'OK', came=59)], single, [(20, 'close', member)]), findings)
 
     def test_an_alert_that_is_posted_again_on_another_side_may_wait_for_the_merge(self):
         stream, single = (TOPIC, 'opsgenie-reopened-first'), [send(2), send(20, 'OK'), send(25), send(70, 'OK')]

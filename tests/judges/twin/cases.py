@@ -67,6 +67,13 @@ IMPAIRMENTS = {'blocked-port': ('block', 'heal'), 'large-packets': ('tunnel', 'h
 NAMED |= {f'{name}-{role}': Case(steps=f'20.5 {begin} {rank}; 50.5 {end}')
           for name, (begin, end) in IMPAIRMENTS.items() for role, rank in (('leader', 'first'), ('follower', 'second'))}
 
+# The alerts of other sources than tasks, during faults that outlast an alert's expiry and a heartbeat's interval.
+WITH_SENDERS = {
+    'senders-unplugged': Case(steps=f'{FAULT_BEGINS} dark second; {FAULT_ENDS} heal', extras='senders'),
+    'senders-apart': Case(steps=f'{FAULT_BEGINS} split second; {FAULT_ENDS} heal', extras='senders'),
+    'removed': Case(feed='list', steps=f'{FAULT_BEGINS} remove second; 28.5 stop second; 29.5 start second', extras='senders'),
+}
+
 # Each single fault with the steps that begin and end it. It lasts longer than the 30 s within which alerts are promised.
 SINGLE_FAULTS = {'kill': ('kill {}', 'start {}'), 'stop': ('stop {}', 'start {}'), 'freeze': ('freeze {}', 'thaw {}'),
                  'unfed': ('unfed {}', 'fed {}'), 'narrow-link': ('narrow {} 128', 'heal'), 'clone': ('clone {}', 'heal'),

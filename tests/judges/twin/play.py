@@ -23,7 +23,7 @@ from verdict import Verdict
 from wire import Wire
 
 from . import extras, workload
-from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
+from .cases import KINDS, NAMED, TABLE, WITH_SENDERS, TRAITS, Case, pick_row, random_case
 from .findings import Findings
 from .impairments import ImpairingStage
 from .judge import judge
@@ -400,7 +400,7 @@ class Both(ImpairingStage):
                 'strikes': {member.name: since(member.strikes) for member in (*self.everyone, self.copy) if member},
                 'acted': [(*since(times), tick) for *times, tick in self.acted], 'steps': [since(times) for times in self.step_times],
                 'poor links': [since(times) for times in self.poor_links],
-                'cuts': [since([at, self.find_heal(at)]) for _, at in self.darkened] + [since(times) for times in self.poor_links],
+                'dark': [(name, *since([at, self.find_heal(at)])) for name, at in self.darkened],
                 'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
                 'returned apart': [(name, *since(times)) for name, *times in self.returned_apart()], 'expected': self.list_expected(),
                 'agent cut off': [since([at, self.find_heal(at)]) for name, at in self.suspensions if name == self.rank[self.case.agent].name],
@@ -423,7 +423,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
     verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
-    named = NAMED.get(name) or TABLE.get(name)
+    named = NAMED.get(name) or WITH_SENDERS.get(name) or TABLE.get(name)
     case = replace(named or (pick_row(int(name)) if options.table else random_case(int(name), without)), **given)
     verdict.notes.append(f'plain {case}')
     Both(case, options.build, folder, verdict).run()

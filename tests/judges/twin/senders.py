@@ -7,7 +7,7 @@ from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
 
-from members import API, Broken, Member
+from members import API, DARK, Broken, Member
 
 from .stories import BY_PEOPLE, ESCALATION, LIFETIME, REPEAT, SCHEDULE, TOPIC, Story, list_stories
 
@@ -102,10 +102,11 @@ class Sender:
 
     def choose_member(self, verb: str, attempt: int) -> Member:
         """The sender stays with a member while that is well. A request that has timed out could be executed much later, so none
-        goes to a member that is not well, or is about to be struck. Only a removed member is still tried first by programs."""
+        goes to a member that is not well, or is about to be struck. But programs still try a removed member first,
+        and a local sender does not notice that its machine has no network."""
         self.senders.wait_for_fault()
         own = self.senders.ranked[self.story.rank]
-        if own.is_removed and attempt == 0 and verb not in BY_PEOPLE:
+        if (own.is_removed and attempt == 0 and verb not in BY_PEOPLE) or (own.trouble == DARK and self.story.is_local):
             return own
         self.member = next((member for member in (self.member, *self.senders.ranked.values()) if member.well), own)
         return self.member
@@ -117,7 +118,7 @@ class Sender:
         for event_id, is_cluster in zip(self.ids, (True, False)):
             for attempt in itertools.count():
                 server = self.choose_member(verb, attempt) if is_cluster else self.senders.single
-                status, text = server.call(method, path, make_body(event_id))
+                status, text = (server.call_locally if self.story.is_local else server.call)(method, path, make_body(event_id))
                 if 200 <= status < 300:
                     break
                 if time.monotonic() > asked + ACCEPTED_WITHIN:

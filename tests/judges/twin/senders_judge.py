@@ -94,7 +94,8 @@ class SendersJudge:
 
     def excuse_repeated_recovery(self, copies: list[Message], again: Message) -> Allowance | None:
         """A member that was cut off had the alert open until it returned. A page must not be repeated for that reason."""
-        is_at_return = any(begin < copies[0].came < end + MERGE and end - 1 < again.came < end + PROMISED for begin, end in self.facts['cuts'])
+        cuts = [times for _, *times in self.facts['dark']] + self.facts['poor links']
+        is_at_return = any(begin < copies[0].came < end + MERGE and end - 1 < again.came < end + PROMISED for begin, end in cuts)
         return LATEST_EVENT if is_at_return and again.level == 'OK' and len(copies) == 1 else None
 
     def excuse_page(self, story: str, message: Message) -> Allowance | None:
@@ -106,16 +107,22 @@ class SendersJudge:
                 return UNAWARE if verbs.intersection(MUTING_VERBS) else UNPINGED if 'ping' in verbs else None
         return None
 
-    def excuse_delay(self, story: str, due: Message, message: Message) -> Allowance | None:
-        """No alert expires while a member may have posts that the others lack. An alert that is closed on one side of a partition and
-        posted again on the other, where it is still open, begins anew when the sides meet."""
-        if story in EXPIRING and due.level == 'OK' and self.facts['steps'] and self.facts['steps'][0][0] < due.came and \
-                not self.limits.is_late(self.facts['steps'][-1][1] + LIFETIME, message.came, PROMISED):
-            return LATE_EXPIRY
+    def list_waits(self, story: str) -> list[tuple[Request, float]]:
+        """Returns the requests that can have no effect until the members meet again, each with that time. Such a request was accepted by a member
+        without a network. Or it posts an alert that another side of a partition has closed, and that is still open on its own side."""
+        waits = [(request, end) for name, begin, end in self.facts['dark'] for request in self.list_requests(story, begin, end) if request.member == name]
         for begin, end in self.facts['splits']:
             requests = self.list_requests(story, begin, end)
-            for closed, posted in zip(requests, requests[1:]):
-                if (closed.verb, posted.verb) == ('close', 'open') and closed.member != posted.member and posted.asked < due.came and \
-                        not self.limits.is_late(due.came + end - posted.accepted, message.came, PROMISED):
-                    return AFTER_MERGE
-        return None
+            waits += [(posted, end) for closed, posted in zip(requests, requests[1:])
+                      if (closed.verb, posted.verb) == ('close', 'open') and closed.member != posted.member]
+        return waits
+
+    def excuse_delay(self, story: str, due: Message, message: Message) -> Allowance | None:
+        """No alert expires while a member may have posts that the others lack. After the fault, its sender gets time to repeat it."""
+        steps = self.facts['steps']
+        if story in EXPIRING and due.level == 'OK' and steps and steps[0][0] < due.came and \
+                not self.limits.is_late(steps[-1][1] + LIFETIME, message.came, PROMISED):
+            return LATE_EXPIRY
+        has_waited = any(request.asked < due.came and not self.limits.is_late(due.came + end - request.accepted, message.came, PROMISED)
+                         for request, end in self.list_waits(story))
+        return AFTER_MERGE if has_waited else None

@@ -18,6 +18,7 @@ COMMON = {
     'lasting': '2 open',
     'closed': '2 open; 46 close',
     'begun': '15 open; 66 close',
+    'raised': '30 open',
     'passing': '32 open; 44 close',
     'acknowledged': '2 open; 8 acknowledge',
     'acknowledged-later': '4 open; 16 acknowledge',
@@ -38,8 +39,10 @@ PLOTS = {
         'silenced': '0 silence; 2 neglect; 36 unsilence',
     },
 }
-# These are also sent straight to the schedule, except by Prometheus.
-DIRECT_PLOTS = ('closed', 'ended', 'reopened', 'resumed')
+# These plots are played once more, straight to the schedule.
+DIRECT = {'opsgenie': ('closed', 'ended', 'reopened', 'raised'), 'page': ('closed', 'raised'), 'heartbeat': ('ended', 'resumed')}
+# The sender of these direct plots runs on its member's machine, and so reaches that member even without a network.
+LOCAL = {'opsgenie': ('closed', 'ended', 'raised'), 'page': ('closed', 'raised')}
 
 
 class Story(NamedTuple):
@@ -47,6 +50,7 @@ class Story(NamedTuple):
     source: str
     topic: str
     rank: str       # of the member that gets the requests while it is well
+    is_local: bool
     steps: list[tuple[int, str]]
 
 
@@ -57,7 +61,7 @@ def list_stories() -> list[Story]:
         for plot, text in plots.items():
             steps = [(int(second), verb) for second, verb in map(str.split, text.split(';'))]
             goes_to_all = plot == 'watchdog' or (source == 'prometheus' and not any(verb in BY_PEOPLE for _, verb in steps))
-            topics = {'': TOPIC} | ({'-direct': DIRECT_TOPIC} if plot in DIRECT_PLOTS and source != 'prometheus' else {})
-            stories += [Story(f'{source}-{plot}-{rank}{suffix}', source, topic, rank, steps)
+            topics = {'': TOPIC} | ({'-direct': DIRECT_TOPIC} if plot in DIRECT.get(source, ()) else {})
+            stories += [Story(f'{source}-{plot}-{rank}{suffix}', source, topic, rank, bool(suffix) and plot in LOCAL.get(source, ()), steps)
                         for rank in ('first', 'second')[:1 if goes_to_all else 2] for suffix, topic in topics.items()]
     return stories
