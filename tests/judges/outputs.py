@@ -1,10 +1,9 @@
 """A client that writes points to members as Telegraf does: in order, and again until they are accepted."""
-import ctypes
 import threading
 import time
 from collections.abc import Callable
 
-from members import NO_RESPONSE, Member
+from members import NO_RESPONSE, Member, enter_network
 
 BUFFER = 10_000  # points that are kept at most
 BATCH = 1000  # points in a write, at most
@@ -33,9 +32,7 @@ class Output(threading.Thread):
 
     def run(self) -> None:
         if self.namespace:
-            with open(f'/run/netns/{self.namespace}') as network:
-                if ctypes.CDLL(None).setns(network.fileno(), 0):
-                    raise OSError(f'cannot enter {self.namespace}')
+            enter_network(self.namespace)
         while not self.closed:
             self.now.wait(self.every - (time.monotonic() - self.began) % self.every)
             self.now.clear()
