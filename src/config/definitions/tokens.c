@@ -186,6 +186,7 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     char secret[sizeof KAP_TOKEN_PREFIX + USERS_HEX_DIGITS] = KAP_TOKEN_PREFIX;
+    _Static_assert(sizeof secret == KAP_TOKEN_SECRET_BYTES + 1, "a token is recognized by its length");
     /* A leading '.' is refused because the name is part of the URL that revokes the token, and browsers remove "." and
      * ".." from paths. */
     if (!kap_id_valid(token->name) || token->name.n > KAP_TOKEN_NAME_BYTES || token->name.p[0] == '.')

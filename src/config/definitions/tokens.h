@@ -13,8 +13,9 @@
 
 #include "config/definitions/users.h"
 
-/* Every secret of a named token begins with this text. */
+/* Every secret of a named token begins with this text, and has this length with it. */
 #define KAP_TOKEN_PREFIX "kap_"
+enum { KAP_TOKEN_SECRET_BYTES = 68 };
 /* Limits of the unexpired tokens of one user, and of the length of a token's name. */
 enum { KAP_TOKENS_PER_USER = 100, KAP_TOKEN_NAME_BYTES = 64 };
 

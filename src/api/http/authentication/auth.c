@@ -86,6 +86,15 @@ static bool is_opsgenie_request(const struct kap_request *rq)
     return kap_request_flags(rq) & KAP_FOR_SENDERS && kap_str_has_prefix(kap_request_path(rq), KAP_STR("/v2/"));
 }
 
+/* Returns whether the password of basic authentication is an API token, which is the only login that some programs
+ * offer. The user name is then ignored. A real password may begin like a token, so the length must fit too, except in
+ * Opsgenie's API, where the password is usually the key. */
+static bool is_token_as_password(const struct kap_request *rq, struct kap_str password)
+{
+    return kap_str_has_prefix(password, KAP_STR(KAP_TOKEN_PREFIX)) &&
+           (kap_str_trim(password).n == KAP_TOKEN_SECRET_BYTES || is_opsgenie_request(rq));
+}
+
 static struct credentials read_credentials(struct kap_request *rq)
 {
     struct credentials c = { 0 };
@@ -93,10 +102,8 @@ static struct credentials read_credentials(struct kap_request *rq)
     if (header && (strncmp(header, "Bearer ", 7) == 0 || strncasecmp(header, "Token ", 6) == 0 ||
                    strncasecmp(header, "GenieKey ", 9) == 0))
         return read_token(kap_str(strchr(header, ' ') + 1));
-    /* Opsgenie also takes its key as a password with any user name, and as a parameter. */
     if (header && strncasecmp(header, "Basic ", 6) == 0 && read_basic(rq, header + 6, &c))
-        return is_opsgenie_request(rq) && kap_str_has_prefix(c.secret, KAP_STR(KAP_TOKEN_PREFIX)) ? read_token(c.secret)
-                                                                                                  : c;
+        return is_token_as_password(rq, c.secret) ? read_token(c.secret) : c;
     if (is_opsgenie_request(rq) && kap_request_query(rq, "apiKey").n)
         return read_token(kap_request_query(rq, "apiKey"));
     const struct kap_str u = kap_request_query(rq, "u"), p = kap_request_query(rq, "p");
