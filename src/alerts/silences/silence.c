@@ -44,7 +44,8 @@ static enum kap_status read_time(const char *key, const json_t *v, struct kap_si
 {
     struct kap_str text;
     KAP_TRY(read_text(key, v, s, &text, err));
-    if (kap_time_parse_rfc3339(text, ret, err) != KAP_OK)
+    const bool is_end = ret == &s->expires_ns;
+    if ((is_end ? kap_time_parse_end(text, ret, err) : kap_time_parse_rfc3339(text, ret, err)) != KAP_OK)
         return kap_wrap(err, "silence: \"%s\"", key);
     return KAP_OK;
 }

@@ -415,7 +415,8 @@ static bool take_zone(struct kap_str *s, int64_t *ret_offset_ns)
     return s->n == 0 && hours < 24 && minutes < 60;
 }
 
-enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct kap_error *err)
+/* Parses an RFC 3339 time. With `is_end`, a year that is too late gives KAP_LATEST_END_NS. */
+static enum kap_status parse_rfc3339(struct kap_str s, bool is_end, int64_t *ret_ns, struct kap_error *err)
 {
     static const char month_days[] = { 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 };
     const struct kap_str whole = s;
@@ -436,9 +437,16 @@ enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct
             nsec *= 10;
     }
     ok = ok && take_zone(&s, &offset) && v[1] >= 1 && v[1] <= 12 && v[2] >= 1 && v[2] <= month_days[v[1] - 1] &&
-         v[3] < 24 && v[4] < 60 && v[5] < 60 && v[0] >= 1678 && v[0] < 2262;
+         v[3] < 24 && v[4] < 60 && v[5] < 60;
     if (!ok)
         return kap_fail(err, KAP_EINVAL, "'%.*s' is not a time of the form 2006-01-02T15:04:05Z", KAP_STR_ARG(whole));
+    if (is_end && v[0] >= 2262) {
+        *ret_ns = KAP_LATEST_END_NS;
+        return KAP_OK;
+    }
+    if (v[0] < 1678 || v[0] >= 2262)
+        return kap_fail(err, KAP_EINVAL, "'%.*s' is out of range: the year must be from 1678 to 2261",
+                        KAP_STR_ARG(whole));
     const struct kap_civil c = { .year = v[0],
                                  .month = (int)v[1],
                                  .day = (int)v[2],
@@ -451,6 +459,16 @@ enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct
         return kap_fail(err, KAP_EINVAL, "'%.*s': that year has no February 29", KAP_STR_ARG(whole));
     *ret_ns = ns - offset;
     return KAP_OK;
+}
+
+enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct kap_error *err)
+{
+    return parse_rfc3339(s, false, ret_ns, err);
+}
+
+enum kap_status kap_time_parse_end(struct kap_str s, int64_t *ret_ns, struct kap_error *err)
+{
+    return parse_rfc3339(s, true, ret_ns, err);
 }
 
 static bool can_load_zone(struct kap_str name)

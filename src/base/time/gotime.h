@@ -50,6 +50,11 @@ bool kap_time_zone_known(struct kap_str name);
 /* Parses an RFC 3339 time such as "2006-01-02T15:04:05.5+01:00". Returns KAP_EINVAL if the text is invalid, or if the
  * year is outside 1678 to 2261. */
 enum kap_status kap_time_parse_rfc3339(struct kap_str s, int64_t *ret_ns, struct kap_error *err);
+/* The start of 31 December 2261, which is the last day that can be parsed. */
+#define KAP_LATEST_END_NS INT64_C(9214560000000000000)
+/* Parses the RFC 3339 time at which something ends. People write "for ever" as a year such as 9999, so any year after
+ * 2261 gives KAP_LATEST_END_NS. */
+enum kap_status kap_time_parse_end(struct kap_str s, int64_t *ret_ns, struct kap_error *err);
 /* Parses a text that has the form of a layout, like Go's time.Parse(), and sets its offset from UTC. The name of a zone
  * counts as UTC. Returns false if the text does not fit, or if its year is not between 1678 and 2261. A layout without
  * a year yields a time in 2000, which has the calendar of Go's year 0. */
