@@ -20,6 +20,7 @@ sources += files(
     'encoding/gzip.c',
     'encoding/json.c',
     'encoding/json_read.c',
+    'encoding/json_repair.c',
     'encoding/json_tree.c',
     'encoding/percent.c',
     'encoding/snappy.c',

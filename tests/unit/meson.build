@@ -88,6 +88,7 @@ unit_tests = {
         'http',
         'invariant',
         'json',
+        'json_repair',
         'liveness',
         'lock',
         'log',
