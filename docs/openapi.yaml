@@ -385,7 +385,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '422': {description: 'The body has no message, or the alert is open but reaches no handler.'}
-        '429': {description: '100,000 alerts are open.'}
+        '429': {description: 'Memory is exhausted, or 100,000 alerts are open.'}
         '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -393,11 +393,11 @@ paths:
   /v2/alerts/{alias}/{action}:
     parameters:
     - {name: alias, in: path, required: true, schema: {type: string}, description: The alert's alias.}
-    - {name: action, in: path, required: true, schema: {type: string}, description: acknowledge or close.}
+    - {name: action, in: path, required: true, schema: {type: string}, description: 'acknowledge, unacknowledge, close, notes, message or description.'}
     post:
       operationId: opsgenieChangeAlert
       tags: [alerts]
-      summary: Acknowledge or close an alert that was created through Opsgenie's API.
+      summary: Change an alert that was created through Opsgenie's API.
       responses:
         '202':
           description: The leader has executed the request.
@@ -409,10 +409,43 @@ paths:
         '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+    put:
+      operationId: opsgenieUpdateAlert
+      tags: [alerts]
+      summary: The same as POST. Alertmanager updates the message and the description with it.
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        '202': {description: The leader has executed the request.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+
+  /v2/alerts/requests/{request}:
+    parameters:
+    - {name: request, in: path, required: true, schema: {type: string}, description: The requestId of a response with the status 202.}
+    get:
+      operationId: opsgenieShowRequest
+      tags: [alerts]
+      summary: Get the result of a request, as in Opsgenie's API.
+      responses:
+        '200': {description: 'The member data has success, which is always true, and the alias of the alert as its alertId.'}
+        '404': {description: This is no requestId.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
 
   /v2/heartbeats/{heartbeat}/ping:
     parameters:
     - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
+    head:
+      operationId: opsgeniePingHead
+      tags: [alerts]
+      summary: Ping a heartbeat, as in Opsgenie's API.
+      responses:
+        '202': {description: The leader has executed the request.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     get:
       operationId: opsgeniePingGet
       tags: [alerts]
@@ -2467,6 +2500,16 @@ paths:
   /kapacitor/v1/alerts/ping/{heartbeat}:
     parameters:
     - {name: heartbeat, in: path, required: true, schema: {type: string}, description: Its name.}
+    - {name: state, in: query, schema: {type: string}, description: 'With the value fail, the ping does not count.'}
+    - {name: status, in: query, schema: {type: string}, description: 'With the value down, the ping does not count.'}
+    head:
+      operationId: headPing
+      tags: [alerts]
+      summary: Ping a heartbeat.
+      responses:
+        '204': {description: The leader has recorded the ping.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
     get:
       operationId: pingHeartbeat
       tags: [alerts]
@@ -4824,7 +4867,7 @@ components:
       properties:
         result: {type: string}
         message: {type: string, description: The reason of a refusal.}
-        warning: {type: string, description: It names a responder that is unknown.}
+        warning: {type: string, description: 'It names an unknown responder, or says that a ping does not count.'}
         took: {type: number}
         requestId: {type: string}
     Inhibition:

@@ -588,6 +588,19 @@ def name_an_unknown_team(scene):
     scene.add_handler('shop', 'chat', scene.open_sink())
 
 
+def send_alerts_without_memory(scene, count, description):
+    scene.first.command = lambda command=scene.first.command(): ['prlimit', f'--rss={1 << 20}', *command]
+    scene.start()
+    scene.add_handler('alertmanager', 'ops', scene.open_sink())
+    for _ in range(count):
+        scene.first.request('POST', '/v2/alerts', {'message': 'The job has failed', 'description': description, 'source': 'cron'})
+    yield {'sender': 'cron'}
+
+
+case('TextsCut')(lambda scene: send_alerts_without_memory(scene, 1, 'x' * 10000))
+case('AlertsRefused')(lambda scene: send_alerts_without_memory(scene, 101, ''))
+
+
 # Routing
 
 

@@ -150,7 +150,7 @@ class Opsgenie(Site):
         self.assertEqual(self.server.request('PUT', f'{API}/alerts/heartbeats/job', {'interval': '1h', 'topic': 'db'}, ROOT_LOGIN)[0], 200)
         self.assertEqual(self.call(key, 'GET', '/v2/heartbeats/job/ping')[1]['result'], 'PONG - Heartbeat received')
         for method, refused, status, cause in (('GET', '/v2/heartbeats/other/ping', 404, 'there is no heartbeat'), ('GET', '/v2/alerts', 404, 'has only'),
-                                               ('POST', path + '/notes', 404, 'recovery_action'), ('PUT', path + '/message', 404, 'has only'),
+                                               ('POST', path + '/snooze', 404, 'has only'), ('PUT', path + '/priority', 404, 'has only'),
                                                ('DELETE', '/v2/heartbeats/job', 404, 'has only'), ('GET', '/v2/schedules', 404, 'has only'),
                                                ('POST', path + '/close?identifierType=tiny', 422, 'no tiny ID'), ('POST', '/v2/alerts', 422, 'message'),
                                                ('DELETE', f'{API}/oncall/schedules/web', 403, 'may only post alerts'),

@@ -1,6 +1,5 @@
 /* Opsgenie's request to create an alert: any bytes give an error, or an open alert whose event survives encoding. */
 #include "api/opsgenie/opsgenie_alert.h"
-#include "base/encoding/json.h"
 #include "base/memory/mem.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -12,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json_auto_t *body = NULL;
     struct kap_opsgenie_alert request;
     struct kap_error err;
-    if (kap_json_read(kap_strn((const char *)data, size), &body, &err) != KAP_OK ||
+    if (kap_opsgenie_parse_body(kap_strn((const char *)data, size), &body, &err) != KAP_OK ||
         kap_opsgenie_read_alert(body, arena, &request, &err) != KAP_OK)
         return 0;
     request.alert.topic = KAP_STR("t");

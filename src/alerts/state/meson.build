@@ -21,6 +21,7 @@ sources += files(
     'grouping/notified_alerts.c',
     'inhibition/inhibitions.c',
     'inhibition/inhibitors.c',
+    'lifecycle/annotations.c',
     'lifecycle/evaluations.c',
     'lifecycle/evaluators.c',
     'lifecycle/heartbeats.c',

@@ -115,7 +115,7 @@ static void ping_heartbeat(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_error err;
     if (kap_api_check_senders_ready(api, &err) == KAP_OK &&
-        kap_api_submit_ping(api, kap_api_get_sender_tail(rq), &err) == KAP_OK &&
+        kap_api_submit_ping(api, rq, kap_api_get_sender_tail(rq), &err) == KAP_OK &&
         kap_api_await_submitted(api, &err) == KAP_OK)
         kap_reply(rq, 204);
     else
@@ -129,7 +129,8 @@ const struct kap_route kap_routes_heartbeats[] = {
     { "GET", "/alerts/heartbeats/", show_heartbeat, KAP_FOR_API, 0 },
     { "PUT", "/alerts/heartbeats/", put_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, DEFINITION_BYTES_MAX, "if-version" },
     { "DELETE", "/alerts/heartbeats/", delete_heartbeat, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },
-    { "GET", "/alerts/ping/", ping_heartbeat, PING_FLAGS, 0 },
-    { "POST", "/alerts/ping/", ping_heartbeat, PING_FLAGS, PING_BYTES_MAX },
+    { "GET", "/alerts/ping/", ping_heartbeat, PING_FLAGS, 0, KAP_PING_PARAMETERS },
+    { "HEAD", "/alerts/ping/", ping_heartbeat, PING_FLAGS, 0, KAP_PING_PARAMETERS },
+    { "POST", "/alerts/ping/", ping_heartbeat, PING_FLAGS, PING_BYTES_MAX, KAP_PING_PARAMETERS },
     { 0 },
 };

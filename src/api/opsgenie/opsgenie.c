@@ -1,9 +1,9 @@
-/* The part of Opsgenie's API that senders use, so that they need only another URL and key. It creates, acknowledges and
- * closes alerts below /v2/alerts, and pings heartbeats below /v2/heartbeats. Every other request there is refused with
- * a message that says what is supported.
+/* The part of Opsgenie's API that senders use, so that they need only another URL and key. It creates, updates,
+ * acknowledges and closes alerts below /v2/alerts, and pings heartbeats below /v2/heartbeats. Every other request there
+ * is refused with a message that says what is supported.
  *
  * An alert's alias becomes the key of an open-ended alert (alerts/state/events/posted_event.h). These routes can change
- * no other alerts. As in Opsgenie, acknowledging or closing an alert that is not open succeeds and does nothing. */
+ * no other alerts. As in Opsgenie, changing an alert that is not open succeeds and does nothing. */
 #include "api/opsgenie/opsgenie.h"
 
 #include "alerts/state/lifecycle/posted.h"
@@ -17,14 +17,16 @@
 #include "base/time/duration.h"
 #include "cluster/alerts/alerts_api.h"
 
-enum { BODY_BYTES_MAX = 1 << 20, USER_BYTES_MAX = 100, NOTE_BYTES_MAX = 4000 };
+enum { BODY_BYTES_MAX = 1 << 20, USER_BYTES_MAX = 100 };
 
 /* The state of a request to Opsgenie's API while a route handles it. */
 struct call {
     const struct kap_api *api;
     struct kap_request *rq;
-    /* The ID in the response. It is also the alias of a new alert that has none. */
+    /* The ID of the request. It is also the alias of a new alert that has none. */
     kap_uuid id;
+    /* The key of the request's alert, or an empty string if the request has no alias. */
+    struct kap_str key;
     /* A warning for the sender of a request that has succeeded, or NULL. */
     const char *warning;
     struct kap_error err;
@@ -37,6 +39,45 @@ static struct call begin_call(void *api, struct kap_request *rq)
     return call;
 }
 
+/* Opsgenie executes requests later, so senders ask for their results and for the ID of the alert. To answer that on any
+ * member without keeping state, the "requestId" is the call's ID, followed by a dot and the alert's key in hexadecimal
+ * digits if there is an alias. */
+static const char *encode_request_id(const struct call *call)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    kap_buf_addf(&id, "%s%s", call->id, call->key.n ? "." : "");
+    for (size_t i = 0; i < call->key.n; i++)
+        kap_buf_addf(&id, "%02x", (unsigned char)call->key.p[i]);
+    return kap_arena_strdup(kap_request_arena(call->rq), id.p);
+}
+
+/* Appends the key of the alert that a "requestId" is about. Returns false if the text is no such ID. */
+static bool decode_request_id(struct kap_str id, struct kap_buf *ret_key)
+{
+    const char *dot = id.n ? memchr(id.p, '.', id.n) : NULL;
+    const struct kap_str uuid = kap_strn(id.p, dot ? (size_t)(dot - id.p) : id.n);
+    if (!dot)
+        kap_buf_add(ret_key, id);
+    for (size_t i = uuid.n + 1; i < id.n; i += 2) {
+        const int high = kap_hex_digit(id.p[i]), low = i + 1 < id.n ? kap_hex_digit(id.p[i + 1]) : -1;
+        if (high < 0 || low < 0)
+            return false;
+        kap_buf_addc(ret_key, (char)(high * 16 + low));
+    }
+    return kap_uuid_valid(uuid);
+}
+
+/* Adds the members that all responses have to the open JSON object, and sends it. */
+static void finish_reply(const struct call *call, int status, struct kap_json *j)
+{
+    if (call->warning)
+        kap_json_member_cstr(j, "warning", call->warning);
+    kap_json_member_f64(j, "took", (double)kap_request_age_ns(call->rq) / KAP_S);
+    kap_json_member_cstr(j, "requestId", encode_request_id(call));
+    kap_json_object_end(j);
+    kap_reply_body(call->rq, status, NULL);
+}
+
 /* Responds in Opsgenie's format. The member `key` is "result" for a success, and "message" for an error. */
 static void reply(const struct call *call, int status, const char *key, const char *text)
 {
@@ -44,12 +85,7 @@ static void reply(const struct call *call, int status, const char *key, const ch
     kap_reply_json(call->rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, key, text);
-    if (call->warning)
-        kap_json_member_cstr(&j, "warning", call->warning);
-    kap_json_member_f64(&j, "took", (double)kap_request_age_ns(call->rq) / KAP_S);
-    kap_json_member_cstr(&j, "requestId", call->id);
-    kap_json_object_end(&j);
-    kap_reply_body(call->rq, status, NULL);
+    finish_reply(call, status, &j);
 }
 
 /* Responds with 202 and `result`, or with the error of the call if `status` is a failure. */
@@ -61,12 +97,11 @@ static void finish_call(const struct call *call, enum kap_status status, const c
         reply(call, status == KAP_EINVAL ? 422 : kap_api_get_sender_status(status), "message", call->err.msg);
 }
 
-static enum kap_status fail_unsupported(struct call *call, const char *advice)
+static enum kap_status fail_unsupported(struct call *call)
 {
     return kap_fail(&call->err, KAP_ENOTFOUND,
-                    "of Opsgenie's API, Kapacitor has only the requests that create, acknowledge and close an alert, "
-                    "and ping a heartbeat%s",
-                    advice);
+                    "of Opsgenie's API, Kapacitor has only the requests that create, update, acknowledge and close an "
+                    "alert, add a note, and ping a heartbeat");
 }
 
 /* Splits the rest of the path, "NAME/ACTION", at its last slash. Returns the action, which may be empty. */
@@ -76,17 +111,6 @@ static struct kap_str split_path(const struct kap_request *rq, struct kap_str *r
     const char *slash = tail.n ? memrchr(tail.p, '/', tail.n) : NULL;
     *ret_name = slash ? kap_strn(tail.p, (size_t)(slash - tail.p)) : tail;
     return slash ? kap_strn(slash + 1, tail.n - ret_name->n - 1) : KAP_STR("");
-}
-
-/* Parses the request's body, which some Windows programs begin with a byte-order mark. The caller owns the result. */
-static enum kap_status read_body(struct call *call, json_t **ret)
-{
-    const struct kap_str body = kap_request_body(call->rq);
-    const size_t skipped = kap_utf8_bom_length(body);
-    if (kap_json_read(kap_strn(body.p + skipped, body.n - skipped), ret, &call->err) == KAP_OK)
-        return KAP_OK;
-    call->err.status = KAP_EINVAL;
-    return kap_wrap(&call->err, "the body is not valid JSON");
 }
 
 /* --- Creating an alert --- */
@@ -156,13 +180,14 @@ static enum kap_status submit_alert(struct call *call, struct kap_opsgenie_alert
     const struct topics topics = choose_topics(call, request);
     const struct kap_str token = kap_request_get_login(call->rq)->token;
     alert->time_ns = alert->since_ns = kap_clock_wall(call->api->clock);
+    call->key = alert->key;
     if (alert->key.n == 0)
         alert->key = kap_str(call->id);
     if (token.n)
         json_object_set_new(alert->labels, "integration", kap_json_tree_str(token));
     if (topics.unknown.n)
         json_object_set_new(alert->labels, "unknown_responder", kap_json_tree_str(topics.unknown));
-    KAP_TRY(kap_api_submit_open_ended(call->api, alert, topics.v, topics.n, &call->err));
+    KAP_TRY(kap_api_submit_open_ended(call->api, call->rq, alert, topics.v, topics.n, &call->err));
     KAP_TRY(kap_api_await_submitted(call->api, &call->err));
     if (topics.n == 1 && kap_str_is(topics.v[0], KAP_POSTED_TOPIC) &&
         !kap_topics_has_handlers(call->api->topics, topics.v[0]))
@@ -177,7 +202,7 @@ static enum kap_status create_alert(struct call *call)
 {
     json_auto_t *body = NULL;
     struct kap_opsgenie_alert request;
-    KAP_TRY(read_body(call, &body));
+    KAP_TRY(kap_opsgenie_parse_body(kap_request_body(call->rq), &body, &call->err));
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
     KAP_TRY(kap_opsgenie_read_alert(body, kap_request_arena(call->rq), &request, &call->err));
     const enum kap_status status = submit_alert(call, &request);
@@ -185,7 +210,7 @@ static enum kap_status create_alert(struct call *call)
     return status;
 }
 
-/* --- Acknowledging and closing an alert --- */
+/* --- Changing an alert --- */
 
 /* Acknowledges the alert in the name of the user who is logged in, or without authentication in that of the body's
  * "user". */
@@ -196,14 +221,25 @@ static enum kap_status acknowledge_alert(struct call *call, struct kap_str id)
     if (!topic)
         return KAP_OK;
     if (kap_request_body(call->rq).n)
-        KAP_TRY(read_body(call, &body));
+        KAP_TRY(kap_opsgenie_parse_body(kap_request_body(call->rq), &body, &call->err));
     struct kap_row_name row = { kap_sym_str(topic), id };
     struct kap_str by = kap_request_user(call->rq);
     if (by.n == 0)
         by = kap_utf8_cut(kap_str_trim(kap_str(kap_json_get_cstr(body, "user"))), USER_BYTES_MAX);
     const enum kap_status status = kap_alert_acknowledge(
         call->api, (struct kap_alert_choice){ .rows = &row, .n = 1 }, by.n ? by : KAP_STR(KAP_ORIGIN_OPSGENIE),
-        kap_utf8_cut(kap_str(kap_json_get_cstr(body, "note")), NOTE_BYTES_MAX), &call->err);
+        kap_opsgenie_read_text(body, "note", kap_request_arena(call->rq)), &call->err);
+    return status == KAP_ENOTFOUND ? KAP_OK : status;
+}
+
+static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
+{
+    const struct kap_sym *topic = kap_topics_find_open_alert(call->api->topics, id);
+    if (!topic)
+        return KAP_OK;
+    struct kap_row_name row = { kap_sym_str(topic), id };
+    const enum kap_status status = kap_alert_unacknowledge(call->api, (struct kap_alert_choice){ .rows = &row, .n = 1 },
+                                                           &call->err);
     return status == KAP_ENOTFOUND ? KAP_OK : status;
 }
 
@@ -215,22 +251,65 @@ static enum kap_status close_alert(struct call *call, struct kap_str id)
     return kap_api_await_submitted(call->api, &call->err);
 }
 
-/* Runs the request /v2/alerts/IDENTIFIER/ACTION. An alert's ID is its alias, so both types of identifier work. */
+/* Sets the alert's annotation `name` to a member of the body. A text that is empty changes nothing, because
+ * Alertmanager would not close an alert whose update was refused. */
+static enum kap_status annotate_alert(struct call *call, struct kap_str id, const char *member, const char *name)
+{
+    json_auto_t *body = NULL;
+    KAP_TRY(kap_opsgenie_parse_body(kap_request_body(call->rq), &body, &call->err));
+    const struct kap_str text = kap_opsgenie_read_text(body, member, kap_request_arena(call->rq));
+    if (text.n == 0)
+        return KAP_OK;
+    kap_api_submit_annotation(call->api, call->rq, (struct kap_annotation){ id, kap_str(name), text });
+    return kap_api_await_submitted(call->api, &call->err);
+}
+
+static enum kap_status update_message(struct call *call, struct kap_str id)
+{
+    return annotate_alert(call, id, "message", "summary");
+}
+
+static enum kap_status update_description(struct call *call, struct kap_str id)
+{
+    return annotate_alert(call, id, "description", "description");
+}
+
+static enum kap_status add_note(struct call *call, struct kap_str id)
+{
+    return annotate_alert(call, id, "note", "note");
+}
+
+/* The requests /v2/alerts/IDENTIFIER/ACTION. Opsgenie's libraries differ in whether they update with PUT or POST, so
+ * the method does not matter. */
+static const struct action {
+    const char *name;
+    enum kap_status (*run)(struct call *call, struct kap_str id);
+} actions[] = {
+    { "acknowledge", acknowledge_alert }, { "unacknowledge", unacknowledge_alert }, { "close", close_alert },
+    { "message", update_message },        { "description", update_description },    { "notes", add_note },
+};
+
+static const struct action *find_action(struct kap_str name)
+{
+    for (size_t i = 0; i < KAP_COUNT(actions); i++)
+        if (kap_str_is(name, actions[i].name))
+            return &actions[i];
+    return NULL;
+}
+
+/* Runs one of the actions. An alert's ID is its alias, so both types of identifier work. */
 static enum kap_status change_alert(struct call *call)
 {
     struct kap_arena *arena = kap_request_arena(call->rq);
     struct kap_str alias;
-    const struct kap_str action = split_path(call->rq, &alias);
-    const bool closes = kap_str_is(action, "close");
-    if (kap_str_is(action, "notes"))
-        return fail_unsupported(call, "; to end alerts, give the handler recovery_action = \"close\"");
-    if (!closes && !kap_str_is(action, "acknowledge"))
-        return fail_unsupported(call, "");
+    const struct action *action = find_action(split_path(call->rq, &alias));
+    if (!action)
+        return fail_unsupported(call);
     if (kap_str_is_nocase(kap_request_query(call->rq, "identifierType"), "tiny"))
         return kap_fail(&call->err, KAP_EINVAL, "alerts have no tiny ID here: use identifierType=alias");
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
-    const struct kap_str id = kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, kap_opsgenie_make_key(alias, arena), arena);
-    return closes ? close_alert(call, id) : acknowledge_alert(call, id);
+    call->key = kap_opsgenie_make_key(alias, arena);
+    return action->run(call, kap_open_ended_make_id(KAP_ORIGIN_OPSGENIE, call->key, arena));
 }
 
 /* --- Heartbeats --- */
@@ -239,19 +318,44 @@ static enum kap_status ping_heartbeat(struct call *call)
 {
     struct kap_str name;
     if (!kap_str_is(split_path(call->rq, &name), "ping"))
-        return fail_unsupported(call, "");
+        return fail_unsupported(call);
     KAP_TRY(kap_api_check_senders_ready(call->api, &call->err));
-    KAP_TRY(kap_api_submit_ping(call->api, name, &call->err));
+    KAP_TRY(kap_api_submit_ping(call->api, call->rq, name, &call->err));
+    if (kap_api_is_failure_ping(call->rq))
+        call->warning = "the ping reports a failure, so it does not count";
     return kap_api_await_submitted(call->api, &call->err);
 }
 
 /* --- The routes --- */
 
-/* Handles POST to /v2/alerts and to the paths below it. */
+/* Handles /v2/alerts and the paths below it. Only POST creates an alert. */
 static void handle_alerts(void *api, struct kap_request *rq)
 {
     struct call call = begin_call(api, rq);
-    finish_call(&call, kap_request_tail(rq).n ? change_alert(&call) : create_alert(&call), "Request will be processed");
+    const bool creates = kap_request_tail(rq).n == 0 && strcmp(kap_request_method(rq), "POST") == 0;
+    finish_call(&call, creates ? create_alert(&call) : change_alert(&call), "Request will be processed");
+}
+
+/* Handles GET /v2/alerts/requests/ID. A request that got 202 has been executed, so the result is always a success. */
+static void show_request(void *api, struct kap_request *rq)
+{
+    struct call call = begin_call(api, rq);
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_json j;
+    if (!decode_request_id(kap_api_get_sender_tail(rq), &key)) {
+        reply(&call, 404, "message", "this is not the requestId of a response");
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_member_object(&j, "data");
+    kap_json_member_bool(&j, "success", true);
+    kap_json_member_bool(&j, "isSuccess", true);
+    kap_json_member_cstr(&j, "status", "Processed");
+    kap_json_member_str(&j, "alertId", kap_buf_str(&key));
+    kap_json_member_str(&j, "alias", kap_buf_str(&key));
+    kap_json_object_end(&j);
+    finish_reply(&call, 200, &j);
 }
 
 static void handle_heartbeats(void *api, struct kap_request *rq)
@@ -263,7 +367,7 @@ static void handle_heartbeats(void *api, struct kap_request *rq)
 static void refuse_request(void *api, struct kap_request *rq)
 {
     struct call call = begin_call(api, rq);
-    finish_call(&call, fail_unsupported(&call, ""), NULL);
+    finish_call(&call, fail_unsupported(&call), NULL);
 }
 
 #define FLAGS (KAP_FOR_SENDERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS)
@@ -271,6 +375,9 @@ static void refuse_request(void *api, struct kap_request *rq)
 const struct kap_route kap_routes_opsgenie[] = {
     { "POST", "//v2/alerts", handle_alerts, FLAGS, BODY_BYTES_MAX, "*" },
     { "POST", "//v2/alerts/", handle_alerts, FLAGS, BODY_BYTES_MAX, "*" },
+    { "PUT", "//v2/alerts/", handle_alerts, FLAGS, BODY_BYTES_MAX, "*" },
+    { "GET", "//v2/alerts/requests/", show_request, FLAGS, BODY_BYTES_MAX, "*" },
+    { "HEAD", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
     { "GET", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
     { "POST", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },
     { "PUT", "//v2/heartbeats/", handle_heartbeats, FLAGS, BODY_BYTES_MAX, "*" },

@@ -3,17 +3,53 @@
 
 #include "alerts/state/events/labels.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
+#include "config/definitions/definitions.h"
 
 /* The limits, in bytes unless they are numbers. */
 enum {
     MESSAGE_BYTES = 1000,
     DESCRIPTION_BYTES = 60000,
+    NOTE_BYTES = 4000,
     ALIAS_BYTES = 512,
     NAME_BYTES = 200,
     VALUE_BYTES = 1000,
     DETAILS_MAX = 100,
+    TAGS_MAX = 100,
 };
+
+/* Appends the text, and takes each byte that is not UTF-8 as a character of Latin-1. */
+static void add_as_latin1(struct kap_buf *out, struct kap_str text)
+{
+    for (size_t i = 0; i < text.n;) {
+        uint32_t rune;
+        char bytes[4];
+        const size_t width = kap_utf8_decode(text.p + i, text.n - i, &rune);
+        kap_buf_addn(out, bytes, kap_utf8_encode(width ? rune : (unsigned char)text.p[i], bytes));
+        i += width ? width : 1;
+    }
+}
+
+/* The alias is read as Latin-1 instead. With U+FFFD for each bad byte, all Cyrillic aliases of one length that come
+ * from Windows would be the same alert. */
+enum kap_status kap_opsgenie_parse_body(struct kap_str body, json_t **ret, struct kap_error *err)
+{
+    const size_t skipped = kap_utf8_bom_length(body);
+    if (kap_json_read(kap_strn(body.p + skipped, body.n - skipped), ret, err) == KAP_OK)
+        return KAP_OK;
+    *ret = kap_json_read_repaired(body);
+    if (!*ret) {
+        err->status = KAP_EINVAL;
+        return kap_wrap(err, "the body is not valid JSON");
+    }
+    KAP_AUTO_BUF struct kap_buf converted = { 0 };
+    add_as_latin1(&converted, body);
+    json_auto_t *latin1 = kap_json_read_repaired(kap_buf_str(&converted));
+    if (json_object_get(latin1, "alias"))
+        json_object_set(*ret, "alias", json_object_get(latin1, "alias"));
+    return KAP_OK;
+}
 
 /* Returns a trimmed copy of the text, cut to `max_bytes` and before any NUL character. */
 static struct kap_str copy_text(struct kap_str text, size_t max_bytes, struct kap_arena *arena)
@@ -31,11 +67,21 @@ static struct kap_str read_scalar(const json_t *value, size_t max_bytes, struct 
     return copy_text(kap_str(text), max_bytes, arena);
 }
 
+struct kap_str kap_opsgenie_read_text(const json_t *body, const char *member, struct kap_arena *arena)
+{
+    const size_t max_bytes = strcmp(member, "description") == 0 ? DESCRIPTION_BYTES
+                             : strcmp(member, "note") == 0      ? NOTE_BYTES
+                                                                : MESSAGE_BYTES;
+    return read_scalar(json_object_get(body, member), max_bytes, arena);
+}
+
 /* Two long aliases that begin alike must stay two alerts, so the key of a long one ends with a hash of all of it. */
 struct kap_str kap_opsgenie_make_key(struct kap_str alias, struct kap_arena *arena)
 {
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    add_as_latin1(&valid, alias); /* The alias in a path has not been repaired yet. */
+    alias = kap_str_trim(kap_buf_str(&valid));
     const struct kap_str kept = copy_text(alias, ALIAS_BYTES, arena);
-    alias = kap_str_trim(alias);
     if (kept.n == alias.n)
         return kept;
     return kap_str(kap_arena_printf(arena, "%s~%016llx", kept.p, (unsigned long long)kap_str_hash(alias)));
@@ -73,6 +119,23 @@ static json_t *read_labels(const json_t *body, struct kap_arena *arena)
     return labels;
 }
 
+/* Adds a label for each tag of the form "key:value", in which Grafana and Zabbix send theirs. A tag replaces no label,
+ * and so not `alertname` and `severity`, which the server adds otherwise. Routes and inhibitions rely on those. */
+static void add_tags_as_labels(const json_t *tags, json_t *labels, struct kap_arena *arena)
+{
+    for (size_t i = 0; i < json_array_size(tags) && i < TAGS_MAX; i++) {
+        const struct kap_str tag = kap_json_text(json_array_get(tags, i));
+        const char *colon = tag.n ? memchr(tag.p, ':', tag.n) : NULL;
+        if (!colon)
+            continue;
+        const size_t at = (size_t)(colon - tag.p);
+        const struct kap_str name = copy_text(kap_strn(tag.p, at), NAME_BYTES, arena);
+        if (kap_id_valid(name) && !json_object_get(labels, name.p) && !kap_str_is(name, "alertname") &&
+            !kap_str_is(name, "severity"))
+            set_label(labels, name.p, copy_text(kap_strn(colon + 1, tag.n - at - 1), VALUE_BYTES, arena));
+    }
+}
+
 /* P3 is the default priority, and pages people in Opsgenie. So it is critical, unless the details have a lower level:
  * Alertmanager puts the label `severity` there, and Kapacitor's handler `Level`. */
 static enum kap_level choose_level(const json_t *body, const json_t *labels)
@@ -103,7 +166,7 @@ static void add_responders(const json_t *list, struct kap_arena *arena, struct k
 enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *arena, struct kap_opsgenie_alert *ret,
                                         struct kap_error *err)
 {
-    const struct kap_str message = read_scalar(json_object_get(body, "message"), MESSAGE_BYTES, arena);
+    const struct kap_str message = kap_opsgenie_read_text(body, "message", arena);
     if (message.n == 0)
         return kap_fail(err, KAP_EINVAL, "the body must be a JSON object with a \"message\"");
     const json_t *alias = json_object_get(body, "alias");
@@ -116,9 +179,10 @@ enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *ar
                    .name = name.n ? name : KAP_STR("Opsgenie"),
                    .level = choose_level(body, labels),
                    .summary = message,
-                   .description = read_scalar(json_object_get(body, "description"), DESCRIPTION_BYTES, arena),
+                   .description = kap_opsgenie_read_text(body, "description", arena),
                    .labels = labels },
     };
+    add_tags_as_labels(json_object_get(body, "tags"), labels, arena); /* This follows the choice of the level. */
     add_responders(json_object_get(body, "responders"), arena, ret);
     add_responders(json_object_get(body, "teams"), arena, ret);
     return KAP_OK;

@@ -17,10 +17,16 @@ struct kap_opsgenie_alert {
     size_t nresponders;
 };
 
+/* Parses the body of any request, and repairs the flaws in its texts (base/encoding/json_repair.h). The caller owns the
+ * result. Returns KAP_EINVAL if it is not JSON. */
+enum kap_status kap_opsgenie_parse_body(struct kap_str body, json_t **ret, struct kap_error *err);
 /* Reads a request's body. Returns KAP_EINVAL if it is not an object with a message. The texts of the result are in the
  * arena, and on success the caller owns `ret->alert.labels`. */
 enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *arena, struct kap_opsgenie_alert *ret,
                                         struct kap_error *err);
+/* Returns the member "message", "description" or "note" of a request, cut to its limit, or an empty string if it is
+ * missing. The result is in the arena. */
+struct kap_str kap_opsgenie_read_text(const json_t *body, const char *member, struct kap_arena *arena);
 /* Returns the key of the alert that has this alias. The result is in the arena. */
 struct kap_str kap_opsgenie_make_key(struct kap_str alias, struct kap_arena *arena);
 

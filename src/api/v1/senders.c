@@ -5,14 +5,25 @@
 #include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/routing.h"
 #include "api/v1/resource.h"
+#include "base/daemon/problems.h"
+#include "base/encoding/json_member.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
+#include "stream/engine/budget.h"
 
 /* The first protocol between members that has heartbeats, the topics of schedules and the command to close an alert. */
 enum { SENDERS_PROTOCOL = 8 };
 /* The first protocol whose members have personal schedules. */
 enum { PEOPLE_PROTOCOL = 9 };
+enum {
+    /* While memory is short, a description or a note is cut to this many bytes, and so is the value of a label. */
+    SHORT_TEXT_BYTES = 1000,
+    SHORT_LABEL_BYTES = 200,
+    /* A topic can have this many open alerts even if the server has no room, so that a flood for one team does not
+     * stop the pages of the others. */
+    SPARE_ALERTS = 100,
+};
 
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err)
 {
@@ -52,43 +63,127 @@ static void send_command(const struct kap_api *api, const struct kap_buf *comman
     kap_alerts_send_command(api->alerts, kap_buf_str(command));
 }
 
-static enum kap_status submit_event(const struct kap_api *api, const struct kap_event *ev, struct kap_error *err)
+/* --- Open-ended alerts, and their limits --- */
+
+static bool is_by_person(const struct kap_open_ended_alert *alert)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    if (kap_topics_count_open_rows(api->topics) >= KAP_OPEN_ENDED_ROWS_MAX &&
-        kap_topics_get_row_level(api->topics, (struct kap_row_name){ ev->topic, ev->id }) == KAP_LEVEL_OK)
-        return kap_fail(err, KAP_ELIMIT, "%d alerts are open, and this one would never expire: end some first",
-                        KAP_OPEN_ENDED_ROWS_MAX);
-    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
-    send_command(api, &command);
-    return KAP_OK;
+    return strcmp(alert->origin, KAP_ORIGIN_PERSON) == 0;
 }
 
-enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_open_ended_alert *alert,
-                                          const struct kap_str *topics, size_t n, struct kap_error *err)
+/* Returns a name for the program that has sent the request: "USER/TOKEN", or its user, or without a login the label
+ * `source` of its alert. `labels` may be NULL. The result is in the request's arena. */
+static struct kap_str name_sender(struct kap_request *rq, const json_t *labels)
 {
+    const struct kap_str user = kap_request_user(rq), token = kap_request_get_login(rq)->token;
+    const struct kap_str source = kap_utf8_cut(kap_json_get_str(labels, "source"), SHORT_LABEL_BYTES);
+    if (token.n)
+        return kap_str(kap_arena_printf(kap_request_arena(rq), "%.*s/%.*s", KAP_STR_ARG(user), KAP_STR_ARG(token)));
+    return kap_arena_str(kap_request_arena(rq), user.n ? user : source.n ? source : KAP_STR("anonymous"));
+}
+
+/* Cuts a text, and the values of `labels` unless that is NULL, to the lengths for a shortage of memory. Raises a
+ * problem if something is lost. */
+static void cut_texts(struct kap_request *rq, struct kap_str *text, json_t *labels)
+{
+    const struct kap_str sender = name_sender(rq, labels);
+    bool has_cut = text->n > SHORT_TEXT_BYTES;
+    if (has_cut)
+        *text = kap_str(kap_arena_printf(kap_request_arena(rq), "%.*s [cut, because Kapacitor is short of memory]",
+                                         KAP_STR_ARG(kap_utf8_cut(*text, SHORT_TEXT_BYTES))));
+    for (void *it = json_object_iter(labels); it; it = json_object_iter_next(labels, it)) {
+        const struct kap_str value = kap_json_text(json_object_iter_value(it));
+        if (value.n <= SHORT_LABEL_BYTES)
+            continue;
+        json_object_iter_set_new(labels, it, kap_json_tree_str(kap_utf8_cut(value, SHORT_LABEL_BYTES)));
+        has_cut = true;
+    }
+    if (has_cut)
+        kap_problem_raise(KAP_PROBLEM_TEXTS_CUT, sender,
+                          "the long texts in the alerts of the sender %s are cut, because memory is short", sender.p);
+}
+
+/* Returns KAP_ELIMIT if the event would open an alert for which there is no room. */
+static enum kap_status check_room(const struct kap_api *api, const struct kap_event *ev,
+                                  enum kap_memory_pressure pressure, struct kap_error *err)
+{
+    const size_t nopen = kap_topics_count_open_rows(api->topics);
+    if ((pressure != KAP_MEMORY_EXHAUSTED && nopen < KAP_OPEN_ENDED_ROWS_MAX) ||
+        kap_topics_count_open_in_topic(api->topics, ev->topic) < SPARE_ALERTS ||
+        kap_topics_get_row_level(api->topics, (struct kap_row_name){ ev->topic, ev->id }) != KAP_LEVEL_OK)
+        return KAP_OK;
+    return kap_fail(err, KAP_ELIMIT, "%s%zu alerts are open, and this one would never expire: end some first",
+                    pressure == KAP_MEMORY_EXHAUSTED ? "memory is exhausted, " : "", nopen);
+}
+
+/* Passes the alert to the leader for its topic, if there is room for it or a person has raised it. */
+static enum kap_status submit_to_topic(const struct kap_api *api, const struct kap_open_ended_alert *alert,
+                                       enum kap_memory_pressure pressure, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    struct kap_event *ev = kap_open_ended_event_new(alert);
+    const enum kap_status status = is_by_person(alert) ? KAP_OK : check_room(api, ev, pressure, err);
+    if (status == KAP_OK) {
+        kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+        send_command(api, &command);
+    }
+    kap_event_unref(ev);
+    return status;
+}
+
+enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_request *rq,
+                                          const struct kap_open_ended_alert *alert, const struct kap_str *topics,
+                                          size_t n, struct kap_error *err)
+{
+    const enum kap_memory_pressure pressure = kap_budget_measure_process(api->engine);
     struct kap_open_ended_alert copy = *alert;
     enum kap_status status = KAP_OK;
-    for (size_t i = 0; i < n && status == KAP_OK; i++) {
+    if (pressure != KAP_MEMORY_AMPLE && !is_by_person(alert))
+        cut_texts(rq, &copy.description, copy.labels);
+    for (size_t i = 0; i < n; i++) {
         copy.topic = topics[i];
-        struct kap_event *ev = kap_open_ended_event_new(&copy);
-        status = submit_event(api, ev, err);
-        kap_event_unref(ev);
+        if (submit_to_topic(api, &copy, pressure, err) == KAP_OK)
+            continue;
+        const struct kap_str sender = name_sender(rq, alert->labels);
+        kap_problem_raise(KAP_PROBLEM_ALERTS_REFUSED, sender, "an alert of the sender %s for %.*s was refused: %s",
+                          sender.p, KAP_STR_ARG(topics[i]), err->msg);
+        status = err->status;
     }
     return status;
 }
 
-enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_str name, struct kap_error *err)
+void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq, struct kap_annotation annotation)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (kap_budget_measure_process(api->engine) != KAP_MEMORY_AMPLE)
+        cut_texts(rq, &annotation.text, NULL);
+    kap_command_annotate(&annotation, &command);
+    send_command(api, &command);
+}
+
+/* --- Pings --- */
+
+bool kap_api_is_failure_ping(const struct kap_request *rq)
+{
+    return kap_str_is_nocase(kap_str_trim(kap_request_query(rq, "state")), "fail") ||
+           kap_str_is_nocase(kap_str_trim(kap_request_query(rq, "status")), "down");
+}
+
+enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_request *rq, struct kap_str name,
+                                    struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     struct kap_heartbeat_status status;
     if (!kap_topics_get_heartbeat(api->topics, name, &status))
         return kap_fail(err, KAP_ENOTFOUND, "there is no heartbeat \"%.*s\": declare it first",
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
+    if (kap_api_is_failure_ping(rq))
+        return KAP_OK;
     kap_command_ping(name, kap_clock_wall(api->clock), &command);
     send_command(api, &command);
     return KAP_OK;
 }
+
+/* --- The response --- */
 
 enum kap_status kap_api_await_submitted(const struct kap_api *api, struct kap_error *err)
 {

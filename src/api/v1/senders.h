@@ -5,6 +5,7 @@
 #define KAP_API_V1_SENDERS_H
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/lifecycle/annotations.h"
 #include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
 
@@ -19,12 +20,21 @@ struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct ka
 /* Returns the end of a sentence that begins with the name of an unknown or ambiguous recipient. It is in the arena. */
 const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena);
 
-/* Passes an open-ended alert to the leader, once for each of the `n` topics. Its own `topic` is ignored. Returns
- * KAP_ELIMIT for a new alert if too many are open. */
-enum kap_status kap_api_submit_open_ended(const struct kap_api *api, const struct kap_open_ended_alert *alert,
-                                          const struct kap_str *topics, size_t n, struct kap_error *err);
-/* Passes a ping to the leader. Returns KAP_ENOTFOUND if no heartbeat has this name. */
-enum kap_status kap_api_submit_ping(const struct kap_api *api, struct kap_str name, struct kap_error *err);
+/* Passes the open-ended alert of a request to the leader, once for each of the `n` topics. Its own `topic` is ignored.
+ * While memory is short, a program's alert loses its long texts, for which its labels are changed. Returns KAP_ELIMIT
+ * if a topic has no room for it, and the other topics still get it. A person's alert is never cut or refused. */
+enum kap_status kap_api_submit_open_ended(const struct kap_api *api, struct kap_request *rq,
+                                          const struct kap_open_ended_alert *alert, const struct kap_str *topics,
+                                          size_t n, struct kap_error *err);
+/* Passes a new text for an open-ended alert to the leader. While memory is short, a long one is cut. */
+void kap_api_submit_annotation(const struct kap_api *api, struct kap_request *rq, struct kap_annotation annotation);
+/* Returns whether a ping says that its job has failed, as the clients of Cronitor and Uptime Kuma do. The route must
+ * list the parameters KAP_PING_PARAMETERS. */
+bool kap_api_is_failure_ping(const struct kap_request *rq);
+#define KAP_PING_PARAMETERS "state status"
+/* Passes a ping to the leader, unless it reports a failure. Returns KAP_ENOTFOUND if no heartbeat has this name. */
+enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_request *rq, struct kap_str name,
+                                    struct kap_error *err);
 /* Waits until the leader has executed what was submitted. Returns KAP_ESTATE if that takes more than five seconds. This
  * member then still passes it on when there is a leader. */
 enum kap_status kap_api_await_submitted(const struct kap_api *api, struct kap_error *err);

@@ -253,6 +253,14 @@ KIND(RESPONDER_UNKNOWN, "ResponderUnknown", "responder", CLUSTER, WARNING, 0, NE
      "In the last day, an alert has [named a responder](../guides/senders.md#who-is-paged) that fits no topic, "
      "schedule or person, or fits several. It went to the default topic.",
      "Correct the name in the sender, define a schedule with that name, or add it to a person's `names`.")
+KIND(TEXTS_CUT, "TextsCut", "sender", CLUSTER, WARNING, 0, 0, 150,
+     "Alerts of {subject} [lose/lost] their long texts",
+     "[Memory is short](../guides/senders.md#limits), so the descriptions and labels of the sender's alerts are cut.",
+     "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
+KIND(ALERTS_REFUSED, "AlertsRefused", "sender", CLUSTER, CRITICAL, 0, 0, 150,
+     "New alerts of {subject} [are/were] refused",
+     "The server has [no room](../guides/senders.md#limits) for more alerts that never expire, so they page nobody.",
+     "End old alerts with `kapacitor alert end`, and make the sender use aliases and close its alerts.")
 
 /* The server process and its files. */
 KIND(SERVER_CRASHED, "ServerCrashed", "", MEMBER, ERROR, 0, 0, POLLED,

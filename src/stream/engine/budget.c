@@ -36,46 +36,46 @@ enum {
     SWEEP_STEPS = 5,
 };
 
-/* How scarce memory is. SHORT makes a member publish that the task is full; EXHAUSTED makes it refuse at once. */
-enum pressure { NONE, SHORT, EXHAUSTED };
-
-static enum pressure get_process_pressure(const struct kap_engine *e)
+static enum kap_memory_pressure get_process_pressure(const struct kap_engine *e)
 {
     const size_t percent = e->limits.process_bytes ? e->resident_bytes * 100 / e->limits.process_bytes : 0;
-    return percent >= EXHAUSTED_PERCENT ? EXHAUSTED : percent >= SHORT_PERCENT ? SHORT : NONE;
+    return percent >= EXHAUSTED_PERCENT ? KAP_MEMORY_EXHAUSTED
+           : percent >= SHORT_PERCENT   ? KAP_MEMORY_SHORT
+                                        : KAP_MEMORY_AMPLE;
 }
 
-void kap_budget_measure_process(struct kap_engine *e)
+enum kap_memory_pressure kap_budget_measure_process(struct kap_engine *e)
 {
     if (!e->limits.process_bytes)
-        return;
+        return KAP_MEMORY_AMPLE;
     e->resident_bytes = kap_read_resident_bytes();
-    if (get_process_pressure(e) == NONE)
+    if (get_process_pressure(e) == KAP_MEMORY_AMPLE)
         kap_problem_end(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""));
     else
         kap_problem_raise(KAP_PROBLEM_MEMORY_LOW, KAP_STR(""),
                           "the server uses %zu of its %zu MiB of memory: `kapacitor top` lists the tasks",
                           e->resident_bytes >> 20, e->limits.process_bytes >> 20);
+    return get_process_pressure(e);
 }
 
 /* Compares the task's memory with its own budget. It is exhausted at a quarter above the budget. */
-static enum pressure get_own_pressure(const struct kap_instance *s)
+static enum kap_memory_pressure get_own_pressure(const struct kap_instance *s)
 {
     const int64_t excess = s->budget_bytes ? kap_counter_get(&s->bytes) - s->budget_bytes : -1;
-    return excess < 0 ? NONE : excess < s->budget_bytes / 4 ? SHORT : EXHAUSTED;
+    return excess < 0 ? KAP_MEMORY_AMPLE : excess < s->budget_bytes / 4 ? KAP_MEMORY_SHORT : KAP_MEMORY_EXHAUSTED;
 }
 
-/* Returns the pressure of the process if the task has used up its spare groups, otherwise NONE. The first call during a
- * shortage sets the task's limit. */
-static enum pressure find_shared_pressure(struct kap_task *t)
+/* Returns the pressure of the process if the task has used up its spare groups, otherwise KAP_MEMORY_AMPLE. The first
+ * call during a shortage sets the task's limit. */
+static enum kap_memory_pressure find_shared_pressure(struct kap_task *t)
 {
-    const enum pressure pressure = get_process_pressure(t->worker->engine);
+    const enum kap_memory_pressure pressure = get_process_pressure(t->worker->engine);
     const size_t groups = kap_groups_count(t->instance->groups);
-    if (pressure == NONE)
+    if (pressure == KAP_MEMORY_AMPLE)
         t->budget.max_groups = 0;
     else if (!t->budget.max_groups)
         t->budget.max_groups = groups + groups / 100 + SPARE_GROUPS;
-    return groups > t->budget.max_groups ? pressure : NONE;
+    return groups > t->budget.max_groups ? pressure : KAP_MEMORY_AMPLE;
 }
 
 /* Counts one refusal in a majority vote on which tag causes the new groups. So one ordinary new host does not make
@@ -122,14 +122,15 @@ bool kap_budget_admit_group(void *task, const struct kap_group *g)
     kap_buf_addc(&run, ' ');
     kap_buf_add(&run, t->run);
     const struct kap_control_entry full = { KAP_CONTROL_ENTRY_TASK_FULL, kap_buf_str(&run) };
-    const enum pressure own = get_own_pressure(t->instance), shared = find_shared_pressure(t);
-    if (own != NONE || shared != NONE)
+    const enum kap_memory_pressure own = get_own_pressure(t->instance), shared = find_shared_pressure(t);
+    if (own != KAP_MEMORY_AMPLE || shared != KAP_MEMORY_AMPLE)
         (void)kap_engine_publish_control_entry(e, full);
     const int64_t now_ns = kap_pinned_time() ? kap_pinned_time() : kap_engine_now(e);
     const int64_t full_ns = kap_engine_find_control_entry(e, full, now_ns);
-    if (own != EXHAUSTED && shared != EXHAUSTED && (!full_ns || full_ns < now_ns))
+    if (own != KAP_MEMORY_EXHAUSTED && shared != KAP_MEMORY_EXHAUSTED && (!full_ns || full_ns < now_ns))
         return true;
-    report_refusal(t, g, own != NONE ? "it has reached [task] memory-budget" : "a server is short of memory for it");
+    report_refusal(
+        t, g, own != KAP_MEMORY_AMPLE ? "it has reached [task] memory-budget" : "a server is short of memory for it");
     return false;
 }
 
@@ -139,7 +140,7 @@ void kap_budget_sweep_groups(struct kap_task *t)
 {
     struct kap_task_budget *b = &t->budget;
     const int64_t mono_ns = kap_clock_mono(t->worker->engine->clock);
-    if (get_process_pressure(t->worker->engine) == NONE)
+    if (get_process_pressure(t->worker->engine) == KAP_MEMORY_AMPLE)
         b->max_groups = 0;
     if (!b->sweeps_left || mono_ns < b->sweep_at_ns)
         return;

@@ -28,6 +28,7 @@
 
 #include "base/data/line.h"
 #include "base/threads/lock.h"
+#include "stream/engine/budget.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/recovery.h"
@@ -602,8 +603,6 @@ int64_t kap_task_find_refused_write(void *task, int64_t until_ns);
 int64_t kap_task_find_input_lag(void *task, int64_t until_ns);
 
 /* --- Memory limits of tasks (budget.c), on a worker --- */
-/* Updates `resident_bytes`, and raises or ends the problem that memory is low. */
-void kap_budget_measure_process(struct kap_engine *e);
 /* Returns false if the task has no memory for the new group `g`. Nodes call it through kap_node_admit_group(). */
 bool kap_budget_admit_group(void *task, const struct kap_group *g);
 /* Deletes silent groups of a task that has refused new ones. Called once a minute, between two messages. */

@@ -8,6 +8,8 @@
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
 
+#include <assert.h>
+
 /* --- Labels and annotations --- */
 
 static int compare_names(const void *a, const void *b)
@@ -76,6 +78,26 @@ void kap_posted_event_set_fields(struct kap_event *ev, json_t *alert)
                                  .fields = ev->fields };
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
     ev->rows[ev->nrows++] = kap_row_from_point(&p);
+}
+
+bool kap_posted_event_set_annotation(struct kap_event *ev, struct kap_str name, struct kap_str text)
+{
+    json_t *annotations = json_object();
+    json_auto_t *alert = json_pack("{s:o}", "annotations", annotations);
+    assert(!ev->origin);
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (ev->fields[i].v.type == KAP_STRING)
+            json_object_set_new(annotations, ev->fields[i].key->s, kap_json_tree_str(ev->fields[i].v.s));
+    if (kap_str_eq(kap_json_text(json_object_getn(annotations, name.p, name.n)), text))
+        return false;
+    json_object_setn_new(annotations, name.p, name.n, kap_json_tree_str(text));
+    for (size_t i = 0; i < ev->nrows; i++)
+        kap_row_free(ev->rows[i]);
+    ev->nrows = ev->nfields = 0;
+    ev->encoded = KAP_STR("");
+    kap_posted_event_set_fields(ev, alert);
+    kap_labels_set_texts(ev);
+    return true;
 }
 
 /* --- Open-ended alerts --- */

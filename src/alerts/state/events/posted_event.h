@@ -26,6 +26,9 @@ void kap_posted_event_set_labels(struct kap_event *ev, json_t *labels);
 /* Sets the fields of an event from an alert in Alertmanager's JSON: its annotations, and generatorURL and endsAt unless
  * an annotation has that name. Also adds the event's data row. */
 void kap_posted_event_set_fields(struct kap_event *ev, json_t *alert);
+/* Sets one annotation of an event that nobody else uses yet, and with it the message and the details. Returns false,
+ * and changes nothing, if the annotation has that text already. */
+bool kap_posted_event_set_annotation(struct kap_event *ev, struct kap_str name, struct kap_str text);
 
 /* The description of an open-ended alert. Everything in it is borrowed. */
 struct kap_open_ended_alert {

@@ -230,3 +230,14 @@ size_t kap_topics_count_open_rows(struct kap_topics *ts)
     kap_unlock(&ts->lock);
     return count;
 }
+
+size_t kap_topics_count_open_in_topic(struct kap_topics *ts, struct kap_str topic)
+{
+    size_t count = 0;
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    for (int level = KAP_LEVEL_INFO; t && level <= KAP_LEVEL_CRITICAL; level++)
+        count += t->by_level[level];
+    kap_unlock(&ts->lock);
+    return count;
+}

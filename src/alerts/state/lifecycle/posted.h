@@ -37,5 +37,7 @@ void kap_command_close(struct kap_str id, struct kap_buf *out);
 const struct kap_sym *kap_topics_find_open_alert(struct kap_topics *ts, struct kap_str id);
 /* Returns the number of open rows in all topics. */
 size_t kap_topics_count_open_rows(struct kap_topics *ts);
+/* Returns the number of open rows in one topic. */
+size_t kap_topics_count_open_in_topic(struct kap_topics *ts, struct kap_str topic);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "alerts/state/escalation/contacts.h"
 #include "alerts/state/grouping/group_event.h"
+#include "alerts/state/lifecycle/annotations.h"
 #include "alerts/state/lifecycle/evaluations.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/posted.h"
@@ -36,6 +37,7 @@ enum command {
     NO_DATA = 20,
     CLOSE = 30,
     PING,
+    ANNOTATE = 40,
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -612,6 +614,23 @@ static void execute_close(struct kap_topics *ts, struct kap_reader *r, struct ka
         kap_posted_close(ts, id, effects);
 }
 
+void kap_command_annotate(const struct kap_annotation *a, struct kap_buf *out)
+{
+    kap_add_u64(out, ANNOTATE);
+    kap_add_str(out, a->id);
+    kap_add_str(out, a->name);
+    kap_add_str(out, a->text);
+}
+
+static void execute_annotate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_annotation a = { .id = kap_get_bytes(r, "event") };
+    a.name = kap_get_bytes(r, "name");
+    a.text = kap_get_bytes(r, "text");
+    if (!r->bad)
+        kap_annotation_apply(ts, &a, effects);
+}
+
 /* --- Heartbeats --- */
 
 void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out)
@@ -641,6 +660,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [POST] = execute_post,
         [CLOSE] = execute_close,
         [PING] = execute_ping,
+        [ANNOTATE] = execute_annotate,
         [REPLAYED] = execute_replayed,
         [SET_THREAD] = execute_set_thread,
         [ARRIVED_LATE] = execute_arrived_late,

@@ -11,6 +11,7 @@
 #include "alerts/state/topics/recipients.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "api/compat/routes.h"
 #include "cluster/alerts/alerts.h"
@@ -64,7 +65,9 @@ static enum kap_status read_time(const json_t *alert, const char *key, int64_t *
     /* Go encodes an unset time as the year 1. */
     if (text.n == 0 || kap_str_has_prefix(text, KAP_STR("0001-01-01T00:00:00")))
         return KAP_OK;
-    return kap_time_parse_rfc3339(text, ret_ns, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
+    const enum kap_status status = strcmp(key, "endsAt") == 0 ? kap_time_parse_end(text, ret_ns, err)
+                                                              : kap_time_parse_rfc3339(text, ret_ns, err);
+    return status == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
 /* Reads the times of an alert, and sets the time and the duration of its event. Without endsAt, the alert ends after
@@ -246,6 +249,8 @@ static void post_alerts(void *ctx, struct kap_request *rq)
     json_auto_t *alerts = json_loadb(body.p, body.n, 0, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
     const struct kap_api *api = ctx;
+    if (!alerts)
+        alerts = kap_json_read_repaired(body);
     if (api->cluster_input)
         kap_cluster_input_note_offered_alerts(api->cluster_input);
     if (kap_api_is_waiting(api, true, &problem)) {

@@ -7,6 +7,7 @@
 #include "api/v1/senders.h"
 #include "base/daemon/actor.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/numbers/uuid.h"
 #include "config/definitions/definitions.h"
 
@@ -99,10 +100,18 @@ static void reply_with_route(const struct kap_api *api, struct kap_request *rq, 
     kap_reply_body(rq, is_confirmed ? 200 : 202, NULL);
 }
 
+/* Returns a new reference to the request's object, with any flaws in its texts repaired. Responds with an error and
+ * returns NULL if there is none. */
+static json_t *read_body(struct kap_request *rq)
+{
+    json_auto_t *body = kap_json_read_repaired(kap_request_body(rq));
+    return json_is_object(body) ? json_incref(body) : kap_body_object(rq);
+}
+
 static void raise_alert(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    json_auto_t *body = kap_body_object(rq), *labels = json_object();
+    json_auto_t *body = read_body(rq), *labels = json_object();
     const int64_t now_ns = kap_clock_wall(api->clock);
     struct kap_recipient to = { .n = 0 };
     struct kap_error err;
@@ -120,7 +129,7 @@ static void raise_alert(void *ctx, struct kap_request *rq)
     const bool is_valid = read_alert(api, rq, body, &alert, &to, &err) == KAP_OK &&
                           kap_api_check_senders_ready(api, &err) == KAP_OK;
     struct kap_event *ev = is_valid ? kap_open_ended_event_new(&alert) : NULL;
-    if (ev && kap_api_submit_open_ended(api, &alert, to.topics, to.n, &err) == KAP_OK) {
+    if (ev && kap_api_submit_open_ended(api, rq, &alert, to.topics, to.n, &err) == KAP_OK) {
         kap_actor_note_subject("alert", ev->topic, ev->id);
         reply_with_route(api, rq, ev, &to);
     } else {

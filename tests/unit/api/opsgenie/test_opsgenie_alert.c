@@ -28,6 +28,23 @@ TEST(only_a_low_priority_or_severity_makes_an_alert_less_than_critical)
     assert_int_equal(read_level("\"priority\": \"P5\""), KAP_LEVEL_INFO);
 }
 
+TEST(a_tag_adds_a_label_but_replaces_none_and_lowers_no_level)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    json_auto_t *body = json_pack("{s:s, s:{s:s}, s:[s, s, s, s, s, s, s, s, s]}", "message", "m", "details", "team",
+                                  "db", "tags", "team:web", "instance:db2:9100", "instance:db3", "severity:info",
+                                  "alertname:Disk", "Level:INFO", "night", "empty:", "see also:x");
+    struct kap_opsgenie_alert request;
+    struct kap_error err;
+    OK(kap_opsgenie_read_alert(body, arena, &request, &err), &err);
+    json_auto_t *labels = request.alert.labels;
+    assert_int_equal(json_object_del(labels, "tags"), 0);
+    KAP_AUTO_FREE char *text = json_dumps(labels, JSON_SORT_KEYS);
+    assert_string_equal(text, "{\"Level\": \"INFO\", \"instance\": \"db2:9100\", \"team\": \"db\"}");
+    assert_int_equal(request.alert.level, KAP_LEVEL_CRITICAL);
+    STR_EQ(request.alert.name, "Opsgenie");
+}
+
 TEST(long_aliases_that_begin_alike_are_different_alerts)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
