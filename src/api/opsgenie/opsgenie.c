@@ -246,7 +246,7 @@ static enum kap_status unacknowledge_alert(struct call *call, struct kap_str id)
 static enum kap_status close_alert(struct call *call, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf command = { 0 };
-    kap_command_close(id, &command);
+    kap_command_close(&(struct kap_close){ id, kap_clock_wall(call->api->clock) }, &command);
     kap_alerts_send_command(call->api->alerts, kap_buf_str(&command));
     return kap_api_await_submitted(call->api, &call->err);
 }

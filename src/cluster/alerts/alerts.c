@@ -9,6 +9,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/dispatcher/burst.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/topics/topics_collected.h"
 #include "alerts/state/topics/topics_runs.h"
 #include "base/time/duration.h"
@@ -367,6 +368,7 @@ void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
 {
     a->cluster = cluster;
     a->is_started = true;
+    kap_topics_note_start(a->topics);
     a->is_woken = false;
 }
 

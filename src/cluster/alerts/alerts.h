@@ -12,6 +12,7 @@
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
 #include "alerts/notify/dispatcher/dispatch.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/topics.h"
 #include "alerts/silences/silences.h"
 #include "base/daemon/liveness.h"
@@ -21,8 +22,6 @@
 #include "history/history.h"
 #include "base/threads/loop.h"
 #include "config/definitions/overrides.h"
-
-#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* The topic of the alerts about the server's own problems. */
 
 struct kap_alerts;
 

@@ -100,9 +100,23 @@ static void acknowledge_all(struct kap_alerts *a, bool can_store)
 
 /* --- The history thread --- */
 
+static bool has_expired_alert(const struct kap_alerts *a, const struct kap_silence *s)
+{
+    bool has_expired = false;
+    for (size_t i = 0; i < s->nalerts && !has_expired; i++) {
+        struct kap_event *ev = alerts_load_latest_event(a, s->alerts[i].topic, s->alerts[i].event);
+        has_expired = ev && kap_event_has_expired(ev);
+        kap_event_unref(ev);
+    }
+    return has_expired;
+}
+
+/* A member without a majority keeps the acknowledgement of an expired alert. The others may still receive that alert,
+ * and the deletion would reach them when the partition ends. */
 static bool has_silence_ended(void *ctx, const struct kap_silence *s)
 {
-    return kap_topics_is_silence_over(ctx, s);
+    const struct kap_alerts *a = ctx;
+    return kap_topics_is_silence_over(a->topics, s) && (a->has_majority || !has_expired_alert(a, s));
 }
 
 /* Returns the shorter of two delays, where 0 means never. */
@@ -120,8 +134,7 @@ static int64_t on_changes_done(void *ctx)
     int64_t again_ms = kap_history_flush(a->opts.history);
     kap_lock(&a->stored_lock);
     acknowledge_all(a, a->stored_silences != NULL);
-    if (a->stored_silences && a->is_deciding &&
-        kap_stored_silences_sweep(a->stored_silences, has_silence_ended, a->topics) > 0)
+    if (a->stored_silences && a->is_deciding && kap_stored_silences_sweep(a->stored_silences, has_silence_ended, a) > 0)
         again_ms = get_earlier_delay(again_ms, SWEEP_MS);
     if (a->stored_silences)
         again_ms = get_earlier_delay(again_ms, alerts_links_store(a));

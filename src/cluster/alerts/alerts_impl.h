@@ -50,6 +50,8 @@ struct kap_alerts {
     enum { ALERTS_ACTIVE, ALERTS_REMOVED, ALERTS_IDLE } mode;
     /* This member leads and may act on the table. It is a copy of kap_replog_may_decide() for other threads. */
     _Atomic bool is_deciding;
+    /* This member is on the larger side of any partition. It is a copy of kap_replog_get_side() for other threads. */
+    _Atomic bool has_majority;
     /* A wake-up for the alert table is posted to the loop, or must not be posted because the service is not running. */
     _Atomic bool is_woken;
     /* Alerts that the history thread is to acknowledge, as they have joined an acknowledged incident. Guarded by

@@ -10,8 +10,8 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/notify/destination.h"
-#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
+#include "alerts/state/lifecycle/statements.h"
 #include "base/memory/mem.h"
 
 /* --- Events and rows --- */
@@ -93,8 +93,7 @@ static void *decode_to_deliver(void *ctx, const struct kap_replog_event *e)
     return ev;
 }
 
-/* Returns a new reference to the latest event of an event ID, or NULL if there is none. */
-static struct kap_event *load_latest_event(const struct kap_alerts *a, struct kap_str topic, struct kap_str id)
+struct kap_event *alerts_load_latest_event(const struct kap_alerts *a, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_event *ev = NULL;
@@ -109,7 +108,7 @@ static struct kap_event *load_latest_event(const struct kap_alerts *a, struct ka
 
 static struct kap_replog_event get_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
 {
-    struct kap_event *ev = load_latest_event(ctx, topic, id);
+    struct kap_event *ev = alerts_load_latest_event(ctx, topic, id);
     return (struct kap_replog_event){ .decoded = ev, .level = ev ? (int32_t)ev->level : 0 };
 }
 
@@ -122,17 +121,30 @@ static bool is_earlier_run(struct kap_str run, struct kap_str other)
 
 /* Returns true if another run of the same task and group has raised the latest event of the ID, and is past this event.
  * Within one log that has to be a later run. For an event from the other side of a partition, any other run with a
- * later data time counts. */
+ * later data time counts, and so does a later statement about a posted alert. */
 static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_of_other_log)
 {
-    struct kap_event *last = load_latest_event(ctx, e->topic, e->id);
-    struct kap_event *ev = last && last->time_ns >= e->time_ns ? decode_event(ctx, e) : NULL;
-    const bool is_past = ev && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
-                         (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)
-                                          : is_earlier_run(ev->run, last->run));
+    const struct kap_alerts *a = ctx;
+    struct kap_event *last = alerts_load_latest_event(a, e->topic, e->id);
+    const bool is_earlier = last && last->time_ns >= e->time_ns;
+    struct kap_event *ev = is_earlier || is_of_other_log ? decode_event(ctx, e) : NULL;
+    bool is_past = ev && is_earlier && kap_str_eq(ev->task, last->task) && kap_str_eq(ev->group, last->group) &&
+                   (is_of_other_log ? last->time_ns > e->time_ns && !kap_str_eq(ev->run, last->run)
+                                    : is_earlier_run(ev->run, last->run));
+    is_past |= ev && is_of_other_log && kap_statements_supersede(a->topics, ev);
     kap_event_unref(ev);
     kap_event_unref(last);
     return is_past;
+}
+
+/* Returns true if the event is a conclusion from silence, and the other side of a partition has received what this side
+ * has missed. */
+static bool is_refuted(void *ctx, const struct kap_replog_event *e)
+{
+    struct kap_event *ev = e->decoded ? kap_event_ref(e->decoded) : decode_event(ctx, e);
+    const bool is_false = ev && kap_statements_refute(((const struct kap_alerts *)ctx)->topics, ev);
+    kap_event_unref(ev);
+    return is_false;
 }
 
 /* Returns true if the winner of a partition raises this event itself, so that the losing side may withdraw it. The
@@ -141,8 +153,8 @@ static bool is_superseded(void *ctx, const struct kap_replog_event *e, bool is_o
  * The winner has the runs of tasks that began before the partition, and gets the resubmitted points. Its `stats` nodes,
  * and so `deadman`, need no such points, and its `aggregate` handlers collect its own events. Posted alerts come from
  * other programs or from the server itself instead of a task. A member posts those about its own problems again while
- * they last, and the winner checks heartbeats against the pings of both sides. Other posted alerts, and OK events that
- * the table has made, would be lost. */
+ * they last, and the winner draws its own conclusions from the posts and pings of both sides. Other posted alerts, and
+ * other OK events that the table has made, would be lost. */
 static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
                                 const struct kap_replog_partition_start *partition_start)
 {
@@ -150,8 +162,7 @@ static bool is_raised_by_winner(void *ctx, const struct kap_replog_event *e,
     int64_t run_ns;
     bool is_raised = ev && !ev->is_replayed;
     if (is_raised && kap_event_is_posted(ev))
-        is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC) ||
-                    (kap_str_is(ev->run, KAP_ORIGIN_HEARTBEAT) && ev->level != KAP_LEVEL_OK);
+        is_raised = kap_str_is(ev->topic, KAP_TASK_ALERTS_TOPIC) || kap_event_is_conclusion(ev);
     else if (is_raised && ev->task.n)
         is_raised = ev->sequence && kap_str_to_i64(ev->run, &run_ns) && run_ns < partition_start->wall_ns &&
                     ((int64_t)ev->sequence > partition_start->resubmitted_after || kap_str_is(ev->name, "stats"));
@@ -203,6 +214,12 @@ static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct
     const struct kap_alerts *a = ctx;
     return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, encoded,
                                 (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered });
+}
+
+static int compare_rows(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_statements_compare_rows(a->topics, (struct kap_row_name){ topic, id }, encoded);
 }
 
 /* Makes an event the row of its ID, without notifying any handler. */
@@ -552,6 +569,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .is_held_back = is_alert_held_back,
                                       .is_superseded = is_superseded,
                                       .is_recomputed = is_raised_by_winner,
+                                      .is_refuted = is_refuted,
                                       .is_local = is_local_handler,
                                       .accept_repetition = on_accepted_again,
                                       .keep_policy = get_keep_rule,
@@ -562,6 +580,7 @@ void alerts_replog_new(struct kap_alerts *a)
                                       .state_get = get_row,
                                       .state_set = set_row,
                                       .state_merge = merge_row,
+                                      .state_compare = compare_rows,
                                       .delivery_ended = on_delivery_ended,
                                       .commands_executed = alerts_on_executed,
                                       .each_collected = each_collected,

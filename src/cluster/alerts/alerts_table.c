@@ -10,6 +10,7 @@
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/notify/destination.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/table/threads.h"
 #include "base/memory/mem.h"
 #include "tasks/task.h"
@@ -196,9 +197,20 @@ static void wake_loop(void *ctx)
         kap_loop_post(a->opts.loop, on_woken, a);
 }
 
+/* Reports to the table whether another member may be receiving posts and pings that this one lacks. */
+static void update_absence(struct kap_alerts *a)
+{
+    const int64_t absence_ns = kap_replog_get_absence_ns(a->replog);
+    if (absence_ns >= 0)
+        kap_topics_note_absence(a->topics, absence_ns);
+    else
+        kap_topics_note_presence(a->topics);
+}
+
 void alerts_execute_commands(struct kap_alerts *a)
 {
     struct kap_str command;
+    update_absence(a);
     while (kap_replog_next_command(a->replog, &command)) {
         kap_topics_execute(a->topics, command);
         if (a->mode == ALERTS_IDLE)
@@ -210,6 +222,7 @@ void alerts_execute_commands(struct kap_alerts *a)
 int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns)
 {
     const bool decides = kap_replog_may_decide(a->replog);
+    a->has_majority = kap_replog_get_side(a->replog) == KAP_REPLOG_MAJORITY;
     if (decides != a->is_deciding) {
         a->is_deciding = decides;
         kap_alert_changes_wake(a->changes);

@@ -87,8 +87,10 @@ void commands_on_command(struct kap_replog *replog, const struct peer *from, str
 {
     const uint64_t number = get_number(r), view = get_number(r);
     /* Ignore a command that was sent before this member began to lead. Its sender repeats all commands, and this one
-     * would overtake earlier ones. */
-    if (!r->bad && replog->view.role == ROLE_LEADER && view >= replog->view.leads_from)
+     * would overtake earlier ones. Also ignore one that has waited on the link during a partition, as its sender has
+     * passed it to its own leader since. A member that is shutting down has no other leader. */
+    const bool is_follower = view_has(replog, from->contact.process) || from->contact.status.is_ready_to_leave;
+    if (!r->bad && replog->view.role == ROLE_LEADER && view >= replog->view.leads_from && is_follower)
         (void)enqueue_command(&replog->commands.received, from->contact.process, number, r->in);
 }
 

@@ -533,9 +533,12 @@ static void merge_state(struct kap_replog *replog, struct peer *from, struct rea
     aq->needs_repetition |= was_delivered && !ours_arrived_last && we_delivered_too &&
                             aq->delivered_key != delivered_key;
     const bool has_changed = index > from->join.agreed_index;
+    const int order = has_changed && replog->io.state_compare
+                          ? replog->io.state_compare(replog->io.ctx, topic, id, blob)
+                          : 0;
+    const bool has_later_event = theirs_is_later && (!from->join.has_kept_running || from->join.has_unknown_events);
     const struct kap_replog_merge how = {
-        .is_newer = !aq->index ||
-                    (has_changed && theirs_is_later && (!from->join.has_kept_running || from->join.has_unknown_events)),
+        .is_newer = !aq->index || (has_changed && (order ? order > 0 : has_later_event)),
         .both_changed = aq->index > from->join.agreed_index,
         .has_delivered = was_delivered && from->join.has_kept_running,
     };
@@ -578,6 +581,7 @@ static void on_changes_sent(struct kap_replog *replog, struct peer *to, struct r
     const uint64_t common_index = get_number(r);
     if (get_number(r) != to->join.round || r->bad)
         return;
+    retraction_drop_refuted(replog, common_index);
     drop_delivered(replog, to, common_index);
     send_newest_again(replog);
     join_forget(to);

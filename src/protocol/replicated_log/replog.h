@@ -240,6 +240,9 @@ struct kap_replog_io {
      * that is assumed of all events. */
     bool (*is_recomputed)(void *ctx, const struct kap_replog_event *ev,
                           const struct kap_replog_partition_start *partition_start);
+    /* On the leader, after it has merged the states of a joining member: returns whether these show that an undelivered
+     * event of its own side is false. `ev` has `decoded` or `encoded`. May be NULL. */
+    bool (*is_refuted)(void *ctx, const struct kap_replog_event *ev);
     /* Returns whether the handler succeeds even on a machine without a network. Its deliveries in a partition do not
      * keep the losing side from withdrawing an alert. If the callback is NULL, none does. */
     bool (*is_local)(void *ctx, struct kap_str topic, struct kap_str handler);
@@ -271,6 +274,9 @@ struct kap_replog_io {
      * they are equal. If the callback is NULL, the newer state replaces the other. */
     bool (*state_merge)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
                         struct kap_replog_merge how);
+    /* On the leader: returns a positive number if a joining member's state `blob` has to replace its own, and a
+     * negative one if it must not. With 0, or if the callback is NULL, the output IDs of their latest events decide. */
+    int (*state_compare)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
     /* Is called when the leader has executed this member's commands up to `number`. May be NULL. */
     void (*commands_executed)(void *ctx, uint64_t number);
     /* Makes the event in `ev->encoded` the state of its alert, without other effects. May be NULL. */
@@ -498,6 +504,10 @@ enum kap_replog_side {
 };
 /* Returns on which side of a possible partition this member is. Without a partition that is KAP_REPLOG_MAJORITY. */
 enum kap_replog_side kap_replog_get_side(const struct kap_replog *replog);
+
+/* Returns for how long a member has been out of reach that may be running and receiving requests, or -1 if there is
+ * none. A member no longer counts after an hour. */
+int64_t kap_replog_get_absence_ns(const struct kap_replog *replog);
 
 /* Writes the IDs of at most `max` members of the view to `ret`, the leader first, and returns their number. The IDs are
  * borrowed until the next call that changes the log. */

@@ -10,10 +10,30 @@
  * - It has already sent an event of the alert. The receiver must then get the recovery too.
  * - The winner cannot compute the events, for example because the points are too old to be passed on.
  *
- * internal/join.h describes the exported functions. */
+ * internal/join.h describes the exported functions, except kap_replog_get_absence_ns() of replog.h. */
 #include "protocol/replicated_log/impl.h"
 
-/* --- During the partition: remembering which alerts were sent --- */
+/* A member that has been out of reach for this long is taken for dead. Otherwise posted alerts would never expire on
+ * the last member of a cluster. */
+#define ABSENCE_MAX_NS KAP_HOUR
+
+/* --- During the partition: who is absent, and which alerts were sent --- */
+
+/* A peer in our view counts too if it has stopped responding, because the view changes only seconds later. After a
+ * suspension of this member, the hour begins anew. */
+int64_t kap_replog_get_absence_ns(const struct kap_replog *replog)
+{
+    int64_t longest_ns = -1;
+    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers; p++) {
+        const int64_t absent_ns = replog->now - p->view.confirmed_at;
+        const bool is_present = view_has(replog, p->contact.process) && absent_ns < KAP_FRESH_NS;
+        const bool has_stopped = p->contact.status.is_ready_to_leave || peer_liveness(replog, p) == KAP_DOWN;
+        const bool is_given_up = KAP_MIN(absent_ns, replog->now - replog->view.observing_since) > ABSENCE_MAX_NS;
+        if (p->is_listed && !is_present && !has_stopped && !is_given_up)
+            longest_ns = KAP_MAX(longest_ns, p->view.confirmed_at ? absent_ns : 0);
+    }
+    return longest_ns;
+}
 
 static bool has_all_members(const struct kap_replog *replog)
 {
@@ -135,6 +155,39 @@ bool retraction_covers_proposal(const struct kap_replog *replog, const struct ka
 {
     return replog->retraction.is_active && replog->view.role == ROLE_FOLLOWER && ev->raised_ns &&
            ev->raised_ns <= replog->retraction.until_ns && is_recomputed(replog, ev);
+}
+
+/* --- At the join, on the winner's side ---
+ *
+ * Of two members without points, the one that was unplugged may win. It has then concluded from silence what the other
+ * one knows to be false, such as that a heartbeat is overdue. */
+
+/* Deletes the state of an alert that only refuted events have opened, so that no recovery follows. */
+static void delete_refuted_state(struct kap_replog *replog, struct alert_queue *aq)
+{
+    const struct kap_replog_event ev = replog->io.latest_event(replog->io.ctx, alert_queue_topic(aq),
+                                                               alert_queue_id(aq));
+    if (!ev.decoded)
+        return;
+    const bool is_refuted = replog->io.is_refuted(replog->io.ctx, &ev);
+    replog->io.release(replog->io.ctx, ev.decoded);
+    if (!is_refuted)
+        return;
+    replog->io.state_set(replog->io.ctx, alert_queue_topic(aq), alert_queue_id(aq), KAP_STR(""));
+    lead_log_state(replog, aq, alert_queue_latest(aq));
+}
+
+void retraction_drop_refuted(struct kap_replog *replog, uint64_t common_index)
+{
+    for (struct pending_event *e = replog->io.is_refuted ? replog->pending.oldest : NULL, *next; e; e = next) {
+        struct alert_queue *aq = e->alert_queue;
+        next = e->next;
+        if (e->index <= common_index || !replog->io.is_refuted(replog->io.ctx, &e->ev))
+            continue;
+        lead_drop_deliveries(replog, e, NULL, 0);
+        if (!aq->queues && !aq->was_sent_partitioned && !aq->was_sent_late)
+            delete_refuted_state(replog, aq);
+    }
 }
 
 /* --- After the join --- */

@@ -123,11 +123,13 @@ static struct kap_str make_declaration_id(struct kap_str name, struct kap_arena 
     return kap_str(kap_arena_printf(arena, "%.*s" DECLARATION_SUFFIX, KAP_STR_ARG(name)));
 }
 
-/* Returns the heartbeat's alert if it is open in this topic, and otherwise NULL. */
+/* Returns the heartbeat's alert if it is open in this topic, and otherwise NULL. A sender may have posted an alert with
+ * the same ID, which must not stand in for it. */
 static struct kap_active_alert *find_open_alert(const struct heartbeat *h, struct kap_str topic)
 {
     struct kap_active_alert *alert = kap_row_find(h->ts, topic, h->alert_id);
-    return alert && alert->level != KAP_LEVEL_OK ? alert : NULL;
+    const bool is_open = alert && alert->level != KAP_LEVEL_OK;
+    return is_open && kap_str_is(kap_rule_read(alert->rule).run, KAP_ORIGIN_HEARTBEAT) ? alert : NULL;
 }
 
 static struct heartbeat read_heartbeat(struct kap_topics *ts, struct kap_str name,
@@ -154,14 +156,34 @@ static bool has_ping(const struct heartbeat *h, struct kap_arena *arena)
     return kap_str_is(read_message(h->ts, KAP_STR(KAP_PINGS_TOPIC), h->name, arena), PINGED);
 }
 
-/* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. */
+/* Returns the time from which a ping is overdue. If a user has ended the alert, another interval has to pass. A job
+ * whose ping fell due while the server was down gets some time to ping again. */
 static int64_t get_due_time(const struct heartbeat *h, int64_t wall_ns, struct kap_arena *arena)
 {
     const struct kap_state *ended = h->alert ? NULL : find_state(h->ts, h->to.topics[0], h->alert_id);
     const bool was_ended_by_user =
         ended && ended->time_ns > h->last_ns + h->rule->interval_ns && ended->time_ns <= wall_ns &&
         kap_labels_find_ending_user(h->alert_id, read_message(h->ts, h->to.topics[0], h->alert_id, arena)).n;
-    return (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
+    const int64_t due_ns = (was_ended_by_user ? ended->time_ns : h->last_ns) + h->rule->interval_ns;
+    const int64_t started_ns = h->ts->table.absence.started_ns;
+    return !h->alert && due_ns <= started_ns && started_ns <= wall_ns
+               ? started_ns + KAP_MIN(h->rule->interval_ns, KAP_REPOST_GRACE_NS)
+               : due_ns;
+}
+
+/* The alert began when the ping fell due. It is false if the interval since the latest ping ends after that. */
+bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *overdue)
+{
+    const struct kap_str prefix = KAP_STR(KAP_ORIGIN_HEARTBEAT ":");
+    if (!kap_str_has_prefix(overdue->id, prefix))
+        return false;
+    const struct kap_str name = kap_strn(overdue->id.p + prefix.n, overdue->id.n - prefix.n);
+    kap_lock(&ts->lock);
+    const struct kap_heartbeat_rule *rule = find_rule(ts, name);
+    const struct kap_state *ping = rule ? find_state(ts, KAP_STR(KAP_PINGS_TOPIC), name) : NULL;
+    const bool is_refuted = ping && ping->time_ns + rule->interval_ns > overdue->time_ns - overdue->duration_ns;
+    kap_unlock(&ts->lock);
+    return is_refuted;
 }
 
 bool kap_topics_get_heartbeat(struct kap_topics *ts, struct kap_str name, struct kap_heartbeat_status *ret)

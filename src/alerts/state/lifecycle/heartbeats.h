@@ -64,6 +64,9 @@ void kap_command_ping(struct kap_str name, int64_t time_ns, struct kap_buf *out)
 /* Raises and ends the alerts of all heartbeats, on the leader. Returns the wall-clock time of the next check, or
  * INT64_MAX. The caller must not hold the lock. */
 int64_t kap_heartbeats_check(struct kap_topics *ts, int64_t wall_ns);
+/* Returns whether a later ping has come than the one that the event of an overdue heartbeat names as the last. The
+ * caller must not hold the lock. */
+bool kap_heartbeats_refute_alert(struct kap_topics *ts, const struct kap_event *overdue);
 /* Records a ping that a member has received at `time_ns`, and resolves the heartbeat's alert. This and the remaining
  * functions need the lock. */
 void kap_heartbeats_note_ping(struct kap_topics *ts, struct kap_str name, int64_t time_ns, struct kap_effects *effects);

@@ -1,14 +1,21 @@
 /* Implements posted.h, which keeps the firings of posted alerts. table_internal.h defines the terms row and source. */
 #include "alerts/state/lifecycle/posted.h"
 
+#include "alerts/notify/destination.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
+#include <assert.h>
+
 /* How much later than the first sender a second one may notice that a posted alert has ended. */
 #define SENDER_LAG_NS (15 * KAP_S)
+/* Times from two clocks prove an order only if they differ by more than this. */
+#define CLOCK_MARGIN_NS (2 * KAP_S)
+
+enum { REMEMBERED_CLOSES_MAX = 10000 }; /* Further closes during one absence are not repeated after it. */
 
 /* Returns the row's firing with this start time, or NULL. */
 static struct kap_alert_source *find_firing(const struct kap_active_alert *o, int64_t starts_ns)
@@ -42,6 +49,14 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
     }
 }
 
+/* Returns the expiry that a post gives an open firing. Around an absence, an earlier end than the present one may come
+ * from an old post that has waited, so it leaves the sender time to repeat the alert. */
+static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
+                              const struct kap_alert_source *firing, const struct kap_post *p)
+{
+    return KAP_MAX(p->ends_ns, KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing)));
+}
+
 /* Adds the post's firing to an open row or extends its expiry, without raising an event. `first` is the firing that
  * this post's own event has just created, or NULL if the row was open before. */
 static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
@@ -49,12 +64,13 @@ static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, con
 {
     struct kap_alert_source *s = first ? first : find_firing(o, p->starts_ns);
     const uint64_t sender = hash_sender(p->ev);
+    const int64_t expires_ns = s && !first && s->level != KAP_LEVEL_OK ? get_new_expiry(ts, o, s, p) : p->ends_ns;
     if (!s)
         drop_replaced_firings(ts, o, sender, p->starts_ns);
     if (!s && o->nsources == KAP_SOURCES_MAX)
         kap_alert_source_drop(ts, o, o->sources);
     *(s ? s : kap_alert_source_add(o)) = (struct kap_alert_source){
-        .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
+        .rule = o->rule, .key = sender, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(expires_ns, 1), .level = o->level
     };
     /* Stores the newer event, so that lists show the newest annotations. */
     if (!first && p->ev->time_ns > o->state->time_ns && !kap_row_has_task_source(o)) {
@@ -157,30 +173,115 @@ static void resolve_posted(struct kap_topics *ts, struct kap_active_alert *o, co
         mark_resolved(ts, p, expires_ns, effects);
 }
 
-/* A repeated post of an open-ended alert changes nothing, unless it has a higher level. */
-static void raise_level(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p,
+/* Stores the time of an open-ended alert's repetition in its latest event, which keeps its texts. After a partition
+ * that time shows whether the other side's close came before the repetition. */
+static void note_repetition(struct kap_topics *ts, struct kap_active_alert *o, int64_t time_ns,
+                            struct kap_effects *effects)
+{
+    if (time_ns <= o->state->time_ns)
+        return;
+    struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
+    ev->time_ns = time_ns;
+    ev->duration_ns = KAP_MAX(time_ns - o->open_ns, 0);
+    (void)kap_state_set(ts, o->topic, ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
+    kap_event_unref(ev);
+    kap_effects_add_change(ts, effects, o);
+}
+
+/* A repeated post of an open-ended alert notifies nobody, unless it has a higher level. */
+static void raise_level(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
                         struct kap_effects *effects)
 {
-    if (p->ev->level <= o->level)
+    if (p->ev->level <= o->level) {
+        note_repetition(ts, o, p->ev->time_ns, effects);
         return;
+    }
     p->ev->duration_ns = KAP_MAX(p->ev->time_ns - o->open_ns, 0);
     raise_posted(ts, p, o->level, effects);
+}
+
+/* --- Posts that have waited at an absent member --- */
+
+/* Returns whether a post whose end has passed may have been sent as a firing one, before or during an absence. It then
+ * only shows that the alert has lasted until that end. While the absence lasts, this is assumed of an end that no
+ * resolution would have: one before the latest post, or after the expiry. */
+static bool may_be_lapsed_firing(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                 const struct kap_post *p)
+{
+    const struct kap_absence *absence = &ts->table.absence;
+    const struct kap_alert_source *own = find_firing(o, p->starts_ns), none = { .expires_ns = INT64_MAX };
+    if (p->ends_ns <= absence->from_ns + CLOCK_MARGIN_NS || p->ends_ns > absence->until_ns ||
+        kap_absence_get_grace_end(ts, o, own ? own : &none) <= kap_clock_wall(ts->opts.clock))
+        return false;
+    return !kap_absence_lasts(absence) || p->ends_ns + CLOCK_MARGIN_NS < o->state->time_ns ||
+           (own && p->ends_ns >= own->expires_ns);
+}
+
+/* Lets the post's firing expire unless its sender repeats it, in case the post is a resolution after all. */
+static void await_repetition(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
+                             struct kap_effects *effects)
+{
+    struct kap_alert_source *own = find_firing(o, p->starts_ns);
+    if (!own || own->level == KAP_LEVEL_OK)
+        return;
+    own->expires_ns = get_new_expiry(ts, o, own, p);
+    kap_effects_add_change(ts, effects, o);
+    kap_row_set_timer(ts, o, own->expires_ns);
+}
+
+/* Returns whether a firing post has waited during an absence, while the other members have ended its alert. An alert
+ * that has merely expired is opened again. */
+static bool precedes_end(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
+{
+    if (!o || !kap_absence_has_delayed(ts, p->ev->time_ns) || !kap_absence_has_delayed(ts, o->state->time_ns) ||
+        p->ev->time_ns + CLOCK_MARGIN_NS >= o->state->time_ns)
+        return false;
+    struct kap_event *end = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
+    const bool was_ended = !kap_event_has_expired(end);
+    kap_event_unref(end);
+    return was_ended;
+}
+
+/* --- Applying a post --- */
+
+/* Returns whether the post's ID and topic are those of an open alert with another origin. The only such alerts that a
+ * post shares are those of rules with labels, which Prometheus may evaluate too (evaluators.h). */
+static bool is_of_other_origin(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
+{
+    const struct kap_alert_rule rule = kap_rule_read(o->rule);
+    if (kap_str_is(rule.node, KAP_POSTED_RUN))
+        return !kap_str_eq(rule.run, p->ev->run);
+    struct kap_event *latest = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
+    const bool is_shared = latest->from_labels;
+    kap_event_unref(latest);
+    return !is_shared;
+}
+
+static void open_posted(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects)
+{
+    raise_posted(ts, p, KAP_LEVEL_OK, effects);
+    struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
+    if (o && o->nsources && o->sources[0].expires_ns && o->level != KAP_LEVEL_OK)
+        repeat_firing(ts, o, p, &o->sources[0], effects);
 }
 
 void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects)
 {
     struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
     const bool is_open = o && o->level != KAP_LEVEL_OK, ends = p->ev->level == KAP_LEVEL_OK;
-    const bool fires = !ends && !is_resolved(ts, o, p);
-    if (fires && is_open && kap_event_get_origin(p->ev)) {
+    const bool fires = !ends && !is_resolved(ts, o, p), is_open_ended = kap_event_get_origin(p->ev) != NULL;
+    if (is_open && is_of_other_origin(ts, o, p)) {
+        /* The server makes the IDs of open-ended alerts, so an alert that has taken one must not swallow the page. */
+        if (fires && is_open_ended)
+            raise_posted(ts, p, o->level, effects);
+    } else if (fires && is_open && is_open_ended) {
         raise_level(ts, o, p, effects);
     } else if (fires && is_open) {
         repeat_firing(ts, o, p, NULL, effects);
-    } else if (fires && !is_from_lagging_sender(ts, o, p)) {
-        raise_posted(ts, p, KAP_LEVEL_OK, effects);
-        o = kap_row_find(ts, p->ev->topic, p->ev->id);
-        if (o && o->nsources && o->sources[0].expires_ns && o->level != KAP_LEVEL_OK)
-            repeat_firing(ts, o, p, &o->sources[0], effects);
+    } else if (fires && !is_from_lagging_sender(ts, o, p) && !precedes_end(ts, o, p)) {
+        open_posted(ts, p, effects);
+    } else if (ends && o && may_be_lapsed_firing(ts, o, p)) {
+        await_repetition(ts, o, p, effects);
     } else if (ends && o) {
         resolve_posted(ts, o, p, effects);
     }
@@ -205,13 +306,83 @@ static const char *end_without_reason(void *ctx, const struct kap_alert_source *
     return "";
 }
 
-void kap_posted_close(struct kap_topics *ts, struct kap_str id, struct kap_effects *effects)
+/* Makes an alert that was closed at `closed_ns` and posted again count as a new one. Its acknowledgement ends, and the
+ * handlers that have not been notified since are sent it again. A recovery would be false by now, so none is sent. */
+static void begin_anew(struct kap_topics *ts, struct kap_active_alert *o, int64_t closed_ns,
+                       struct kap_effects *effects)
 {
-    struct kap_active_alert *o;
-    for (size_t at = 0; (o = find_next_open_row(ts, id, &at));)
-        if (!o->is_published && kap_str_is(kap_rule_read(o->rule).node, KAP_POSTED_RUN))
-            kap_sources_end(ts, o, effects, end_without_reason, NULL);
+    o->timestamps.began_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), kap_alert_timestamps_latest(&o->timestamps) + 1);
+    for (struct kap_nflog_entry *r = o->nflog; r && r < o->nflog + o->nflog_count; r++)
+        if (r->is_open && r->queued_ns < closed_ns && !kap_is_contact(kap_sym_str(r->handler)))
+            kap_nflog_note_unknown_level(r);
+    kap_effects_add_change(ts, effects, o);
+    kap_row_set_timer(ts, o, 0);
 }
+
+static bool is_open_ended_row(const struct kap_active_alert *o)
+{
+    const struct kap_alert_rule rule = kap_rule_read(o->rule);
+    return !o->is_published && kap_str_is(rule.node, KAP_POSTED_RUN) && !kap_str_is(rule.run, KAP_POSTED_RUN);
+}
+
+/* Times are compared only for a close that has waited. Otherwise a member with a slow clock could close nothing. */
+void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct kap_effects *effects)
+{
+    const bool has_waited = c->is_repeated || kap_absence_has_delayed(ts, c->time_ns);
+    struct kap_active_alert *o;
+    for (size_t at = 0; (o = find_next_open_row(ts, c->id, &at));) {
+        if (!is_open_ended_row(o))
+            continue;
+        if (!has_waited || o->state->time_ns <= c->time_ns)
+            kap_sources_end(ts, o, effects, end_without_reason, NULL);
+        else if (o->timestamps.began_ns < c->time_ns)
+            begin_anew(ts, o, c->time_ns, effects);
+    }
+    kap_posted_remember_close(ts, c);
+}
+
+/* --- Closes during an absence --- */
+
+void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c)
+{
+    struct kap_alert_table *table = &ts->table;
+    if (!kap_absence_lasts(&table->absence) || c->time_ns == 0)
+        return;
+    if (!table->closes)
+        table->closes = kap_map_new();
+    int64_t *time_ns = kap_map_get(table->closes, c->id);
+    if (!time_ns && kap_map_len(table->closes) < REMEMBERED_CLOSES_MAX) {
+        time_ns = KAP_NEW(int64_t);
+        (void)kap_map_put(table->closes, c->id, time_ns);
+    }
+    if (time_ns)
+        *time_ns = KAP_MAX(*time_ns, c->time_ns);
+}
+
+void kap_posted_forget_closes(struct kap_topics *ts)
+{
+    void *time_ns;
+    for (size_t i = 0; ts->table.closes && kap_map_next(ts->table.closes, &i, NULL, &time_ns);)
+        kap_free(time_ns);
+    kap_map_free(KAP_STEAL(ts->table.closes));
+}
+
+/* Only this thread uses the map, and nothing is added to it outside of an absence. */
+void kap_posted_repeat_closes(struct kap_topics *ts)
+{
+    const struct kap_alert_table_driver *d = &ts->opts.driver;
+    struct kap_str id;
+    void *time_ns;
+    assert(!kap_absence_lasts(&ts->table.absence));
+    for (size_t i = 0; d->command && ts->table.closes && kap_map_next(ts->table.closes, &i, &id, &time_ns);) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        kap_command_close(&(struct kap_close){ id, *(const int64_t *)time_ns, .is_repeated = true }, &command);
+        d->command(d->ctx, kap_buf_str(&command));
+    }
+    kap_posted_forget_closes(ts);
+}
+
+/* --- Queries --- */
 
 const struct kap_sym *kap_topics_find_open_alert(struct kap_topics *ts, struct kap_str id)
 {

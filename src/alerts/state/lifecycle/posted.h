@@ -5,6 +5,9 @@
  * resolved firing stays as a source with the level OK, because earlier posts of it may still be waiting at another
  * member. An open-ended alert has a single firing without a start time.
  *
+ * Posts and closes count in the order in which they were made, even if they have waited at a member that was absent
+ * (absence.h).
+ *
  * Threads: the caller holds the lock of the topics, except where noted. A function that takes `effects` may release the
  * lock to run them, so pointers to rows are invalid afterwards. */
 #ifndef KAP_ALERTS_STATE_POSTED_H
@@ -14,6 +17,8 @@
 
 struct kap_effects;
 struct kap_topics;
+
+#define KAP_TASK_ALERTS_TOPIC "kapacitor" /* The topic of the alerts about the server's own problems. */
 
 /* The number of open rows from which the API accepts no further open-ended alerts, which would never expire. */
 enum { KAP_OPEN_ENDED_ROWS_MAX = 100000 };
@@ -26,13 +31,29 @@ struct kap_post {
 
 /* Opens, extends or resolves the post's firing. */
 void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct kap_effects *effects);
-/* Resolves the open-ended alert with this ID in all topics to which it was posted. */
-void kap_posted_close(struct kap_topics *ts, struct kap_str id, struct kap_effects *effects);
+
+/* The statement that an open-ended alert is over. */
+struct kap_close {
+    struct kap_str id;
+    /* When a member received the statement, or 0 if that member is too old to report it. */
+    int64_t time_ns;
+    /* The statement was applied during an absence (absence.h), and is repeated for the members that were absent. */
+    bool is_repeated;
+};
+
+/* Resolves the open-ended alert in all topics to which it was posted, unless it was posted again after the close. */
+void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct kap_effects *effects);
+/* Remembers a close if a member is absent. Only that member may have the alert, or may receive it again. */
+void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c);
+/* Frees the remembered closes. */
+void kap_posted_forget_closes(struct kap_topics *ts);
+/* Passes the remembered closes to the leader, and forgets them. Call it on the driver's thread, without the lock. */
+void kap_posted_repeat_closes(struct kap_topics *ts);
 
 /* --- For any thread, without the lock --- */
 
 /* Appends the command that calls kap_posted_close() on the leader. */
-void kap_command_close(struct kap_str id, struct kap_buf *out);
+void kap_command_close(const struct kap_close *c, struct kap_buf *out);
 /* Returns a topic in which an alert with this ID is open, or NULL if there is none. */
 const struct kap_sym *kap_topics_find_open_alert(struct kap_topics *ts, struct kap_str id);
 /* Returns the number of open rows in all topics. */

@@ -271,7 +271,7 @@ static int64_t get_expiry(const struct kap_reconcile *v, const struct kap_alert_
     const int64_t end_ns = v->alert->is_published ? find_end_where_posted(v->ts, v->alert) : 0;
     if (end_ns == INT64_MAX) /* The original may also be deleted, which wakes no other row. */
         return v->now_ns + KAP_POSTED_LIFETIME_NS;
-    return end_ns ? end_ns + PUBLISHED_DELAY_NS : s->expires_ns;
+    return end_ns ? end_ns + PUBLISHED_DELAY_NS : kap_absence_get_expiry(v->ts, v->alert, s);
 }
 
 void kap_tasks_wake_published(struct kap_topics *ts, const struct kap_active_alert *o)

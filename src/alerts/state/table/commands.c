@@ -9,6 +9,7 @@
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/escalation/contacts.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/annotations.h"
 #include "alerts/state/lifecycle/evaluations.h"
@@ -37,6 +38,8 @@ enum command {
     NO_DATA = 20,
     CLOSE = 30,
     PING,
+    /* This has a kind of its own, because release 0.6.0 would also close an alert that was posted again. */
+    REPEATED_CLOSE,
     ANNOTATE = 40,
 };
 
@@ -373,6 +376,9 @@ static void execute_end(struct kap_topics *ts, struct kap_reader *r, struct kap_
     for (size_t i = 0; i < ended->n; i++)
         kap_sources_end(ts, ended->v[i], effects, get_end_reason,
                         &(struct end_filter){ .last_ns = INT64_MAX, .reason = reason });
+    /* An absent member may receive the alert again, which is then a new one. */
+    if (rows[0].n && kap_str_is(kap_rule_read(o->rule).run, KAP_ORIGIN_OPSGENIE))
+        kap_posted_remember_close(ts, &(struct kap_close){ kap_state_id(o->state), kap_clock_wall(ts->opts.clock) });
     kap_free((void *)rows[0].v);
     kap_free((void *)rows[1].v);
 }
@@ -601,17 +607,29 @@ static void execute_post(struct kap_topics *ts, struct kap_reader *r, struct kap
     kap_event_unref(p.ev);
 }
 
-void kap_command_close(struct kap_str id, struct kap_buf *out)
+void kap_command_close(const struct kap_close *c, struct kap_buf *out)
 {
-    kap_add_u64(out, CLOSE);
-    kap_add_str(out, id);
+    kap_add_u64(out, c->is_repeated ? REPEATED_CLOSE : CLOSE);
+    kap_add_str(out, c->id);
+    add_time(out, c->time_ns); /* Release 0.6.0 neither writes nor reads this. */
+}
+
+static void read_and_close(struct kap_topics *ts, struct kap_reader *r, bool is_repeated, struct kap_effects *effects)
+{
+    struct kap_close c = { .id = kap_get_bytes(r, "event"), .is_repeated = is_repeated };
+    c.time_ns = r->in.n ? get_wall_time(r) : 0;
+    if (!r->bad)
+        kap_posted_close(ts, &c, effects);
 }
 
 static void execute_close(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    const struct kap_str id = kap_get_bytes(r, "event");
-    if (!r->bad)
-        kap_posted_close(ts, id, effects);
+    read_and_close(ts, r, false, effects);
+}
+
+static void execute_repeated_close(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    read_and_close(ts, r, true, effects);
 }
 
 void kap_command_annotate(const struct kap_annotation *a, struct kap_buf *out)
@@ -659,6 +677,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [UNANSWERED] = execute_unanswered,
         [POST] = execute_post,
         [CLOSE] = execute_close,
+        [REPEATED_CLOSE] = execute_repeated_close,
         [PING] = execute_ping,
         [ANNOTATE] = execute_annotate,
         [REPLAYED] = execute_replayed,

@@ -18,9 +18,6 @@
 
 /* The versions of a row that has only its event, of a complete row, and of one with a thread. */
 enum { EVENT_ONLY_VERSION = 2, ROW_VERSION = 3, THREAD_VERSION = 4 };
-/* Time that a sender gets to post an alert again that expired while the server was down. Prometheus repeats its alerts
- * each minute. */
-#define REPOST_GRACE_NS (120 * KAP_S)
 
 static bool has_thread(const struct kap_active_alert *o)
 {
@@ -270,7 +267,7 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
 static void extend_expired_firing(struct kap_alert_source *s, int64_t wall_ns)
 {
     if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
-        s->expires_ns = wall_ns + REPOST_GRACE_NS;
+        s->expires_ns = wall_ns + KAP_REPOST_GRACE_NS;
 }
 
 void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk)

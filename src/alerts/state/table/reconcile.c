@@ -234,6 +234,8 @@ static void log_decisions(struct kap_reconcile *v)
 static void reconcile_row(struct kap_reconcile *v)
 {
     kap_row_cancel_timer(v->ts, v->alert);
+    if (kap_absence_defers_row(v))
+        return;
     encode_decisions(v->alert, &v->ts->table.before);
     move_times_back(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)

@@ -7,6 +7,7 @@
 #include "alerts/state/escalation/brief_alerts.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/heartbeats.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -32,6 +33,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_tasks_forget_all(ts);
     kap_inhibitions_free_all(ts);
     kap_heartbeats_free_all(ts);
+    kap_posted_forget_closes(ts);
     kap_escalation_forget_steps(ts);
     for (size_t i = 0; kap_map_next(table->former_destinations, &i, NULL, &v);) {
         kap_handler_unref(((struct kap_former_destination *)v)->handler);

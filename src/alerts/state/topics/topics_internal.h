@@ -12,6 +12,7 @@
 
 #include "alerts/state/table/active_alert.h"
 #include "alerts/notify/retired_handlers.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/topics/topics.h"
 #include "base/containers/heap.h"
 #include "base/containers/map.h"
@@ -141,6 +142,10 @@ struct kap_alert_table {
     /* The declared heartbeats (struct kap_heartbeat_rule) by name, and when the leader checks them next. */
     struct kap_map *heartbeats;
     int64_t heartbeats_check_ns;
+    /* When this member may have missed posts and pings. */
+    struct kap_absence absence;
+    /* The times (int64_t) of the closes during the present absence, by event ID (posted.c). It may be NULL. */
+    struct kap_map *closes;
     /* Former destinations (struct kap_former_destination) by "HANDLER@ADDRESS". */
     struct kap_map *former_destinations;
     /* Cache of the steps (struct kap_steps) of on-call schedules, by their names. */

@@ -16,6 +16,8 @@ void alerts_replog_new(struct kap_alerts *a);
 enum kap_status alerts_replog_load(struct kap_alerts *a, struct kap_error *err);
 /* Describes an event for the replicated log. The result takes over the caller's reference. */
 struct kap_replog_event alerts_replog_make_event(struct kap_event *ev);
+/* Returns a new reference to the latest event of an event ID, or NULL if there is none. Any thread may call it. */
+struct kap_event *alerts_load_latest_event(const struct kap_alerts *a, struct kap_str topic, struct kap_str id);
 /* Submits an event to the replicated log. The caller keeps its reference. */
 void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev);
 /* Reports the outcome of a delivery attempt to the replicated log. */

@@ -175,6 +175,9 @@ bool retraction_covers_record(const struct kap_replog *replog, const struct sour
 /* Returns whether an event of our replica is retracted: it results from input of the abandoned log, and the winner
  * raises it itself. */
 bool retraction_covers_proposal(const struct kap_replog *replog, const struct kap_replog_event *ev);
+/* On the leader, when it has all changes of a joining member: drops its own undelivered events since `common_index`
+ * that these changes show to be false. */
+void retraction_drop_refuted(struct kap_replog *replog, uint64_t common_index);
 /* Ends the retraction, when our tasks no longer raise events from the abandoned log. */
 void retraction_end(struct kap_replog *replog);
 /* Clears `lacks_events` once all our tasks run again, as the retracted events are in the log by then. */

@@ -2,6 +2,7 @@
 #include "driver.h"
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "base/numbers/random.h"
 #include "config/definitions/heartbeats.h"
 
@@ -172,6 +173,51 @@ WORLD_TEST(only_firing_posts_that_match_are_pings_and_they_stay_alerts)
     expect_after(w, 4 * KAP_MINUTE, "log:CRITICAL");
     post_alert(w, "Watchdog", KAP_LEVEL_INFO);
     SENT(w, "log:OK");
+}
+
+/* Lets the server be down for longer than the interval of the heartbeat. */
+static void start_after_downtime(struct world *w)
+{
+    w->now_ns += 2 * KAP_HOUR;
+    kap_topics_note_start(leader(w));
+}
+
+WORLD_TEST(a_job_has_two_minutes_to_ping_after_the_downtime_of_the_server)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    ping_at(w, w->now_ns);
+    start_after_downtime(w);
+    advance(w, KAP_MINUTE);
+    ping_at(w, w->now_ns);
+    start_after_downtime(w);
+    expect_after(w, 2 * KAP_MINUTE, "log:CRITICAL");
+    start_after_downtime(w);
+    advance(w, KAP_HOUR);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_job_that_stops_pages_in_time_while_members_are_absent)
+{
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    kap_topics_note_absence(leader(w), 0);
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+}
+
+WORLD_TEST(a_posted_alert_with_the_id_of_a_heartbeat_does_not_stand_in_for_it)
+{
+    struct kap_buf command = { 0 };
+    add_handler(w, "log", "");
+    declare_heartbeat(w, HOURLY);
+    struct kap_event *ev = event_now(w, "t", "heartbeat:backup", KAP_LEVEL_CRITICAL);
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+    SENT(w, "log:CRITICAL");
+    expect_after(w, KAP_HOUR, "log:CRITICAL");
+    STR_EQ(kap_buf_str(&w->message), "The heartbeat backup is overdue");
 }
 
 /* --- Declarations --- */

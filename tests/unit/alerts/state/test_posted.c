@@ -5,6 +5,8 @@
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/posted.h"
+#include "alerts/state/lifecycle/absence.h"
+#include "alerts/state/lifecycle/statements.h"
 #include "base/encoding/json_member.h"
 
 static struct kap_event *make_open_ended(const struct world *w, const char *topic, const char *key,
@@ -37,7 +39,7 @@ static void create_alert(struct world *w, const char *topic, enum kap_level leve
 static void close_alert(struct world *w)
 {
     struct kap_buf command = { 0 };
-    kap_command_close(KAP_STR("opsgenie:x"), &command);
+    kap_command_close(&(struct kap_close){ KAP_STR("opsgenie:x"), w->now_ns }, &command);
     execute(w, &command);
 }
 
@@ -174,6 +176,261 @@ WORLD_TEST(a_published_copy_ends_with_its_posted_alert_although_the_recovery_is_
         SENT(w, "chat:OK");
         advance(w, 20 * KAP_S);
     }
+}
+
+/* --- Other origins --- */
+
+/* Posts an alert in Alertmanager's format with the ID of another alert. It is resolved if `lasts_ns` is 0. */
+static void post_with_id(struct world *w, const char *id, int64_t lasts_ns)
+{
+    struct kap_event *ev = make_expiring(w, "t", lasts_ns);
+    ev->id = kap_str(id);
+    post_event(w, ev, w->now_ns + lasts_ns);
+}
+
+WORLD_TEST(a_post_changes_neither_an_open_ended_alert_nor_that_of_a_task)
+{
+    add_handler(w, "log", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    post_with_id(w, "opsgenie:x", 0);
+    post_with_id(w, "opsgenie:x", KAP_MINUTE);
+    advance(w, KAP_HOUR);
+    SENT(w, "log:CRITICAL");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    post_with_id(w, "x", KAP_HOUR);
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "log:CRITICAL log:OK");
+    assert_int_equal(kap_topics_get_row_level(follower(w), row_of("t", "x")), KAP_LEVEL_OK);
+}
+
+WORLD_TEST(a_post_that_has_taken_the_id_of_an_open_ended_alert_does_not_swallow_it)
+{
+    add_handler(w, "log", "");
+    post_with_id(w, "opsgenie:x", KAP_MINUTE);
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, KAP_HOUR);
+    SENT(w, "log:CRITICAL log:CRITICAL");
+}
+
+/* --- Absent members --- */
+
+/* Posts the alert "DiskFull" as a member that receives it now would, whether or not its end has passed. */
+static void post_with_end(struct world *w, int64_t ends_ns)
+{
+    struct kap_event *ev = make_expiring(w, "t", ends_ns - w->now_ns);
+    ev->level = ends_ns > w->now_ns ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK;
+    post_event(w, ev, ends_ns);
+}
+
+static void post_each_minute(struct world *w, int minutes)
+{
+    for (int i = 0; i < minutes; i++) {
+        advance(w, KAP_MINUTE);
+        post_expiring(w, 4 * KAP_MINUTE);
+    }
+}
+
+/* Adds a handler, opens the alert "DiskFull", and begins the absence of a member. */
+static void begin_absence_with_alert(struct world *w)
+{
+    add_handler(w, "log", "");
+    post_expiring(w, 4 * KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+    kap_topics_note_absence(leader(w), 0);
+}
+
+static void end_absence(struct world *w)
+{
+    kap_topics_note_presence(leader(w));
+    settle(w);
+}
+
+WORLD_TEST(an_alert_expires_only_when_its_sender_had_time_to_repeat_it_after_an_absence)
+{
+    begin_absence_with_alert(w);
+    advance(w, 30 * KAP_MINUTE);
+    end_absence(w);
+    advance(w, 2 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_resolution_counts_at_once_during_an_absence_and_after_it)
+{
+    begin_absence_with_alert(w);
+    post_each_minute(w, 5);
+    post_expiring(w, 0);
+    SENT(w, "log:OK");
+    post_each_minute(w, 1);
+    end_absence(w);
+    post_expiring(w, 0);
+    SENT(w, "log:CRITICAL log:OK");
+}
+
+WORLD_TEST(posts_that_have_waited_at_a_frozen_member_end_nothing)
+{
+    begin_absence_with_alert(w);
+    post_each_minute(w, 6);
+    advance(w, 10 * KAP_S);
+    end_absence(w);
+    post_with_end(w, w->now_ns - KAP_MINUTE);
+    post_with_end(w, w->now_ns + KAP_S);
+    post_with_end(w, w->now_ns - 5 * KAP_S);
+    post_each_minute(w, 10);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_member_that_reads_its_old_posts_before_it_has_joined_ends_nothing)
+{
+    begin_absence_with_alert(w);
+    w->now_ns += 6 * KAP_MINUTE;
+    post_with_end(w, w->now_ns - KAP_MINUTE);
+    post_with_end(w, w->now_ns + 3 * KAP_MINUTE);
+    post_with_end(w, w->now_ns - 30 * KAP_S);
+    end_absence(w);
+    post_each_minute(w, 10);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_resolution_that_has_waited_ends_even_an_alert_with_a_distant_end)
+{
+    begin_absence_with_alert(w);
+    post_expiring(w, 1000 * KAP_HOUR);
+    advance(w, 5 * KAP_MINUTE);
+    end_absence(w);
+    post_with_end(w, w->now_ns - KAP_MINUTE);
+    advance(w, 2 * KAP_MINUTE);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(an_open_ended_post_that_has_waited_does_not_undo_a_later_close)
+{
+    add_handler(w, "log", "");
+    kap_topics_note_absence(leader(w), KAP_S);
+    struct kap_event *waiting = make_open_ended(w, "t", "x", KAP_LEVEL_CRITICAL);
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, KAP_MINUTE);
+    close_alert(w);
+    advance(w, KAP_MINUTE);
+    struct kap_event *later = make_open_ended(w, "t", "x", KAP_LEVEL_CRITICAL);
+    end_absence(w);
+    post_event(w, waiting, KAP_NO_EXPIRY_NS);
+    SENT(w, "log:CRITICAL log:OK");
+    post_event(w, later, KAP_NO_EXPIRY_NS);
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_close_that_has_waited_makes_a_later_post_a_new_alert)
+{
+    struct kap_buf waiting = { 0 };
+    add_handler(w, "log", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "opsgenie:x"), "ann", (struct kap_silence_alert){ 0 });
+    kap_topics_note_absence(leader(w), KAP_S);
+    kap_command_close(&(struct kap_close){ KAP_STR("opsgenie:x"), w->now_ns }, &waiting);
+    advance(w, KAP_MINUTE);
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    SENT(w, "log:CRITICAL");
+    end_absence(w);
+    kap_topics_execute(leader(w), kap_buf_str(&waiting));
+    execute(w, &waiting);
+    SENT(w, "log:CRITICAL");
+    check_state(w, "opsgenie:x", "CRITICAL");
+}
+
+WORLD_TEST(a_close_ends_an_alert_that_only_the_absent_member_had)
+{
+    add_handler(w, "log", "");
+    kap_topics_note_absence(leader(w), KAP_S);
+    struct kap_event *theirs = make_open_ended(w, "t", "x", KAP_LEVEL_CRITICAL);
+    advance(w, KAP_MINUTE);
+    close_alert(w);
+    submit(w, theirs);
+    end_absence(w);
+    SENT(w, "log:CRITICAL log:OK");
+}
+
+WORLD_TEST(a_server_that_starts_alone_waits_some_seconds_before_it_escalates_stored_alerts)
+{
+    add_handler(w, "oncall", "");
+    create_alert(w, "t", KAP_LEVEL_CRITICAL);
+    advance(w, 3 * KAP_MINUTE);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL");
+    w->now_ns += STEP_NS;
+    kap_topics_note_start(leader(w));
+    kap_topics_note_absence(leader(w), 0);
+    post_event(w, make_open_ended(w, "t", "new", KAP_LEVEL_CRITICAL), KAP_NO_EXPIRY_NS);
+    advance(w, 19 * KAP_S);
+    SENT(w, "ann/chat:CRITICAL");
+    advance(w, 3 * KAP_S);
+    SENT(w, "bob/chat:CRITICAL");
+}
+
+/* --- Merging the two sides of a partition --- */
+
+/* Makes `w` and a second world, which gets the same time, the two sides of a partition. */
+static struct world *copy_row_to_other_side(const struct world *w, struct kap_row_name row)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct world *other = world_new(NULL);
+    other->now_ns = w->now_ns;
+    assert_true(kap_topics_pack_row(leader(w), row, &packed));
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_load_row(other->members[i], row, kap_buf_str(&packed), false);
+    return other;
+}
+
+static int compare_with(const struct world *ours, const struct world *theirs, struct kap_row_name row)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    assert_true(kap_topics_pack_row(leader(theirs), row, &packed));
+    return kap_statements_compare_rows(leader(ours), row, kap_buf_str(&packed));
+}
+
+/* Checks that the row of `winner` counts, whichever side merges it. */
+static void check_winner(const struct world *winner, const struct world *loser, struct kap_row_name row)
+{
+    assert_true(compare_with(winner, loser, row) < 0);
+    assert_true(compare_with(loser, winner, row) > 0);
+}
+
+WORLD_TEST(an_expiry_loses_against_a_post_that_the_other_side_has_received)
+{
+    const struct kap_row_name row = row_of("t", "DiskFull");
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 };
+    struct kap_event *expiry;
+    post_expiring(w, 4 * KAP_MINUTE);
+    struct world *unplugged = copy_row_to_other_side(w, row);
+    advance(unplugged, 5 * KAP_MINUTE);
+    assert_true(kap_topics_get_encoded_event(leader(unplugged), row.topic, row.id, &encoded));
+    assert_int_equal(kap_event_decode(kap_buf_str(&encoded), &expiry, NULL), KAP_OK);
+    assert_false(kap_statements_supersede(leader(w), expiry));
+    post_each_minute(w, 2);
+    check_winner(w, unplugged, row);
+    assert_true(kap_statements_supersede(leader(w), expiry));
+    assert_true(kap_statements_refute(leader(w), expiry));
+    assert_false(kap_statements_refute(leader(unplugged), expiry));
+    kap_event_unref(expiry);
+    world_free(unplugged);
+}
+
+WORLD_TEST(the_later_of_a_close_and_a_repetition_wins_and_a_higher_level_stays)
+{
+    const struct kap_row_name row = row_of("t", "opsgenie:x");
+    create_alert(w, "t", KAP_LEVEL_WARNING);
+    struct world *other = copy_row_to_other_side(w, row);
+    create_alert(other, "t", KAP_LEVEL_CRITICAL);
+    advance(w, KAP_MINUTE);
+    create_alert(w, "t", KAP_LEVEL_WARNING);
+    check_winner(other, w, row);
+    advance(other, 2 * KAP_MINUTE);
+    close_alert(other);
+    check_winner(other, w, row);
+    advance(w, 2 * KAP_MINUTE);
+    create_alert(w, "t", KAP_LEVEL_WARNING);
+    check_winner(w, other, row);
+    world_free(other);
 }
 
 int main(void)
