@@ -4,6 +4,7 @@
 
 #include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/yaml.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
@@ -147,6 +148,27 @@ enum kap_status kap_heartbeat_rule_read(struct kap_str name, const json_t *body,
     return status;
 }
 
+static bool is_any_key(const char *key)
+{
+    return true;
+}
+
+/* Replaces the message and the labels in `body` by what `text` has for them, read as plain texts. YAML would turn
+ * `country: NO` into a boolean, and `rack: 010` into the number 8. */
+static void restore_typed_texts(struct kap_str text, json_t *body)
+{
+    static const char *const members[] = { "labels", "message" };
+    json_auto_t *typed = NULL;
+    struct kap_error ignored;
+    if (kap_yaml_read(text, is_any_key, &typed, &ignored) != KAP_OK)
+        return;
+    kap_json_name_members(body, members, KAP_COUNT(members));
+    kap_json_name_members(typed, members, KAP_COUNT(members));
+    for (size_t i = 0; i < KAP_COUNT(members); i++)
+        if (json_object_get(body, members[i]) && !json_is_null(json_object_get(body, members[i])))
+            json_object_set(body, members[i], json_object_get(typed, members[i]));
+}
+
 /* Parses YAML or JSON text into a struct kap_heartbeat_rule. It is also the parse() callback of the registry. */
 static enum kap_status parse_text(void *ctx, struct kap_str name, struct kap_str text, void **ret,
                                   struct kap_error *err)
@@ -154,6 +176,7 @@ static enum kap_status parse_text(void *ctx, struct kap_str name, struct kap_str
     struct kap_heartbeat_rule *rule = NULL;
     json_t *body;
     KAP_TRY(kap_single_file_read(text, "heartbeat", &body, err));
+    restore_typed_texts(text, body);
     const enum kap_status status = kap_heartbeat_rule_read(name, body, &rule, err);
     json_decref(body);
     *ret = rule;
