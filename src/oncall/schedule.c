@@ -79,8 +79,9 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
     if (from && read_day(from, &ret->from_day, err) != KAP_OK)
         return KAP_WRAP_KEY(err, "from");
     if (every && (json_integer_value(every) < 1 || json_integer_value(every) > 1000))
-        return KAP_FAIL_AT_KEY(err, "every",
-                               "\"every\" must be a number from 1 to 1000: of changes that a person stays");
+        return KAP_FAIL_AT_KEY(
+            err, "every",
+            "\"every\" must be a number from 1 to 1000 without quotes: with 2, a person stays for two shifts");
     ret->every = every ? (unsigned)json_integer_value(every) : 1;
     return KAP_OK;
 }

@@ -559,6 +559,14 @@ def page_only_for_production(scene):
     scene.first.write('m,env=staging v=0')
 
 
+@case('SilenceSuspect', is_quick=True)
+def silence_all_other_teams(scene):
+    scene.start()
+    scene.first.client('kapacitor', 'silence', 'add', '-id', 'others', '-match', 'team!=db', '1h')
+    yield
+    scene.first.client('kapacitor', 'silence', 'delete', 'others')
+
+
 @case('CalendarFails')
 def refuse_a_calendar(scene):
     scene.start()

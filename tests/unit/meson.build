@@ -27,6 +27,7 @@ unit_tests = {
         'spec',
     ],
     'alerts/silences': [
+        'mistakes',
         'silence',
         'time_window',
     ],

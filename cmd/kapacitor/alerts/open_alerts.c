@@ -16,6 +16,7 @@
 #include "alerts/retire.h"
 #include "alerts/routes.h"
 #include "alerts/state/lifecycle/succession.h"
+#include "alerts/state/listing/filter.h"
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
@@ -57,6 +58,17 @@ static void warn_of_unknown_level(const char *term)
     const char *value = term + strlen("level=");
     if (!strpbrk(value, "~*?[\"', ") && !kap_level_parse(kap_str(value), &level))
         fprintf(stderr, "warning: there is no level \"%s\"; use info, warning or critical\n", value);
+}
+
+/* Warns if the terms of the filter contradict each other, as host=db1 and host=db2 do. */
+static void warn_of_impossible_filter(struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf mistake = { 0 };
+    struct kap_alert_filter *filter = NULL;
+    struct kap_error err;
+    if (kap_alert_filter_new(text, &filter, &err) == KAP_OK && kap_alert_filter_describe_mistake(filter, &mistake))
+        fprintf(stderr, "warning: %s\n", mistake.p);
+    kap_alert_filter_free(filter);
 }
 
 /* Appends the filter that consists of `words` and the flag -no-data. */
@@ -102,6 +114,8 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
         return kap_program_report_error(&err);
     for (i = 0; i < n && total == 0; i++)
         warn_of_unknown_level(words[i]);
+    if (total == 0)
+        warn_of_impossible_filter(kap_buf_str(&filter));
     if (kap_command_json)
         return kap_command_print_json(all);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));

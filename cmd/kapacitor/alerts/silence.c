@@ -4,8 +4,7 @@
  * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alerts list`, or by both. A "window"
  * is a recurring range of hours in which it applies. After adding a silence, the command shows its "hits", which are
  * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
-#include "alerts/silences/matcher.h"
-#include "alerts/silences/time_window.h"
+#include "alerts/silences/mistakes.h"
 #include "alerts/silences/time_window.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -316,6 +315,19 @@ static const char *get_start(const json_t *silence, struct kap_buf *out)
         kap_json_get_cstr(silence, json_object_get(silence, "starts") ? "starts" : "created"), out);
 }
 
+/* Warns if the silence can match nothing, or mutes everything. */
+static void warn_about_mistake(const json_t *silence)
+{
+    KAP_AUTO_BUF struct kap_buf mistake = { 0 };
+    struct kap_silence s;
+    struct kap_error err;
+    if (kap_silence_read(silence, kap_clock_wall(&kap_clock_system), &s, &err) != KAP_OK)
+        return;
+    if (kap_silence_describe_no_match(&s, &mistake) || kap_silence_describe_match_all(&s, &mistake))
+        fprintf(stderr, "warning: %s\n", mistake.p);
+    kap_silence_done(&s);
+}
+
 /* Prints when the new silence applies, what it matches, and warnings about its flags. This goes to standard error,
  * because scripts read the ID from standard output. */
 static void print_effect(struct kap_client *c, const json_t *silence)
@@ -326,6 +338,7 @@ static void print_effect(struct kap_client *c, const json_t *silence)
     fprintf(stderr, "From %s until %s%s%s%s.\n", get_start(silence, &start), *expires ? expires : "it is removed",
             until_ok ? " or its alerts are OK" : "", hours.n ? ", " : "", kap_buf_str(&hours).p);
     print_hits(c, silence);
+    warn_about_mistake(silence);
     for (size_t i = 0; i < tags.n; i++)
         warn_about_flag("-tag", tags.v[i], true);
     for (size_t i = 0; i < labels.n; i++)

@@ -1,6 +1,7 @@
 sources += files(
     'matcher.c',
     'matcher_list.c',
+    'mistakes.c',
     'silence.c',
     'silence_create.c',
     'silence_index.c',

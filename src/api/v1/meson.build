@@ -34,6 +34,7 @@ sources += files(
     'health/problem_handlers.c',
     'health/problem_responders.c',
     'health/problem_settings.c',
+    'health/problem_silences.c',
     'health/problem_tasks.c',
     'health/problem_tokens.c',
     'health/problems.c',

@@ -50,5 +50,6 @@ void validation_check_heartbeat(struct validation *v, const json_t *body)
         check_recipient(v, kap_arena_str(v->arena, rule->topic));
     for (size_t i = 0; i < to.n; i++)
         check_recipient(v, to.topics[i]);
+    validation_check_matchers(v, "match", &rule->match);
     kap_heartbeat_rule_free(rule);
 }

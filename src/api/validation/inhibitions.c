@@ -4,7 +4,19 @@
  * label, gets a warning. */
 #include "api/validation/internal.h"
 
+#include "alerts/silences/mistakes.h"
+#include "base/text/printable.h"
 #include "config/definitions/inhibitions.h"
+
+void validation_check_matchers(struct validation *v, const char *key, const struct kap_matcher_list *list)
+{
+    KAP_AUTO_BUF struct kap_buf mistake = { 0 }, message = { 0 };
+    if (!kap_matchers_describe_mistake(list->v, list->n, &mistake))
+        return;
+    kap_buf_addf(&message, "%s: ", key);
+    kap_add_printable(&message, kap_buf_str(&mistake));
+    validation_add_finding(v, "hint", "match", message.p);
+}
 
 /* Returns the matcher of `side` that requires one exact value of `label`, or NULL if there is none. */
 static const struct kap_matcher *find_fixed_value(const struct kap_matcher_list *side, struct kap_str label)
@@ -30,5 +42,7 @@ void validation_check_inhibition(struct validation *v, const json_t *body)
             validation_warn(v, "invalid", "it inhibits nothing: %s is in equal, but source and target differ in it",
                             in->equal[i].p);
     }
+    validation_check_matchers(v, "source", &in->source);
+    validation_check_matchers(v, "target", &in->target);
     kap_inhibition_free(in);
 }

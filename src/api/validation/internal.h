@@ -108,6 +108,9 @@ void validation_check_inhibition(struct validation *v, const json_t *body);
 void validation_check_heartbeat(struct validation *v, const json_t *body);
 void validation_check_person(struct validation *v, const json_t *body);
 void validation_check_schedule(struct validation *v, const json_t *body);
+struct kap_matcher_list;
+/* Gives a hint if no alert can be expected to satisfy the matchers under this key of a definition (inhibitions.c). */
+void validation_check_matchers(struct validation *v, const char *key, const struct kap_matcher_list *list);
 /* Adds hints if the server is a cell, and the current task does not suit one (cells.c). */
 void validation_check_cells(struct validation *v, struct kap_graph *g);
 

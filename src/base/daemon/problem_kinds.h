@@ -237,6 +237,10 @@ KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED
      "The `match` of every handler is false for an open alert.",
      "If that is not intended, correct a `match`, or add a [fallback "
      "handler](../guides/routing.md#3-catch-the-rest).")
+KIND(SILENCE_SUSPECT, "SilenceSuspect", "silence", CLUSTER, WARNING, 0, NEVER, POLLED,
+     "The silence {subject} [may be/may have been] a mistake",
+     "The [silence](../guides/responding.md#silences) can match no alert, or mutes nearly all of them at present.",
+     "If that is not intended, delete it with `kapacitor silence delete`, and add a corrected one.")
 KIND(CALENDAR_FAILS, "CalendarFails", "schedule", CLUSTER, ERROR, 0, 120, 0,
      "The calendar of the schedule {subject} [is/was] unreadable",
      "The schedule's [calendar](../reference/calendars.md#calendars) cannot be read. Its last copy is used, if there "

@@ -2,7 +2,7 @@
  * filter.h describes the syntax. */
 #include "alerts/state/listing/filter.h"
 
-#include "alerts/silences/matcher.h"
+#include "alerts/silences/mistakes.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
 
@@ -193,6 +193,16 @@ bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap
 }
 
 /* --- Conversion to the matchers of a silence --- */
+
+bool kap_alert_filter_describe_mistake(const struct kap_alert_filter *f, struct kap_buf *out)
+{
+    struct kap_matcher matchers[KAP_FILTER_TERMS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < f->n; i++)
+        if (f->terms[i].subject != ANY)
+            matchers[n++] = f->terms[i].matcher;
+    return n && kap_matchers_describe_mistake(matchers, n, out);
+}
 
 bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f)
 {

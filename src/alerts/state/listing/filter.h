@@ -30,5 +30,8 @@ enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, 
 /* Returns whether the filter has terms, and each of them is about a tag and matches alerts that lack this tag, as
  * team!=shop does. A silence with such a filter would mute far more than its author expects. */
 bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f);
+/* Returns true, and appends a sentence with the correction, if the filter can match no alert
+ * (alerts/silences/mistakes.h). */
+bool kap_alert_filter_describe_mistake(const struct kap_alert_filter *f, struct kap_buf *out);
 
 #endif

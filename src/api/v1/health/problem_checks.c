@@ -220,6 +220,7 @@ struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool
     kap_problems_check_tasks(api);
     kap_problems_check_handlers(api);
     kap_problems_check_responders(api);
+    kap_problems_check_silences(api);
     kap_problems_check_tokens(api);
     struct kap_cluster_check found = kap_cluster_raise_problems(api->cluster, is_periodic);
     found.may_be_transient |= c.may_be_transient;

@@ -31,6 +31,9 @@ void kap_problems_check_handlers(const struct kap_api *api);
 /* Ends the problems about responders that are no longer unknown. Part of kap_problems_run_checks(). */
 void kap_problems_check_responders(const struct kap_api *api);
 
+/* Raises problems for silences that match nothing or everything. Part of kap_problems_run_checks(). */
+void kap_problems_check_silences(const struct kap_api *api);
+
 /* Raises problems for tokens that are in use, and expire soon or have expired. Part of kap_problems_run_checks(). */
 void kap_problems_check_tokens(const struct kap_api *api);
 
