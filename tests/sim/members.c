@@ -41,6 +41,8 @@ struct stored_event {
 void node_settle(struct node *n)
 {
     struct kap_str command;
+    if (n->core && n->m->options.tamper)
+        n->m->options.tamper(n->core);
     if (n->core && !n->frozen) {
         (void)kap_replog_next_command(n->core, &command); /* There are only those of kap_replog_flush(). */
         input_work(n);
@@ -685,10 +687,12 @@ static void report_members(struct node *n)
         const bool is_silent = other->core && (other->away_since || n->away_since) &&
                                m->sim->now_ns - KAP_MAX(other->away_since, n->away_since) > DEAD_AFTER_NS;
         const bool is_down = !other->core && !n->dark && away > m->options.gone_ns + 3 * m->sim->link.delay_ns;
+        const bool gossips = m->options.gossips && !is_silent && !is_down &&
+                             m->sim->now_ns - other->gossiped_at <= DEAD_AFTER_NS;
         list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
                                                   .refuses = other != n && is_down,
-                                                  .gossips = m->options.gossips && !is_silent && !is_down };
+                                                  .gossips = gossips };
     }
     kap_replog_set_members(n->core, list, count);
     input_members(n, count > 1);
@@ -708,8 +712,11 @@ static void look_around(void *ctx)
     struct members *m = ctx;
     for (int i = 0; i < m->n; i++) {
         struct node *n = &m->nodes[i];
-        for (int to = 0; to < m->n; to++)
+        for (int to = 0; to < m->n; to++) {
             drain_bottleneck(m, i, to, 20 * KAP_MS);
+            if (to != i && is_linked(n, &m->nodes[to]) && is_linked(&m->nodes[to], n))
+                n->gossiped_at = m->sim->now_ns;
+        }
         if (!n->core || n->frozen)
             continue;
         report_members(n);
@@ -1058,6 +1065,12 @@ void members_impair(struct members *m, int member, unsigned impairments)
 {
     if (m->nodes[member].core)
         kap_replog_set_impairments(m->nodes[member].core, impairments);
+}
+
+void members_lose_kafka(struct members *m, int member, bool is_lost)
+{
+    sim_trace(m->sim, "member %d %s Kafka", member, is_lost ? "cannot read" : "can read");
+    m->nodes[member].has_lost_kafka = is_lost;
 }
 
 void members_block(struct members *m, int member, size_t bytes)

@@ -50,7 +50,11 @@ struct members_options {
     bool silences;           /* see members_silence() */
     bool gossips;            /* The members exchange their beacons. */
     bool without_forwarding; /* The members do not know that the clients of a balancer can turn to another one. */
-    uint32_t without;        /* disabled rules: see enum kap_replog_rule */
+    /* The replicas also alert if one of the first so many sources lacks data. See struct point_window. */
+    int watched_sources;
+    /* Is called after each input of a member's log, so that a test can change its state. May be NULL. */
+    void (*tamper)(struct kap_replog *replog);
+    uint32_t without; /* disabled rules: see enum kap_replog_rule */
 };
 
 struct members *members_new(uint64_t seed, const struct members_options *options);
@@ -62,6 +66,8 @@ struct kap_random *members_random(struct members *m);
 void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns);
 /* An agent on the machine of that member writes one more source to it, also while it is cut off. Beside subscriptions it sends each point once, and otherwise it keeps those that are refused. */
 void members_feed_locally(struct members *m, int member, int source, int64_t every_ns);
+/* One more source writes to Kafka. Only the leader reads it, and a new leader continues after the committed points. */
+void members_feed_by_kafka(struct members *m, int source, int64_t every_ns);
 /* Sets the one member that the writer of MEMBERS_ONE_ADDRESS knows. */
 void members_address(struct members *m, int member);
 /* Only its replica raises a CRITICAL event of this ID, as a `deadman` does for data that it lacks. */
@@ -104,8 +110,10 @@ void members_silence(struct members *m, int id, int64_t for_ns);
 void members_refuse(struct members *m, bool refuses);         /* the endpoint refuses requests */
 void members_slow(struct members *m, int64_t endpoint_ns);    /* requests take this long from now on */
 void members_bar(struct members *m, int member, bool barred); /* only this member does not reach the endpoint */
-/* Sets the impairments that the member's driver reports, as bits of enum kap_impairment. */
+/* Sets the impairments that the member's driver reports, as bits of enum kap_impairment. It causes no fault itself. */
 void members_impair(struct members *m, int member, unsigned impairments);
+/* Sets whether the member cannot read Kafka. */
+void members_lose_kafka(struct members *m, int member, bool is_lost);
 /* Drops the messages of the log from and to this member that have at least `bytes`, while gossip still works. The
  * value 0 ends that. It needs the option `gossips`. */
 void members_block(struct members *m, int member, size_t bytes);

@@ -13,14 +13,28 @@ enum { IDS = 4096, FILLED_FROM = 256, POINTS = 1 << 15 };
 
 struct point {
     int source, number;
+    int event; /* Without real tasks, this is the index of the point's only event. */
     int64_t time_ns, made_at;
     int64_t given_at; /* when it first reached a member */
     int32_t level;
     const struct node *machine; /* The member on whose machine an agent has made the point, or NULL. */
+    bool is_in_kafka;           /* No client writes the point, but the leader reads it. */
     bool is_committed;          /* a writer was told so */
 };
 
-/* What an undisturbed server raises. Without real tasks each point has one event, with the same index. */
+enum { WATCHED_SOURCES_MAX = 4, WINDOW_SECONDS = 40, WINDOW_EVERY_SECONDS = 5 };
+
+/* The state of a task that counts the points of each source in a sliding window, and alerts if half of them are
+ * missing. Each watched source has a point in every second, so all these alerts are false: they come from a part of the
+ * data. As in the server's windows, time advances with the data, and resubmitted points are too late to count. */
+struct point_window {
+    /* The latest second of any point, or 0 before the first one. */
+    int64_t second;
+    /* For each source, bit i is set if its point of i seconds before `second` is missing. */
+    uint64_t missing[WATCHED_SOURCES_MAX];
+};
+
+/* What an undisturbed server raises. */
 struct event {
     int point, source, number;
     int64_t time_ns, batch_ns, duration_ns, first_at;
@@ -55,7 +69,8 @@ struct writer {
     int number, member;
     int fed, sent; /* its points before these were committed, and are in the request */
     bool holds;
-    bool is_local; /* It is the agent on the member's machine. */
+    bool is_local;    /* It is the agent on the member's machine. */
+    bool reads_kafka; /* It is the leader's consumer of Kafka. */
     struct request *request;
 };
 
@@ -68,12 +83,14 @@ struct node {
     uint16_t replica;  /* how often its task has started */
     uint64_t executed; /* its latest command that the leader has executed */
     bool frozen, dark, leaves, listed, barred;
-    bool is_starved; /* Its pauses are short, so clients wait for it. See members_starve(). */
+    bool has_lost_kafka; /* See members_lose_kafka(). */
+    bool is_starved;     /* Its pauses are short, so clients wait for it. See members_starve(). */
     int64_t slow_ns;
     size_t blocked_bytes;    /* see members_block() */
     size_t bytes_per_second; /* see members_throttle() */
     int64_t away_since;
-    int64_t linked_at; /* connections are opened again after a while without any */
+    int64_t gossiped_at; /* When it last had a link in both directions with any other member. */
+    int64_t linked_at;   /* connections are opened again after a while without any */
     struct input *input;
     struct delivery *queue; /* of the dispatcher */
     struct kap_reachability reach[MEMBERS_HANDLERS];
@@ -112,7 +129,7 @@ struct members {
         int64_t at;
     } * strikes;
     size_t nstrikes, strikes_cap;
-    struct writer writers[MEMBERS_MAX], agents[MEMBERS_MAX];
+    struct writer writers[MEMBERS_MAX], agents[MEMBERS_MAX], kafka_consumer;
     struct request *requests;
     bool has_ended;                    /* no more points are made */
     struct members_input_verdict seen; /* what is counted as it happens */
@@ -149,6 +166,8 @@ int id_number(struct kap_str id);
 struct script *script_new(struct members *m);
 void script_free(struct script *s);               /* NULL is fine */
 void expect_events(struct members *m, int point); /* of a point that was just made */
+/* Adds a point of the entry at `position_ns` to the window of a member's replica, and raises the alerts that are due. */
+void window_add_point(struct node *n, struct point_window *w, int point, int64_t position_ns);
 /* A replica of the real tasks. `is_taken`: the state is from another replica. */
 struct tasks *tasks_new(struct node *n, struct kap_str state, bool is_taken);
 void tasks_free(struct tasks *t); /* NULL is fine */

@@ -31,6 +31,7 @@ struct point_set {
 struct replica {
     uint64_t hash; /* of its points, in their order */
     struct point_set counted, alerted;
+    struct point_window window;
     struct kap_str tasks; /* in a copy: the state of the real tasks */
     struct {
         int8_t level;
@@ -146,8 +147,8 @@ static void raise_event(struct node *n, int point, int64_t position_ns, int32_t 
     const struct point *points = n->m->points;
     uint16_t *raised = &n->input->run.replica.sources[points[point].source].raised;
     add(&n->input->run.replica.alerted, point);
-    n->m->events[point].raised_ns = position_ns;
-    node_raise(n, point, previous, *raised ? points[*raised - 1].time_ns : 0);
+    n->m->events[points[point].event].raised_ns = position_ns;
+    node_raise(n, points[point].event, previous, *raised ? points[*raised - 1].time_ns : 0);
     *raised = (uint16_t)(point + 1);
 }
 
@@ -172,6 +173,8 @@ static void count(struct node *n, const struct logged *l, enum kap_recovery_phas
         tasks_feed(n->input->run.tasks, point, l->position_ns, phase, l->is_resubmitted && phase == KAP_RECOVERY_NONE);
     else if (p->level != previous || m->options.repeats)
         raise_event(n, point, l->position_ns, previous);
+    if (m->options.watched_sources && !l->is_resubmitted)
+        window_add_point(n, &r->window, point, l->position_ns);
 }
 
 static void copy_replica(const struct process *run, struct replica *ret)

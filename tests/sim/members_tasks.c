@@ -77,6 +77,51 @@ void members_raise_false(struct members *m, int member, int id)
     node_settle(&m->nodes[member]);
 }
 
+/* ---- alerts about missing points ---- */
+
+/* The event IDs of these alerts begin here. */
+enum { FIRST_WINDOW_ID = 128 };
+
+/* Returns the index of the alert for a source and a second. All replicas that raise it share one event. */
+static int get_window_event(struct members *m, int source, int64_t second)
+{
+    const struct event e = { .source = FIRST_WINDOW_ID + source,
+                             .number = -1,
+                             .time_ns = second * KAP_S,
+                             .level = KAP_LEVEL_CRITICAL,
+                             .is_false = true };
+    for (size_t i = 0; i < m->nevents; i++)
+        if (m->events[i].source == e.source && m->events[i].time_ns == e.time_ns)
+            return (int)i;
+    return add_event(m, &e);
+}
+
+static void raise_missing_points(struct node *n, const struct point_window *w, int64_t position_ns)
+{
+    struct members *m = n->m;
+    for (int source = 0; source < m->options.watched_sources; source++) {
+        if (__builtin_popcountll(w->missing[source] << (64 - WINDOW_SECONDS)) <= WINDOW_SECONDS / 2)
+            continue;
+        sim_trace(m->sim, "member %d lacks the points of source %d", n->number, source);
+        const int event = get_window_event(m, source, w->second);
+        m->events[event].raised_ns = position_ns;
+        node_raise(n, event, 0, 0);
+    }
+}
+
+void window_add_point(struct node *n, struct point_window *w, int point, int64_t position_ns)
+{
+    const struct point *p = &n->m->points[point];
+    const int64_t second = p->made_at / KAP_S, before = w->second ? w->second : second;
+    for (w->second = before; w->second < second; w->second++)
+        for (size_t i = 0; i < KAP_COUNT(w->missing); i++)
+            w->missing[i] = w->missing[i] << 1 | 1;
+    if (p->source < n->m->options.watched_sources && w->second - second < WINDOW_SECONDS)
+        w->missing[p->source] &= ~(UINT64_C(1) << (w->second - second));
+    if (w->second / WINDOW_EVERY_SECONDS > before / WINDOW_EVERY_SECONDS)
+        raise_missing_points(n, w, position_ns);
+}
+
 /* ---- what the alert nodes call ---- */
 
 static int *index_new(const struct tasks *t, const struct kap_event *ev)
@@ -202,16 +247,16 @@ struct kap_str tasks_state(struct tasks *t)
 
 void expect_events(struct members *m, int point)
 {
-    const struct point *p = &m->points[point];
+    struct point *p = &m->points[point];
     if (m->script)
         tasks_feed(m->script->undisturbed, point, SIM_EPOCH_NS + m->sim->now_ns, KAP_RECOVERY_NONE, false);
     else
-        add_event(m, &(struct event){ .point = point,
-                                      .source = p->source,
-                                      .number = p->number,
-                                      .time_ns = p->time_ns,
-                                      .level = p->level,
-                                      .tells_changes = !m->options.shares_id });
+        p->event = add_event(m, &(struct event){ .point = point,
+                                                 .source = p->source,
+                                                 .number = p->number,
+                                                 .time_ns = p->time_ns,
+                                                 .level = p->level,
+                                                 .tells_changes = !m->options.shares_id });
 }
 
 struct script *script_new(struct members *m)

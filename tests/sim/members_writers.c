@@ -67,22 +67,28 @@ static void send_locally(struct members *m, int member, int point)
 
 static void time_out(void *request);
 
+/* Returns whether the writer is a client of a load balancer. */
+static bool is_balanced(const struct writer *w)
+{
+    return w->m->options.feed == MEMBERS_BALANCER && !w->is_local && !w->reads_kafka;
+}
+
 static void send_next(void *writer)
 {
     struct writer *w = writer;
     struct members *m = w->m;
-    const bool is_balanced = m->options.feed == MEMBERS_BALANCER && !w->is_local;
     int points[BATCH];
     size_t n = 0;
     if (w->request)
         return;
     for (w->sent = w->fed; w->sent < (int)m->npoints && n < BATCH; w->sent++)
         if (m->points[w->sent].machine == (w->is_local ? &m->nodes[w->member] : NULL) &&
-            (!is_balanced || m->points[w->sent].source % CLIENTS == w->number))
+            m->points[w->sent].is_in_kafka == w->reads_kafka &&
+            (!is_balanced(w) || m->points[w->sent].source % CLIENTS == w->number))
             points[n++] = w->sent;
     if (n == 0)
         return;
-    if (is_balanced)
+    if (is_balanced(w))
         w->member = (w->member + 1) % m->n;
     w->request = request_new(m, w->member, points, n);
     w->request->writer = w;
@@ -94,7 +100,7 @@ static void send_next(void *writer)
 static void end_request(struct writer *w, int64_t next_ns)
 {
     w->request = NULL;
-    if (w->m->options.feed == MEMBERS_BALANCER && !w->is_local)
+    if (is_balanced(w))
         sim_at(w->m->sim, w->m->sim->now_ns + next_ns, send_next, w);
 }
 
@@ -137,6 +143,17 @@ static void flush(void *writer)
     else if (n->core && (!n->frozen || n->is_starved) && (!n->dark || w->is_local) && !w->holds)
         send_next(w);
     sim_at(m->sim, m->sim->now_ns + m->options.flush_ns, flush, w);
+}
+
+static void read_kafka(void *members)
+{
+    struct members *m = members;
+    const int leader = members_leader(m);
+    if (leader >= 0 && !m->nodes[leader].has_lost_kafka) {
+        m->kafka_consumer.member = leader;
+        send_next(&m->kafka_consumer);
+    }
+    sim_at(m->sim, m->sim->now_ns + m->options.flush_ns, read_kafka, m);
 }
 
 void writers_start(struct members *m)
@@ -187,6 +204,7 @@ struct source_of_points {
     int source, number;
     int64_t every_ns, until;
     const struct node *machine; /* of a local agent; NULL: it is elsewhere */
+    bool writes_to_kafka;
 };
 
 static void make_point(void *ctx)
@@ -214,12 +232,13 @@ static void make_point(void *ctx)
                                                          late_ns - (m->options.shares_id ? s->source * 3 * KAP_S : 0),
                                               .made_at = m->sim->now_ns,
                                               .machine = s->machine,
+                                              .is_in_kafka = s->writes_to_kafka,
                                               .level = is_bad ? 3 : 0 };
     s->number++;
     expect_events(m, (int)m->npoints - 1);
     if (s->machine && m->options.feed == MEMBERS_SUBSCRIPTION)
         send_locally(m, s->machine->number, (int)m->npoints - 1);
-    else if (m->options.feed == MEMBERS_SUBSCRIPTION)
+    else if (!s->writes_to_kafka && m->options.feed == MEMBERS_SUBSCRIPTION)
         send_to_subscribers(m, (int)m->npoints - 1);
     if (m->options.feed == MEMBERS_BALANCER)
         send_next(&m->writers[s->source % CLIENTS]);
@@ -244,6 +263,15 @@ void members_feed_locally(struct members *m, int member, int source, int64_t eve
         return;
     m->agents[member] = (struct writer){ .m = m, .member = member, .is_local = true };
     flush(&m->agents[member]);
+}
+
+void members_feed_by_kafka(struct members *m, int source, int64_t every_ns)
+{
+    struct source_of_points *s = KAP_NEW(struct source_of_points);
+    *s = (struct source_of_points){ m, source, .every_ns = every_ns, .until = INT64_MAX, .writes_to_kafka = true };
+    make_point(s);
+    m->kafka_consumer = (struct writer){ .m = m, .reads_kafka = true };
+    read_kafka(m);
 }
 
 void members_address(struct members *m, int member)
