@@ -246,6 +246,7 @@ unit_tests = {
         'hlc',
     ],
     'protocol/replicated_log': [
+        'joining',
         'output_id',
         'responses',
         'wire',

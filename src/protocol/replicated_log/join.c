@@ -265,59 +265,39 @@ void join_on_request(struct kap_replog *replog, struct peer *from, struct reader
     link_add_part(from, PART_SEND_CHANGES, kap_buf_str(&b));
 }
 
-/* How far a joining member has got in one source. An event that is pending here, that the member's record covers, and
- * that is not pending there, was delivered there, unless note_skipped_events() doubts that. */
-struct progress {
-    /* The member's record. Its `has_event` is false if the member sent none. */
-    struct source_record record;
-    /* The member's first pending event that is old for our record, but not pending here under the same key. Its
-     * `output_id.n` is 0 if there is none. */
-    struct event_report first_pending;
-    /* Our last pending event before that one, if it has the same level. It may be the same event, seen at another data
-     * time. */
-    struct pending_event *maybe_same;
-    /* The member lacks one of our pending events. It then lacks all later events of the source too, even those that
-     * have the same level as its record. If it has skipped events, it may lack any of them. */
-    bool is_behind;
-};
-
-/* Returns the peer's progress in a source, which is created if necessary. */
-static struct progress *get_progress(struct peer *from, struct kap_replog_key source)
+/* Keeps the joining member's record of a source until the end of its changes. */
+static void keep_record(struct peer *from, struct kap_replog_key source, const struct source_record *record)
 {
-    if (!from->join.progress)
-        from->join.progress = kap_map_new();
-    struct progress *progress = kap_map_get(from->join.progress, key_as_str(&source));
-    if (!progress) {
-        progress = KAP_NEW(struct progress);
-        kap_map_put(from->join.progress, key_as_str(&source), progress);
-    }
-    return progress;
+    if (!from->join.records)
+        from->join.records = kap_map_new();
+    kap_free(kap_map_del(from->join.records, key_as_str(&source)));
+    struct source_record *copy = KAP_NEW(struct source_record);
+    *copy = *record;
+    kap_map_put(from->join.records, key_as_str(&source), copy);
 }
 
-/* Notes that the peer has not delivered the event with this key either. */
+/* Notes that the peer may not have delivered the event with this key, or some event of the source with this key. */
 static void note_undelivered(struct peer *from, struct kap_replog_key key)
 {
-    if (!from->join.pending_keys)
-        from->join.pending_keys = kap_map_new();
-    kap_map_put(from->join.pending_keys, key_as_str(&key), from);
+    if (!from->join.undelivered)
+        from->join.undelivered = kap_map_new();
+    kap_map_put(from->join.undelivered, key_as_str(&key), from);
 }
 
-/* Returns whether the peer has reported one of our pending events as undelivered. */
-static bool is_pending_there(const struct peer *from, const struct pending_event *e)
+/* Returns whether note_undelivered() was called for the key of an event or a source. */
+static bool is_undelivered(const struct peer *from, struct kap_replog_key key)
 {
-    return from->join.pending_keys && kap_map_get(from->join.pending_keys, key_as_str(&e->ev.key));
+    return from->join.undelivered && kap_map_get(from->join.undelivered, key_as_str(&key));
 }
 
 void join_forget(struct peer *p)
 {
     size_t i = 0;
-    void *progress;
-    while (p->join.progress && kap_map_next(p->join.progress, &i, NULL, &progress))
-        kap_free(progress);
-    kap_map_free(p->join.progress);
-    p->join.progress = NULL;
-    kap_map_free(p->join.pending_keys);
-    p->join.pending_keys = NULL;
+    void *record;
+    while (p->join.records && kap_map_next(p->join.records, &i, NULL, &record))
+        kap_free(record);
+    kap_map_free(KAP_STEAL(p->join.records));
+    kap_map_free(KAP_STEAL(p->join.undelivered));
     sync_cancel(p);
 }
 
@@ -325,7 +305,7 @@ bool join_is_receiving(const struct kap_replog *replog)
 {
     for (size_t i = 0; i < replog->npeers; i++) {
         const struct peer *p = &replog->peers[i];
-        if ((p->join.progress || p->join.pending_keys) && !congestion_blocks_link(replog, p) &&
+        if ((p->join.records || p->join.undelivered) && !congestion_blocks_link(replog, p) &&
             kap_liveness_by_time(p->contact.received_at, replog->now) != KAP_SILENT)
             return true;
     }
@@ -339,8 +319,8 @@ static bool knows_deliveries(const struct peer *p)
     return p->join.has_kept_running || p->join.has_stored_all;
 }
 
-/* Returns whether one side's record covers an event of the other side. An incomplete log has not counted all events,
- * so an equal level does not show that both sides have seen the same change. */
+/* Returns whether our record covers an event of the joining member. An incomplete log has not counted all events, so an
+ * equal level does not show that both sides have seen the same change. */
 static bool is_covered(const struct kap_replog *replog, const struct peer *from, const struct source_record *record,
                        const struct event_report *report)
 {
@@ -348,50 +328,36 @@ static bool is_covered(const struct kap_replog *replog, const struct peer *from,
     return are_counts_known ? record_covers(record, report) : record_has_event(record, report);
 }
 
-/* Ends the deliveries of one of our pending events if the joining member has made them. Call it in the order of the
- * log. The last event before the member's first pending one stays if both have the same level, as they may be the same
- * event. */
-static void drop_if_delivered(struct kap_replog *replog, struct peer *from, struct pending_event *e,
-                              uint64_t common_index)
+/* Returns the joining member's record of the event's source, or NULL if it has sent none. */
+static const struct source_record *find_their_record(const struct peer *from, const struct pending_event *e)
 {
-    /* This repetition is out of date. The alert's newer state is pending, was delivered by the member, or is muted. */
-    if (e->ev.is_repetition && e->ev.time_ns < e->alert_queue->time_ns) {
-        lead_drop_deliveries(replog, e, NULL, 0);
-        return;
-    }
-    if (is_pending_there(from, e) || (e->index <= common_index && !knows_deliveries(from)))
-        return;
-    if (e->index <= common_index) {
-        lead_drop_deliveries(replog, e, NULL, 0);
-        return;
-    }
-    struct progress *progress = get_progress(from, e->ev.source);
-    const bool has_pending = progress->first_pending.output_id.n > 0;
-    progress->is_behind |= !is_covered(replog, from, &progress->record, &e->report);
-    if (progress->is_behind ||
-        (has_pending && !output_is_before(e->report.output_id, progress->first_pending.output_id)))
-        return;
-    struct pending_event *before = KAP_STEAL(progress->maybe_same);
-    if (before)
-        lead_drop_deliveries(replog, before, NULL, 0);
-    if (has_pending && e->report.level == progress->first_pending.level)
-        progress->maybe_same = e;
-    else
-        lead_drop_deliveries(replog, e, NULL, 0);
+    return from->join.records ? kap_map_get(from->join.records, key_as_str(&e->ev.source)) : NULL;
 }
 
-/* Finds the sources in which the joining member is past an event that is pending only here. The sides may have got
- * different points, so it is not known whether the member has delivered that event or skipped it. All our events of
- * such a source stay pending, and the newest event of the alert is sent last. */
+/* Returns whether the joining member has delivered one of our pending events. Up to the common entry it had the same
+ * events. After that the sides may have got different points, so its record proves only its newest event. */
+static bool has_delivered(const struct peer *from, const struct pending_event *e, uint64_t common_index)
+{
+    if (!knows_deliveries(from) || is_undelivered(from, e->ev.key))
+        return false;
+    if (e->index <= common_index)
+        return true;
+    const struct source_record *theirs = find_their_record(from, e);
+    return theirs && record_is_of_event(theirs, &e->report) && !is_undelivered(from, e->ev.source);
+}
+
+/* Finds the sources in which the joining member is past an event that is pending only here. It is not known whether the
+ * member has delivered that event or skipped it. All our events of such a source stay pending, and the newest event of
+ * the alert is sent last. */
 static void note_skipped_events(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
     for (const struct pending_event *e = replog->pending.oldest; e; e = e->next) {
-        if (e->index <= common_index || e->ev.is_repetition || is_pending_there(from, e))
+        const struct source_record *theirs = find_their_record(from, e);
+        if (e->index <= common_index || !theirs || is_undelivered(from, e->ev.key) ||
+            !output_is_before(e->report.output_id, theirs->newest_id))
             continue;
-        struct progress *progress = get_progress(from, e->ev.source);
-        const struct source_record *theirs = &progress->record;
-        if (theirs->has_event && output_is_before(e->report.output_id, theirs->newest_id))
-            progress->is_behind = e->alert_queue->needs_repetition = true;
+        note_undelivered(from, e->ev.source);
+        e->alert_queue->needs_repetition = true;
     }
 }
 
@@ -399,12 +365,14 @@ static void note_skipped_events(struct kap_replog *replog, struct peer *from, ui
 static void drop_delivered(struct kap_replog *replog, struct peer *from, uint64_t common_index)
 {
     note_skipped_events(replog, from, common_index);
-    for (struct pending_event *
-             e = has_rule(replog, KAP_REPLOG_SETTLED) && !from->join.is_incomplete ? replog->pending.oldest : NULL,
-            *next;
-         e; e = next) {
+    if (from->join.is_incomplete || !has_rule(replog, KAP_REPLOG_SETTLED))
+        return;
+    for (struct pending_event *e = replog->pending.oldest, *next; e; e = next) {
         next = e->next;
-        drop_if_delivered(replog, from, e, common_index);
+        /* The alert's newer state is pending, was delivered by the member, or is muted. */
+        const bool is_outdated = e->ev.is_repetition && e->ev.time_ns < e->alert_queue->time_ns;
+        if (is_outdated || has_delivered(from, e, common_index))
+            lead_drop_deliveries(replog, e, NULL, 0);
     }
 }
 
@@ -444,9 +412,7 @@ static void merge_event(struct kap_replog *replog, struct peer *from, struct rea
     }
     struct source *s = source_get(replog, ev.source);
     if (is_covered(replog, from, &s->record, &report)) {
-        struct progress *progress = get_progress(from, ev.source);
-        if (!progress->first_pending.output_id.n)
-            progress->first_pending = report;
+        note_undelivered(from, ev.source); /* Our event with this output ID must not be dropped as well. */
         return;
     }
     /* Drop an event of an outdated run of the task, which only one side has changed. */
@@ -476,7 +442,7 @@ static void merge_record(struct kap_replog *replog, struct peer *from, struct re
     if (s && is_from_forgotten_past(replog, from, theirs.message_ns))
         return;
     if (s && knows_deliveries(from))
-        get_progress(from, s->key)->record = theirs;
+        keep_record(from, s->key, &theirs);
     const bool is_behind = s && record_is_behind(&s->record, &theirs);
     if (!s || (!is_behind && theirs.total <= s->record.total))
         return;

@@ -111,6 +111,11 @@ bool record_has_event(const struct source_record *r, const struct event_report *
     return r->has_event && !output_is_before(r->newest_id, report->output_id);
 }
 
+bool record_is_of_event(const struct source_record *r, const struct event_report *report)
+{
+    return r->has_event && compare_ids(r->newest_id, report->output_id) == 0 && r->level == report->level;
+}
+
 bool record_is_old(const struct source_record *r, const struct event_report *report)
 {
     return record_has_event(r, report) ||

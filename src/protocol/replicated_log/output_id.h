@@ -124,6 +124,8 @@ struct output_id record_resume_id(const struct source_record *r, struct output_c
 
 /* Returns whether the event of `report` or a later one was accepted, by the output ID alone. */
 bool record_has_event(const struct source_record *r, const struct event_report *report);
+/* Returns whether the latest accepted event is that of `report`: both have the same output ID and level. */
+bool record_is_of_event(const struct source_record *r, const struct event_report *report);
 /* Returns whether record_has_event() is true, or the event has `reports_changes` set and changes to the level that the
  * record already has. The sides of a partition may see one change at different data times. Use it only for a replica's
  * oldest unaccepted event. */

@@ -56,10 +56,11 @@ struct peer_join {
     bool is_incomplete;
     /* The peer's side has accepted and delivered events that our log does not have. */
     bool has_unknown_events;
-    /* Maps the key of a source to how far the peer has got in it (struct progress in join.c). */
-    struct kap_map *progress;
-    /* Set of the keys of our pending events that the peer has not delivered either. */
-    struct kap_map *pending_keys;
+    /* Maps the key of a source to the peer's struct source_record. */
+    struct kap_map *records;
+    /* Set of the keys of our pending events that the peer has not delivered either, and of the sources in which it may
+     * have left an event undelivered. */
+    struct kap_map *undelivered;
 };
 
 /* Progress of a *sync*, which sends a peer the changes that it lacks. A join has two: first from the joining member to
