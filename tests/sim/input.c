@@ -1098,6 +1098,28 @@ TEST_WITH(random_stalls, NULL, count_failures)
     for_each_seed(stall);
 }
 
+/* Four of seven members were stopped long ago, and their machines are gone. */
+TEST(former_members_do_not_count_again_after_a_rolling_restart)
+{
+    struct members *m = balanced(1, 7);
+    for (int former = 3; former < 7; former++) {
+        members_stop(m, former);
+        members_run(m, 3 * KAP_S);
+        members_vanish(m, former);
+    }
+    members_run(m, KAP_CUT_OFF_NS);
+    for (int i = 0; i < 3; i++) {
+        members_away(m, STOP, i, KAP_S);
+        members_run(m, 5 * KAP_S);
+    }
+    const int refused = members_judge_input(m).refused;
+    members_run(m, KAP_CUT_OFF_NS);
+    const struct members_input_verdict v = members_judge_input(m);
+    members_free(m);
+    assert_int_equal(v.refused, refused);
+    assert_true(v.longest_ns < HANGS_NS);
+}
+
 int main(int argc, char **argv)
 {
     if (argc > 1)

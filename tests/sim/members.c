@@ -686,7 +686,8 @@ static void report_members(struct node *n)
         const int64_t away = m->sim->now_ns - other->away_since;
         const bool is_silent = other->core && (other->away_since || n->away_since) &&
                                m->sim->now_ns - KAP_MAX(other->away_since, n->away_since) > DEAD_AFTER_NS;
-        const bool is_down = !other->core && !n->dark && away > m->options.gone_ns + 3 * m->sim->link.delay_ns;
+        const bool is_down = !other->core && !other->has_vanished && !n->dark &&
+                             away > m->options.gone_ns + 3 * m->sim->link.delay_ns;
         const bool gossips = m->options.gossips && !is_silent && !is_down &&
                              m->sim->now_ns - other->gossiped_at <= DEAD_AFTER_NS;
         list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
@@ -935,6 +936,12 @@ void members_wipe(struct members *m, int member)
     n->position = NULL;
     input_free(n);
     input_new(n);
+}
+
+void members_vanish(struct members *m, int member)
+{
+    members_kill(m, member);
+    m->nodes[member].has_vanished = true;
 }
 
 void members_stop(struct members *m, int member)

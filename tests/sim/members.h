@@ -83,6 +83,8 @@ void members_away(struct members *m, enum fault fault, int member, int64_t for_n
 void members_kill(struct members *m, int member);
 void members_start(struct members *m, int member);
 void members_wipe(struct members *m, int member); /* it is down, and its disk is lost */
+/* The member is down, and its address no longer refuses connections, as its machine is gone. */
+void members_vanish(struct members *m, int member);
 void members_stop(struct members *m, int member); /* gracefully; it is down when it has left, after 10 s at most */
 void members_freeze(struct members *m, int member, bool frozen);
 /* disconnects it from everything: members, writers, endpoint */

@@ -83,6 +83,7 @@ struct node {
     uint16_t replica;  /* how often its task has started */
     uint64_t executed; /* its latest command that the leader has executed */
     bool frozen, dark, leaves, listed, barred;
+    bool has_vanished;   /* See members_vanish(). */
     bool has_lost_kafka; /* See members_lose_kafka(). */
     bool is_starved;     /* Its pauses are short, so clients wait for it. See members_starve(). */
     int64_t slow_ns;

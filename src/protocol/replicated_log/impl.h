@@ -56,6 +56,7 @@ struct peer {
     struct peer_congestion congestion;
     struct peer_relay relay;
     struct peer_view view;
+    struct peer_presence presence;
     struct peer_join join;
     struct sync sync;
     struct peer_input input;
@@ -91,6 +92,7 @@ struct kap_replog {
     const char *latest_handler;
 
     struct view view;
+    struct presence presence;
     struct health health;
     struct standing_back standing_back;
     struct log log;

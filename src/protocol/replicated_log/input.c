@@ -5,12 +5,12 @@
  * a *position*, which is an always increasing time, and a time of the *cluster's clock*. The leader keeps that clock as
  * an offset from its monotonic clock, and the followers copy it from the entries.
  *
- * A member is *isolated* while at least as many members are unreachable as are with it, itself included. (A member that
- * has been unreachable for KAP_CUT_OFF_NS no longer counts.) It may then have lost its network, and its `deadman` nodes
- * would raise false alerts if time passed for them without points. So an isolated leader delays the writes until
- * RECONNECT_NS after points arrive again, which shows that its network works. After a partition, the members of the
- * losing side *resubmit* the points that only they have, and these go ahead of newer writes. The fields are explained
- * at struct input in internal/input.h.
+ * A member is *isolated* while at least as many members are unreachable as are with it, itself included. (presence.c
+ * says which members count.) It may then have lost its network, and its `deadman` nodes would raise false alerts if
+ * time passed for them without points. So an isolated leader delays the writes until RECONNECT_NS after points arrive
+ * again, which shows that its network works. After a partition, the members of the losing side *resubmit* the points
+ * that only they have, and these go ahead of newer writes. The fields are explained at struct input in
+ * internal/input.h.
  *
  * A *view* is the list of members that reach each other and share one leader. The *driver* is the code that proposes
  * the writes and reads the entries. input.h describes the kap_replog_*() functions that it calls. internal/input.h
@@ -234,42 +234,13 @@ static void adjust_clock(struct kap_replog *replog)
 
 /* --- When the leader may append writes --- */
 
-/* Returns whether a follower may have moved on to another leader: it has a later view, has missed our messages for
- * longer than any lease, or has not responded since we became isolated. After a cut, its messages may arrive here long
- * before ours reach it, and before those of the next leader arrive. If they ended our isolation, our tasks would run
- * ahead without the writes of the others. */
-static bool may_have_left(const struct kap_replog *replog, const struct peer *p)
+/* Counts the members, and updates `isolated_since` and `is_minority`. A member that does not reach the others may have
+ * lost its network. Without their points its `deadman` nodes would raise alerts, and afterwards its own points would
+ * arrive late and in no order. */
+static void update_isolation(struct kap_replog *replog)
 {
-    const struct status *s = &p->contact.status;
-    const bool has_later_view = s->role != ROLE_OUTSIDE && s->leader != replog->process &&
-                                s->view_number > replog->view.leads_from;
-    const int64_t expected_echo_at = KAP_MAX(replog->input.isolated_since, replog->now - KAP_SLOW_LEASE_NS);
-    return replog->view.role == ROLE_LEADER && (has_later_view || p->contact.echoed_at < expected_echo_at);
-}
-
-/* Counts the members that are with this one and those that may be in another view, and updates `isolated_since` and
- * `is_minority`. A member that does not reach the others may have lost its network. Without their points its `deadman`
- * nodes would raise alerts, and afterwards its own points would arrive late and in no order. */
-static void count_members(struct kap_replog *replog)
-{
-    size_t with_us = 1, unreachable = 0;
-    for (size_t i = 0; i < replog->npeers; i++) {
-        struct peer *p = &replog->peers[i];
-        const bool is_live = p->contact.process && replog->now - p->contact.received_at < KAP_SILENCE_NS;
-        const bool is_with_us = is_live && view_has(replog, p->contact.process) && !may_have_left(replog, p);
-        /* A peer that has not stated its role yet has just started. But if we are isolated, it may lead another
-         * view. */
-        const bool is_outside = p->contact.status.is_known ? p->contact.status.role == ROLE_OUTSIDE
-                                                           : !replog->input.isolated_since;
-        const bool has_no_view = peer_liveness(replog, p) == KAP_DOWN || p->contact.status.is_ready_to_leave ||
-                                 (is_live && is_outside);
-        if (is_with_us || has_no_view)
-            p->input.accounted_for_at = replog->now;
-        with_us += is_with_us;
-        unreachable += p->is_listed &&
-                       replog->now - KAP_MAX(p->input.accounted_for_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
-                       !has_no_view;
-    }
+    presence_count(replog);
+    const size_t with_us = replog->presence.with_us, unreachable = replog->presence.recently_absent;
     /* A leader that regains its majority waits a little for the rest. The member that completes the majority may have
      * just started or returned, while only the unreachable ones have the earlier points. */
     if (unreachable >= with_us)
@@ -686,7 +657,7 @@ void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w)
     replog_enter_with_work(replog);
     w->arrived_at = replog->now;
     w->index = 0;
-    count_members(replog);
+    update_isolation(replog);
     w->is_before_isolation = !replog->input.isolated_since;
     if (w->is_resubmitted && replog->now < replog->input.holds_writes_until)
         add_resubmitted(replog, w);
@@ -791,7 +762,7 @@ void input_tick(struct kap_replog *replog)
 {
     struct peer *leader = view_leader(replog);
     replog->input.has_news = false;
-    count_members(replog);
+    update_isolation(replog);
     refuse_overdue(replog);
     if (replog->now - replog->input.rotated_at >= 2 * REMEMBERED_NS)
         forget_digests(replog);

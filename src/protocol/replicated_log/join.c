@@ -170,6 +170,7 @@ static void on_welcome(struct kap_replog *replog, struct reader *r)
     const size_t n = get_terms(r, terms);
     if (get_number(r) != replog->join.round || r->bad)
         return;
+    presence_take_absences(replog, r);
     lead_save_late(replog);
     log_set_incomplete(replog, true);
     if (replog->config.persist_states)
@@ -558,6 +559,7 @@ static void on_changes_sent(struct kap_replog *replog, struct peer *to, struct r
     put_number(&b, replog->log.last);
     put_terms(replog, &b);
     put_number(&b, to->join.round);
+    presence_put_absences(replog, &b);
     link_add_part(to, PART_WELCOME, kap_buf_str(&b));
     for (size_t i = 0; i < replog->log.ndropped; i++)
         if (replog->log.dropped[i].index > common_index)

@@ -11,6 +11,7 @@ sources += files(
     'log.c',
     'output_id.c',
     'pending.c',
+    'presence.c',
     'proposals.c',
     'relay.c',
     'replog.c',

@@ -280,6 +280,7 @@ static struct peer *list_peer(struct kap_replog *replog, struct kap_str id)
     if (p && !p->is_listed) {
         p->is_listed = true;
         p->listed_at = replog->now;
+        presence_note_listed(replog, p);
         standing_back_forget_beacons(p);
         link_schedule_header(p);
     }

@@ -580,28 +580,6 @@ bool view_is_cut_off(const struct kap_replog *replog)
            has_rule(replog, KAP_REPLOG_WAIT_FOR_OTHERS);
 }
 
-enum kap_replog_side kap_replog_get_side(const struct kap_replog *replog)
-{
-    size_t with_us = 1, missing = 0;
-    if (replog->view.role == ROLE_FOLLOWER && replog->retraction.is_active)
-        return KAP_REPLOG_LOSING;
-    if (replog->view.role == ROLE_OUTSIDE ? replog->input.was_partitioned || replog->standing_back.is_active
-                                          : replog->view.stronger_since != 0)
-        return KAP_REPLOG_MINORITY;
-    for (const struct peer *p = replog->peers; p < replog->peers + replog->npeers && replog->view.role != ROLE_OUTSIDE;
-         p++) {
-        const bool is_live = replog->now - p->contact.received_at < KAP_SILENCE_NS;
-        if (!p->is_listed || !p->contact.process || p->contact.status.is_ready_to_leave ||
-            peer_liveness(replog, p) == KAP_DOWN)
-            continue;
-        if (is_live && (view_has(replog, p->contact.process) || p->contact.status.role == ROLE_OUTSIDE))
-            with_us++;
-        else
-            missing++;
-    }
-    return missing > with_us ? KAP_REPLOG_MINORITY : missing == with_us ? KAP_REPLOG_HALF : KAP_REPLOG_MAJORITY;
-}
-
 /* Returns whether the peer is in another view, with which ours can merge. */
 static bool is_rival(struct kap_replog *replog, const struct peer *p)
 {

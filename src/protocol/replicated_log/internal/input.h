@@ -32,9 +32,6 @@ struct peer_input {
     struct received_write *first, *last;
     /* Since when too many entries wait for the peer's tasks, or 0 if they do not. */
     int64_t full_since;
-    /* The last time at which we knew where the peer was: in our view, in no view, leaving or down. After that it may be
-     * working in another view. */
-    int64_t accounted_for_at;
 };
 
 /* Writes of points, and the cluster's clock (input.c). */
@@ -87,8 +84,7 @@ struct input {
     int64_t expects_until;
     /* When the first points arrived after `isolated_since`, or 0 if none have. They show that our own network works. */
     int64_t first_data_at;
-    /* The unreachable members outnumber those that respond in our view, including this one. Peers that are known to be
-     * in no view, or that have been unreachable for KAP_CUT_OFF_NS, do not count. */
+    /* The recently absent members outnumber those that are with this one (struct presence). */
     bool is_minority;
     /* Until this time the leader appends no writes, so that the followers can send their older ones first. */
     int64_t gathers_until;

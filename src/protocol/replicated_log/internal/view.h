@@ -6,7 +6,8 @@
  *
  * view.c owns this member's role, the list of members, and the leader's lease: the time until which it may send
  * events, because no follower can have taken over yet. weight.c owns the count of points by which views are
- * compared. A peer is called missing if it is outside of our view but may be running. */
+ * compared, and presence.c the count of absent members. A peer is called missing if it is outside of our view but may
+ * be running. */
 #ifndef KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_VIEW_H
 #define KAP_PROTOCOL_REPLICATED_LOG_INTERNAL_VIEW_H
 
@@ -111,6 +112,24 @@ struct weight_count {
     int64_t complete_at;
 };
 
+/* What presence.c knows about a peer. */
+struct peer_presence {
+    /* The last time at which we knew where the peer was: in our view, in no view, leaving or down. Until this
+     * process has heard the peer, it is the time of its listing, or the one that our leader had at our join. */
+    int64_t accounted_for_at;
+};
+
+/* The latest count of the listed members (presence.c). Those that are down or leaving are in none of the numbers. */
+struct presence {
+    /* The members of our view that respond, including this one, and the members that respond from outside of any view.
+     */
+    size_t with_us, outside;
+    /* The other members that this process has ever heard. They may be working in another view. */
+    size_t absent;
+    /* The other members whose absence has begun within KAP_CUT_OFF_NS, even if this process has never heard them. */
+    size_t recently_absent;
+};
+
 /* --- view.c: views and leadership --- */
 /* Returns whether the process is a member of our view. */
 bool view_has(const struct kap_replog *replog, uint64_t process);
@@ -176,6 +195,17 @@ void view_cancel_leaving(struct kap_replog *replog);
 /* Notes that a message has just shown the peer to be in our view. */
 void view_confirm(struct kap_replog *replog, struct peer *p);
 void view_forget(struct peer *p); /* Forgets the claims and confirmations of a peer that has restarted. */
+
+/* --- presence.c: how many members are absent --- */
+/* Updates struct presence. input.c calls it in each tick, and for each write. */
+void presence_count(struct kap_replog *replog);
+/* Notes that a peer has been listed. It counts as absent from now on, until it responds. */
+void presence_note_listed(const struct kap_replog *replog, struct peer *p);
+/* On the leader: appends to PART_WELCOME for how long each peer has been absent. One that does not count as recently
+ * absent gets KAP_CUT_OFF_NS. Kapacitor 0.6.0 neither sends nor reads this list. */
+void presence_put_absences(const struct kap_replog *replog, struct kap_buf *b);
+/* On a joining member: reads that list, and applies it to the peers that this process has never heard. */
+void presence_take_absences(struct kap_replog *replog, struct reader *r);
 
 /* --- weight.c: how much data a view has received --- */
 /* On the leader: adds points of the log to the weight of our view. `arrived_at` is when they arrived, by the monotonic
