@@ -31,6 +31,7 @@
 #define KAP_PROTOCOL_REPLICATED_LOG_IMPL_H
 
 #include "base/daemon/timeouts.h"
+#include "base/logging/invariant.h"
 #include "base/memory/mem.h"
 #include "base/numbers/random.h"
 #include "protocol/replicated_log/internal/deliveries.h"

@@ -542,6 +542,7 @@ static bool is_view_silent(const struct kap_replog *replog)
 static void finish_write(struct kap_replog *replog, struct kap_replog_write *before, bool is_committed)
 {
     struct kap_replog_write *w = before ? before->next : replog->input.first;
+    KAP_INVARIANT(!is_committed || (w->index && w->index <= replog->input.committed_index));
     *(before ? &before->next : &replog->input.first) = w->next;
     if (replog->input.last == w)
         replog->input.last = before;

@@ -90,6 +90,7 @@ static uint64_t downtime_ms(const struct kap_replog *replog)
 
 void join_ask(struct kap_replog *replog, struct peer *leader)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_OUTSIDE);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, replog->log.last);
     put_terms(replog, &b);
@@ -168,6 +169,7 @@ static void on_welcome(struct kap_replog *replog, struct reader *r)
     struct term terms[TERMS_MAX];
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
+    r->bad |= last > LOG_INDEX_MAX;
     if (get_number(r) != replog->join.round || r->bad)
         return;
     presence_take_absences(replog, r);

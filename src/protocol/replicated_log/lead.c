@@ -501,7 +501,7 @@ static void assign_key(const struct kap_replog *replog, const struct source_reco
         ev->nth++;
 }
 
-/* Appends the log entry of an event, with the handlers in `d->named`. `from` and `serial` identify a follower's
+/* Appends the log entry of an event, with the handlers in `replog->named`. `from` and `serial` identify a follower's
  * offer. */
 static void write_event(struct kap_replog *replog, const struct kap_replog_event *ev, const struct event_report *report,
                         uint64_t from, uint64_t serial)
@@ -519,7 +519,7 @@ static void write_event(struct kap_replog *replog, const struct kap_replog_event
     log_end_entry(replog);
 }
 
-/* Removes from `d->named` the handlers to which a joining member has already delivered the event. */
+/* Removes from `replog->named` the handlers to which a joining member has already delivered the event. */
 static void restrict_handlers(struct kap_replog *replog)
 {
     size_t n = 0;
@@ -530,7 +530,7 @@ static void restrict_handlers(struct kap_replog *replog)
 }
 
 /* Has the driver apply an event and decide which handlers get it and whether a silence mutes it. The result is in
- * `d->named`. */
+ * `replog->named`. */
 static void decide_handlers(struct kap_replog *replog, struct kap_replog_event *ev)
 {
     replog->named.n = 0;
@@ -612,7 +612,7 @@ static void prepare_repetition(struct kap_replog *replog, const struct alert_que
     ev->encoded = kap_buf_str(encoded);
 }
 
-/* Logs a repetition, and schedules its deliveries to the handlers in `d->named`. */
+/* Logs a repetition, and schedules its deliveries to the handlers in `replog->named`. */
 static void accept_repetition(struct kap_replog *replog, struct alert_queue *aq, const struct kap_replog_event *ev)
 {
     const struct event_report report = { .output_id = { aq->time_ns, 1 }, .level = ev->level };

@@ -18,6 +18,10 @@
 
 void terms_add(struct term *terms, size_t *n, struct term term)
 {
+    /* After a start, the log ends at the stored index, which may be before the latest terms. If this member continues
+     * the log by itself, those terms have no entries here. */
+    for (size_t i = 0; i < *n; i++)
+        terms[i].first_index = KAP_MIN(terms[i].first_index, term.first_index);
     if (*n == TERMS_MAX)
         memmove(terms, terms + 1, --*n * sizeof *terms);
     terms[(*n)++] = term;
@@ -39,19 +43,13 @@ size_t get_terms(struct reader *r, struct term *ret)
     size_t have = 0;
     for (uint64_t i = 0; i < n && !r->bad; i++) {
         const uint64_t number = get_number(r), leader = get_word(r);
-        const struct term term = { number, leader, get_number(r) };
-        if (have < TERMS_MAX)
-            ret[have++] = term;
+        terms_add(ret, &have, (struct term){ number, leader, get_number(r) });
     }
     return have;
 }
 
 void log_begin_term(struct kap_replog *replog, struct term term)
 {
-    /* After a start, the log ends at the stored index, which may be before the latest terms. If this member continues
-     * the log by itself, those terms have no entries here. */
-    for (size_t i = 0; i < replog->log.nterms; i++)
-        replog->log.terms[i].first_index = KAP_MIN(replog->log.terms[i].first_index, term.first_index);
     terms_add(replog->log.terms, &replog->log.nterms, term);
     replog->log.is_restarted = false;
     if (replog->view.n > 1 && view_has(replog, replog->process))
@@ -143,6 +141,7 @@ void log_trim(struct kap_replog *replog, uint64_t upto)
 
 void log_restart_at(struct kap_replog *replog, uint64_t last)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_OUTSIDE);
     log_trim(replog, UINT64_MAX);
     replog->log.last = last;
     replog->log.nterms = replog->log.nsamples = 0;
@@ -174,6 +173,7 @@ bool kap_replog_is_replicated(const struct kap_replog *replog)
 
 struct kap_buf *log_begin_entry(struct kap_replog *replog, enum log_kind kind)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_LEADER || (replog->view.role == ROLE_CANDIDATE && kind == LOG_VIEW));
     replog->log.last++;
     if (!kap_replog_is_replicated(replog))
         return NULL;

@@ -164,6 +164,7 @@ bool pending_decode(struct kap_replog *replog, struct pending_event *e)
 
 void delivery_start(struct kap_replog *replog, struct pending_delivery *delivery, uint64_t peer_process)
 {
+    KAP_INVARIANT(delivery->state == DELIVERY_WAITING && replog->view.role != ROLE_OUTSIDE);
     delivery->state = DELIVERY_IN_PROGRESS;
     delivery->peer_process = peer_process;
     replog->pending.nin_progress++;
@@ -171,6 +172,7 @@ void delivery_start(struct kap_replog *replog, struct pending_delivery *delivery
 
 void delivery_stop(struct kap_replog *replog, struct pending_delivery *delivery)
 {
+    KAP_INVARIANT(delivery->state == DELIVERY_IN_PROGRESS);
     delivery->state = DELIVERY_WAITING;
     replog->pending.nin_progress--;
 }
@@ -315,6 +317,7 @@ struct alert_queue *alert_queue_get(struct kap_replog *replog, struct kap_str to
 
 void alert_queue_free(struct kap_replog *replog, struct alert_queue *aq)
 {
+    KAP_INVARIANT(!aq->queues && !aq->is_dirty);
     kap_table_remove(&replog->pending.alert_queues, hash_alert(alert_queue_topic(aq), alert_queue_id(aq)), aq);
     kap_small_free(aq);
 }

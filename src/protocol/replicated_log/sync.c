@@ -230,6 +230,7 @@ static void send_next(struct kap_replog *replog, struct peer *p)
 
 void sync_begin(struct kap_replog *replog, struct peer *to, uint64_t common_index)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_LEADER || replog->view.role == ROLE_OUTSIDE);
     /* A joining member sends all its pending events. If it was killed, its disk may have events beyond the stored end
      * of its log. */
     to->sync = (struct sync){ .step = SYNC_EVENTS,

@@ -177,6 +177,7 @@ static struct view_member own_view_member(const struct kap_replog *replog)
 /* Begins a view of this member alone. */
 static void begin_view(struct kap_replog *replog)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_OUTSIDE);
     const struct view_member view_member = own_view_member(replog);
     log_skip(replog); /* The view gets a log index of its own, although no other member reads the entry. */
     replog->view.role = ROLE_CANDIDATE;
@@ -302,6 +303,7 @@ static void send_claims(struct kap_replog *replog)
 /* Makes this member a candidate, in a view without the members that are gone and with a number above all known ones. */
 static void claim_lead(struct kap_replog *replog)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_FOLLOWER);
     struct view_member members[KAP_MEMBERS_MAX];
     size_t n = list_remaining(replog, members);
     uint64_t number = replog->view.number;
@@ -749,6 +751,7 @@ bool view_is_passing_lead(const struct kap_replog *replog)
 /* Appends a view in which the successor comes first and this member last, so that it is also the last to take over. */
 static void hand_over_to(struct kap_replog *replog, const struct peer *successor)
 {
+    KAP_INVARIANT(replog->view.role == ROLE_LEADER && view_has(replog, successor->contact.process));
     struct view_member members[KAP_MEMBERS_MAX];
     size_t n = 1;
     for (size_t i = 1; i < replog->view.n; i++)

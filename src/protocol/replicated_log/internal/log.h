@@ -16,6 +16,9 @@ enum {
     LOG_SAMPLES = 64,
 };
 
+/* The highest index, as an alert queue has 48 bits for one. */
+#define LOG_INDEX_MAX ((UINT64_C(1) << 48) - 1)
+
 /* The part of the log that was written in one view: the view's number, the process of its leader, and its first entry.
  * Two logs with the same term have the same entries in it, so terms show where two logs diverge. */
 struct term {
@@ -92,7 +95,8 @@ void log_tick(struct kap_replog *replog);
 uint64_t log_last_at(const struct kap_replog *replog, int64_t at);
 /* Drops all pending events when this member leaves. The other members have them, and deliver them. */
 void log_drop_pending(struct kap_replog *replog);
-/* Appends a term to an array of TERMS_MAX terms. If that is full, the oldest term is dropped. */
+/* Appends a term to an array of TERMS_MAX terms. If that is full, the oldest term is dropped. Earlier terms are cut
+ * back to the beginning of the new one, so the array stays in order. */
 void terms_add(struct term *terms, size_t *n, struct term term);
 /* Encodes the terms of our log. */
 void put_terms(const struct kap_replog *replog, struct kap_buf *b);

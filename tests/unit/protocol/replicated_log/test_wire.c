@@ -113,6 +113,116 @@ TEST(a_core_survives_rubbish)
         kap_replog_free(cores[i]);
 }
 
+/* --- Random parts, and the invariants --- */
+
+static int64_t read_time(void *now_ns)
+{
+    return *(const int64_t *)now_ns;
+}
+
+static void *accept_for_pager(void *ctx, const struct kap_replog_event *ev, struct kap_replog_handlers *ret)
+{
+    kap_replog_add_handler(ret, KAP_STR("pager"));
+    return NULL;
+}
+
+static void *decode_anything(void *ctx, const struct kap_replog_event *ev)
+{
+    return ctx;
+}
+
+static void no_release(void *ctx, void *decoded)
+{
+}
+
+static void no_deliver(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
+{
+}
+
+static bool withdraw_always(void *ctx, const struct kap_replog_event *ev, struct kap_str handler)
+{
+    return true;
+}
+
+static struct kap_replog_event no_latest_event(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    return (struct kap_replog_event){ 0 };
+}
+
+static void no_encode(void *ctx, const struct kap_replog_event *ev, struct kap_buf *ret)
+{
+    kap_buf_addc(ret, 'e');
+}
+
+/* Two members. The messages of each go straight to the other one. */
+static struct kap_replog *pair[2];
+
+static void send_to_other(void *ctx, struct kap_str member, struct kap_str bytes)
+{
+    const int to = member.p[0] - 'a';
+    kap_replog_receive(pair[to], kap_str(to ? "a" : "b"), bytes);
+}
+
+/* Queues a part whose fields are mostly 0 or 1. Most such parts can be read, and refer to the same few events. */
+static void queue_random_part(struct kap_replog *from, struct kap_random *random)
+{
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    const enum part part = kap_random_below(random, 4) ? (enum part)(1 + kap_random_below(random, PART_RETRACTED))
+                                                       : PART_LOG_ENTRY;
+    if (part == PART_LOG_ENTRY) {
+        put_number(&bytes, from->peers[0].contact.status.last_index + 1);
+        kap_buf_addc(&bytes, (char)(1 + kap_random_below(random, LOG_RESPONSE)));
+    }
+    const uint64_t rarity = 2 + kap_random_below(random, 30);
+    for (uint64_t n = kap_random_below(random, 120); n > 0; n--)
+        kap_buf_addc(&bytes, (char)(kap_random_below(random, rarity) ? 0 : kap_random_below(random, 3)));
+    link_add_part(&from->peers[0], part, kap_buf_str(&bytes));
+}
+
+/* Each tick asserts the invariants of the log, in builds that have assertions. */
+TEST(no_part_of_another_member_violates_an_invariant)
+{
+    int64_t now_ns = KAP_HOUR;
+    const struct kap_clock clock = { read_time, read_time, &now_ns };
+    const struct kap_replog_io io = { .send = send_to_other,
+                                      .encode = no_encode,
+                                      .accept = accept_for_pager,
+                                      .decode = decode_anything,
+                                      .latest_event = no_latest_event,
+                                      .release = no_release,
+                                      .deliver = no_deliver,
+                                      .withdraw = withdraw_always,
+                                      .state_get = no_state_get,
+                                      .state_set = no_state_set,
+                                      .topic_drop = no_topic_drop,
+                                      .store = no_store,
+                                      .notice = no_notice,
+                                      .ctx = &now_ns };
+    const struct kap_member_life members[] = { { KAP_STR("a"), KAP_LIFE_ALIVE }, { KAP_STR("b"), KAP_LIFE_ALIVE } };
+    uint64_t nviews = 0, naccepted = 0;
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct kap_random random;
+        kap_random_seed(&random, seed);
+        for (int i = 0; i < 2; i++) {
+            const struct kap_replog_config config = {
+                .self = members[i].id, .clock = &clock, .seed = 2 * seed + (uint64_t)i, .persist_states = true
+            };
+            pair[i] = kap_replog_new(&config, &io);
+            kap_replog_set_members(pair[i], members, 2);
+        }
+        for (int step = 0; step < 1000; step++, now_ns += 20 * KAP_MS) {
+            queue_random_part(pair[step % 2], &random);
+            kap_replog_tick(pair[step % 2]);
+        }
+        for (int i = 0; i < 2; i++) {
+            nviews += kap_replog_stats(pair[i]).views;
+            naccepted += kap_replog_stats(pair[i]).counted;
+            kap_replog_free(pair[i]);
+        }
+    }
+    assert_true(nviews > 500 && naccepted > 500);
+}
+
 /* --- Parts and entries that name handlers --- */
 
 static const struct kap_replog_event sample = {
@@ -198,6 +308,7 @@ TEST(a_joining_member_may_have_delivered_to_many_handlers)
     for (size_t i = 0; i < MANY_HANDLERS; i++)
         handlers[i] = name_handler(d, i);
     struct pending_event *e = pending_new(d, NULL, &sample, &(struct event_report){ 0 }, 0, handlers, MANY_HANDLERS);
+    d->view.role = ROLE_LEADER;
     lead_drop_deliveries(d, e, handlers, 1);
     assert_int_equal(e->nremaining, 1);
     assert_int_equal(e->deliveries[0].state, DELIVERY_WAITING);
