@@ -240,6 +240,22 @@ static void count_short_lives(struct kap_cluster_link *link, bool up, bool hard,
         link->short_lives = 0;
 }
 
+/* Returns whether the other members have fallen silent together with that of `lost`, whose link has just timed out.
+ * Members that were unreachable before show nothing. Without any further member, it is not known which end has failed.
+ */
+static bool has_lost_all_members(const struct kap_cluster *c, const struct kap_cluster_link *lost, int64_t now_ns)
+{
+    bool has_lost_another = false;
+    for (const struct kap_cluster_link *link = c->links; link < c->links + c->nlinks; link++) {
+        if (link == lost)
+            continue;
+        if (kap_rpc_net_is_responding(c->rpc, kap_str(link->id)))
+            return false;
+        has_lost_another |= link->is_up || (!link->hard_failures && now_ns - link->down_since_ns < KAP_LINK_DOWN_NS);
+    }
+    return has_lost_another;
+}
+
 /* Handles a link that came up or went down, or a failed attempt to connect. `hard` means that the connection was reset
  * or refused, rather than timed out. */
 static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const char *why)
@@ -255,6 +271,8 @@ static void on_rpc_link(void *ctx, struct kap_str member, bool up, bool hard, co
     if (up)
         kap_cluster_learn_own_address(c, member);
     count_short_lives(link, up, hard, kap_clock_mono(c->opts.clock));
+    if (!up && link->is_up && !hard)
+        link->was_fault_here = has_lost_all_members(c, link, kap_clock_mono(c->opts.clock));
     snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
     /* Further failed attempts do not change the member's liveness (base/daemon/liveness.c), so they cause no update. */
     c->liveness_dirty |= up || link->is_up || link->is_leaving || !link->is_reported ||

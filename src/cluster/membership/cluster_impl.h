@@ -34,6 +34,8 @@ struct kap_cluster_link {
     /* Time at which the link last came up, and the number of short-lived links in a row before that. */
     int64_t up_since_ns;
     unsigned short_lives;
+    /* When the link last timed out, the other members had stopped responding too. So the fault was at this member. */
+    bool was_fault_here;
     /* What the replicated log has found out about the member. */
     enum kap_member_condition condition;
     /* The member is leaving, and gets no tasks. */

@@ -309,6 +309,24 @@ static bool is_link_unstable(const struct kap_cluster *c, const struct kap_clust
            ((link->is_up && kap_member_is_cut_off(link->condition)) || link->short_lives >= SHORT_LIVES_TO_REPORT);
 }
 
+/* Raises the problem of an unstable link, which both of its ends find. A member that keeps losing all others at once
+ * reports itself. Its alerts reach the cluster whenever it returns, and would otherwise page for healthy members. */
+static void report_unstable_link(struct status_query *l, const struct kap_member_info *m,
+                                 const struct kap_cluster_link *link)
+{
+    const struct kap_member_info *self = kap_members_at(l->c->members, 0);
+    if (link->was_fault_here)
+        raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, self, false,
+                      "member %s (%.*s) keeps losing all other members at once: does its network fail again and again?",
+                      self->id, KAP_STR_ARG(self->rpc_address));
+    else
+        raise_problem(
+            l, KAP_PROBLEM_MEMBER_DOWN, m, false,
+            "the RPC connection to member %s (%.*s) keeps breaking: does the network lose large packets (MTU)? "
+            "Does it fail again and again?",
+            m->id, KAP_STR_ARG(m->rpc_address));
+}
+
 /* Raises the problems of another member: it is unreachable by RPC or gossip, is slow, has another time zone, or lacks
  * definitions. */
 static void check_member(struct status_query *l, const struct kap_member_info *m)
@@ -330,10 +348,7 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false, "there is no RPC connection to member %s (%.*s): %s", m->id,
                       KAP_STR_ARG(m->rpc_address), link->refusal);
     else if (link && is_link_unstable(c, link))
-        raise_problem(
-            l, KAP_PROBLEM_MEMBER_DOWN, m, false,
-            "the RPC connection to member %s (%.*s) keeps breaking: does the network lose large packets (MTU)?", m->id,
-            KAP_STR_ARG(m->rpc_address));
+        report_unstable_link(l, m, link);
     else if (linked && link && kap_member_is_cut_off(link->condition))
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
                       "member %s (%.*s) does not keep up with this one, so they work separately: "
