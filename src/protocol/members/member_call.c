@@ -9,7 +9,7 @@
  * 4. It sends ADOPT with the member list and the gossip keys. The server takes over the cluster ID.
  *
  * To remove a member, another one drops its entry and sends it REMOVED. A member that is to remove itself sends REMOVE
- * to another one.
+ * to the others in turn, until one has done that.
  *
  * The catalog is the replicated store that has the member list. A join token is an admin's permission to add a server
  * (join_token.h), and a proof shows that the caller has the token or secret without revealing it. A hello is the first
@@ -321,6 +321,42 @@ static void remove_listed(struct kap_members *m, const struct kap_member_info *l
     members_info_done(&info);
 }
 
+/* Asks the first member from the index `first` on that may be running to remove this one. The others must learn of the
+ * removal, so one of them carries it out. Returns false if there is no such member. */
+static bool ask_for_own_removal(struct kap_members *m, size_t first, uint64_t token)
+{
+    for (size_t i = first; i < m->n; i++) {
+        const struct kap_member_info *other = &m->list[i].info;
+        if (m->io.is_gone && m->io.is_gone(m->io.ctx, other->id))
+            continue;
+        const struct call_target to = make_target(other, token);
+        members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVE, m->self.id);
+        return true;
+    }
+    return false;
+}
+
+/* Ends the removal of this member, or asks the next member if the call `a` has failed. A member that has just died or
+ * hangs is not known to be gone yet. */
+static void on_own_removal_response(struct kap_members *m, const struct pending_call *a, enum kap_status status,
+                                    const struct kap_error *err)
+{
+    /* The report of the removal may have arrived, although the response has not. */
+    if (status == KAP_OK || strcmp(a->cluster_id, m->cluster_id) != 0) {
+        finish_command(m, a->operator_token, KAP_OK, a->member, NULL);
+        return;
+    }
+    size_t asked = 1;
+    while (asked < m->n && !kap_str_is(m->list[asked].info.rpc_address, a->address))
+        asked++;
+    if (ask_for_own_removal(m, asked + 1, a->operator_token))
+        return;
+    struct kap_error why;
+    kap_fail(&why, status, "no other member has removed this one; the last that was asked is %s: %s", a->address,
+             err->msg);
+    finish_command(m, a->operator_token, status, a->member, &why);
+}
+
 void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token)
 {
     struct kap_error err;
@@ -344,12 +380,14 @@ void kap_members_remove(struct kap_members *m, struct kap_str id, uint64_t token
                        &err);
         return;
     }
-    if (info == &m->list[0].info) { /* The others must learn of the removal, so one of them carries it out. */
-        const struct call_target to = make_target(&m->list[1].info, token);
-        members_send_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__REMOVE, m->self.id);
-        return;
-    }
-    remove_listed(m, info, token);
+    if (info != &m->list[0].info)
+        remove_listed(m, info, token);
+    else if (!ask_for_own_removal(m, 1, token))
+        finish_command(m, token,
+                       kap_fail(&err, KAP_EIO,
+                                "this member reaches no other member, and one of them must remove it: run the command "
+                                "there, or remove the others here if they are gone for good"),
+                       "", &err);
 }
 
 /* Turns this member into a cluster of one with a new cluster ID, after the member `by` has reported its removal. */
@@ -436,7 +474,7 @@ static void dispatch_response(struct kap_members *m, struct pending_call *a, enu
         /* The member is removed whether it got the call or not. If not, it learns of its removal when it returns. */
         finish_command(m, a->operator_token, KAP_OK, a->member, err);
         break;
-    case CALL_REMOVE: finish_command(m, a->operator_token, status, a->member, err); break;
+    case CALL_REMOVE: on_own_removal_response(m, a, status, err); break;
     case CALL_GET_KEY:
         if (status == KAP_OK)
             prepare_with_token(m, a, key);

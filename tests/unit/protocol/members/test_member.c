@@ -313,6 +313,39 @@ TEST(what_an_operator_gets_wrong)
     rig_free(r);
 }
 
+TEST(a_member_removes_itself_through_any_member_that_it_reaches)
+{
+    for (int i = 0; i < 4; i++) {
+        struct rig *r = cluster_of(3);
+        const int unreachable = i % 2, other = 1 - unreachable;
+        if (i < 2)
+            rig_kill(r, unreachable);
+        else
+            r->m[unreachable].no_calls = true; /* It is not known to be gone. */
+        removed(r, 2, 2);
+        assert_int_equal(count(r, 2), 1);
+        assert_int_equal(count(r, other), 2);
+        rig_free(r);
+    }
+}
+
+TEST(a_member_that_reaches_no_other_one_stays_and_says_why)
+{
+    struct rig *r = cluster_of(3);
+    r->m[0].no_calls = r->m[1].no_calls = true;
+    kap_members_remove(r->m[2].members, kap_str(r->m[2].id), 8);
+    rig_pump(r);
+    assert_int_not_equal(r->m[2].finished_status, KAP_OK);
+    assert_non_null(strstr(r->m[2].finished_text, "no other member has removed this one"));
+    rig_kill(r, 0);
+    rig_kill(r, 1);
+    kap_members_remove(r->m[2].members, kap_str(r->m[2].id), 9);
+    assert_int_not_equal(r->m[2].finished_status, KAP_OK);
+    assert_non_null(strstr(r->m[2].finished_text, "this member reaches no other member"));
+    assert_int_equal(count(r, 2), 3);
+    rig_free(r);
+}
+
 TEST(a_removed_one_is_alone_with_a_fresh_id)
 {
     struct rig *r = cluster_of(3);
