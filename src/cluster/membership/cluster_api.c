@@ -94,7 +94,9 @@ const char *kap_cluster_get_member_status(const struct kap_cluster *c, const str
     const struct kap_swim_member *s = kap_cluster_find_in_gossip(c, m->id);
     if (s)
         return kap_swim_status_name(s->status);
-    return kap_rpc_net_is_linked(c->rpc, kap_str(m->id)) ? "alive" : "failed";
+    if (kap_rpc_net_is_linked(c->rpc, kap_str(m->id)))
+        return "alive";
+    return kap_swim_has_left_unseen(kap_gossip_core(c->gossip), kap_str(m->id)) ? "left" : "failed";
 }
 
 static void list_on_loop(void *arg)

@@ -196,14 +196,46 @@ static int64_t pick_random_delay(struct kap_swim *s, int64_t interval_ns)
     return (int64_t)kap_random_below(&s->random, (uint64_t)interval_ns);
 }
 
+/* Moves the members of the cluster that have left from the table to a new map, which the caller owns. */
+static struct kap_map *take_left_members(struct kap_swim *s)
+{
+    struct kap_map *left = kap_map_new();
+    struct kap_str name;
+    void *value;
+    for (size_t i = 0; kap_map_next(s->nodes, &i, &name, &value);) {
+        struct swim_node *const node = value;
+        enum kap_swim_role role;
+        if (node == s->self || node->serf != SERF_LEFT ||
+            swim_check_admission(s, name, kap_strn(node->meta, node->meta_n), &role) || role != KAP_SWIM_MEMBER)
+            continue;
+        swim_remove_from_ring(s, node);
+        kap_map_put(left, swim_name(node), node);
+        kap_map_del(s->nodes, swim_name(node));
+    }
+    return left;
+}
+
+/* Empties the table for a new start in the same cluster, except for the members that have left. The running ones are
+ * found again, but nobody would report these, and they would count as failed. */
+static void restart_in_same_cluster(struct kap_swim *s)
+{
+    struct kap_map *left = take_left_members(s);
+    kap_swim_disable(s);
+    kap_map_free(s->nodes);
+    s->nodes = left;
+}
+
 enum kap_status kap_swim_enable(struct kap_swim *s, const char *cluster_id, int64_t now_ns, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf meta = { 0 };
     KAP_TRY(encode_own_tags(s, s->own_tags, s->n_own_tags, cluster_id, &meta, err));
     /* The process keeps its age within a cluster, as the age decides a conflict with a clone. */
-    if (!s->is_enabled || strcmp(s->cluster_id, cluster_id) != 0)
+    if (s->is_enabled && strcmp(s->cluster_id, cluster_id) == 0) {
+        restart_in_same_cluster(s);
+    } else {
         s->enabled_ns = now_ns;
-    kap_swim_disable(s);
+        kap_swim_disable(s);
+    }
     char *const copy = kap_strdup(cluster_id);
     kap_free(s->cluster_id);
     s->cluster_id = copy;

@@ -208,7 +208,8 @@ enum kap_status kap_swim_new(const struct kap_swim_config *c, const struct kap_s
 void kap_swim_free(struct kap_swim *s);
 
 /* Starts gossip, with only this member in the table. A core that is already enabled starts anew, and forgets the other
- * members. Returns KAP_ELIMIT if our tags are too long with the cluster tag.
+ * members, except those that have left the same cluster. Returns KAP_ELIMIT if our tags are too long with the cluster
+ * tag.
  *
  * A server without a cluster stays disabled: it sends nothing, and ignores received bytes, ticks, joins and leaves.
  * With an empty `cluster_id` the core has no cluster tag, and refuses processes that have one. */
@@ -275,6 +276,9 @@ int64_t kap_swim_deadline(const struct kap_swim *s);
 const struct kap_swim_member *kap_swim_self(const struct kap_swim *s);
 /* Returns NULL if the table has no member or observer of that name. */
 const struct kap_swim_member *kap_swim_find(const struct kap_swim *s, struct kap_str name);
+/* Returns whether other members report that a member has left, which is not in the table because it did so before this
+ * one joined. */
+bool kap_swim_has_left_unseen(const struct kap_swim *s, struct kap_str name);
 /* Iterates over all members and observers, including this member, in the order in which they were learned:
  *   size_t i = 0;
  *   while ((m = kap_swim_next(s, &i))) ... */

@@ -107,10 +107,13 @@ void swim_serf_announce_leave(struct kap_swim *s, struct kap_str name, bool prun
 }
 
 /* Stores an intent about a member that is not in the table yet, to be applied when it appears. Returns false if an
- * intent that is at least as new is stored already, or if there is no space. */
+ * intent that is at least as new is stored already, or if there is no space. An intent that is repeated does not
+ * expire. */
 static bool remember_intent(struct kap_swim *s, struct kap_str name, bool is_leave, uint64_t ltime)
 {
     struct swim_intent *intent = kap_map_get(s->intents, name);
+    if (intent && intent->ltime >= ltime && intent->is_leave == is_leave)
+        intent->received_ns = s->now_ns;
     if (intent && intent->ltime >= ltime)
         return false;
     if (!intent) {
@@ -121,6 +124,12 @@ static bool remember_intent(struct kap_swim *s, struct kap_str name, bool is_lea
     }
     *intent = (struct swim_intent){ .is_leave = is_leave, .ltime = ltime, .received_ns = s->now_ns };
     return true;
+}
+
+bool kap_swim_has_left_unseen(const struct kap_swim *s, struct kap_str name)
+{
+    const struct swim_intent *const intent = kap_map_get(s->intents, name);
+    return intent && intent->is_leave;
 }
 
 void swim_serf_expire_intents(struct kap_swim *s)

@@ -785,6 +785,37 @@ TEST(a_push_pull_is_answered_and_merged)
     rig_free(r);
 }
 
+/* Exchanges tables with a member that lists x with the Lamport time 7 or 9, and maybe as left. */
+static void exchange_status_of_x(struct rig *r, bool has_left)
+{
+    const struct kap_wire_node node = entry("x", has_left ? KAP_WIRE_STATE_LEFT : KAP_WIRE_STATE_DEAD, 5);
+    const struct kap_serf_push_pull serf = { .ltime = 10,
+                                             .event_ltime = 1,
+                                             .query_ltime = 1,
+                                             .status_ltimes = kap_str(has_left ? "\x81\xa1x\x07" : "\x81\xa1x\x09"),
+                                             .left_members = kap_str(has_left ? "\x91\xa1x" : "\x90") };
+    KAP_AUTO_BUF struct kap_buf state_bytes = { 0 };
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_wire_put(&state_bytes, KAP_SERF_PUSH_PULL, &kap_serf_push_pull_desc, &serf);
+    put_table_and_state(&b, false, &node, 1, kap_buf_str(&state_bytes));
+    assert_int_equal(ask(r, kap_buf_str(&b)), KAP_SWIM_STREAM_DONE);
+}
+
+TEST(a_member_that_left_earlier_is_known_as_left_until_it_has_returned_and_failed)
+{
+    struct rig *r = rig_new();
+    assert_false(kap_swim_has_left_unseen(r->core, KAP_STR("x")));
+    for (int minute = 0; minute < 12; minute++) {
+        exchange_status_of_x(r, true);
+        run(r, KAP_MINUTE);
+        forget_output(r);
+        assert_true(kap_swim_has_left_unseen(r->core, KAP_STR("x")));
+    }
+    exchange_status_of_x(r, false);
+    assert_false(kap_swim_has_left_unseen(r->core, KAP_STR("x")));
+    rig_free(r);
+}
+
 /* Stock members before 0.3.1 list former members as left until they are restarted; a member that has just moved has
  * left for a moment. */
 TEST(a_table_that_still_lists_a_member_as_left_does_not_end_it)
