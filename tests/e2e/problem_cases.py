@@ -204,10 +204,11 @@ def keep_less_input_than_a_window_needs(scene):
 
 
 @case('ServerKilled')
-def kill_the_server(scene):
+def kill_the_server_three_times(scene):
     scene.start()
-    scene.first.kill()
-    scene.first.start()
+    for _ in range(3):
+        scene.first.kill()
+        scene.first.start()
     yield
 
 

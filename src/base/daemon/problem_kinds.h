@@ -106,9 +106,10 @@ KIND(INPUT_LOG_SHORT, "InputLogShort", "", MEMBER, WARNING, 0, NEVER, 0,
      "The input log of {host} [is/was] too small",
      "The input log holds less time than the longest window of a task.",
      "Raise `[input] size`.")
-KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, NEVER, 300,
+KIND(SERVER_KILLED, "ServerKilled", "", MEMBER, WARNING, 0, VARIES, 300,
      "The server on {host} was killed",
-     "The previous process was killed, or its machine has failed. This is shown for 5 minutes after the start.",
+     "The previous process was killed, or its machine has failed. This is shown for 5 minutes after the start. It "
+     "raises an alert after three kills that were less than an hour apart.",
      "Check in the kernel's log whether the machine ran out of memory.")
 KIND(REPLAY_SKIPPED, "ReplaySkipped", "", MEMBER, ERROR, 0, 0, 300,
      "{host} [has/had] started without its latest points",

@@ -16,6 +16,11 @@
 #include <sys/resource.h>
 
 #define FILE_NAME KAP_STR("running")
+#define RECENT_FILE_NAME KAP_STR("recent-kills")
+/* A kill continues the row of earlier ones if the latest was noticed less than this long ago. */
+#define RECENT_NS KAP_HOUR
+/* So many kills in a row raise an alert. Fewer are often the work of an operator, or of a power cut. */
+enum { KILLS_TO_ALERT = 3 };
 /* Minimum time between checks. It is short, because growth must be noted in the file before the process is killed. */
 #define CHECK_NS (20 * KAP_MS)
 /* Time between checks once the growth has been noted. */
@@ -24,7 +29,7 @@
 #define SETTLED_NS (5 * KAP_S)
 /* The pause after a check, which visits all tasks, is this many times as long as the check itself. */
 enum { PAUSE_FACTOR = 20 };
-/* The version of the file, and the numbers of consecutive kills from which the input log is not replayed and large
+/* The version of both files, and the numbers of consecutive kills from which the input log is not replayed and large
  * checkpoints are discarded. */
 enum { FORMAT = 1, KILLS_TO_SKIP_REPLAY = 2, KILLS_TO_DISCARD = 3 };
 /* A kill is attributed to the restore only if the states of tasks or the growth of the process have reached these
@@ -49,17 +54,32 @@ struct kap_kills {
     int64_t noted_bytes;
 };
 
-/* Replaces the file, which has the count of kills and the ID of the largest task. A failure is only logged. */
+/* Replaces a file of the data directory. A failure is only logged. */
+static void replace_file(const struct kap_kills *k, struct kap_str name, struct kap_str content)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    if (kap_checkpoint_write(k->opts.data_dir, name, FORMAT, content, 0, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_rename(k->opts.data_dir, name, temporary, &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "run", "cannot note that the server runs", kap_kv_s("err", err.msg));
+}
+
+/* Appends the content of a file of the data directory to `ret`. Returns false if it is missing or unreadable. */
+static bool read_file(const struct kap_kills *k, struct kap_str name, struct kap_buf *ret)
+{
+    struct kap_error ignored; /* kap_checkpoint_read() reports damage itself. */
+    bool is_other_format;
+    return kap_checkpoint_read(k->opts.data_dir, name, FORMAT, ret, &is_other_format, &ignored) == KAP_OK &&
+           !is_other_format;
+}
+
+/* Replaces the file of the running process, which has the count of kills and the ID of the largest task. */
 static void write_file(const struct kap_kills *k, uint64_t nkills, struct kap_str largest_task)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    KAP_AUTO_FREE char *temporary = NULL;
-    struct kap_error err;
     kap_add_u64(&file, nkills);
     kap_buf_add(&file, largest_task);
-    if (kap_checkpoint_write(k->opts.data_dir, FILE_NAME, FORMAT, kap_buf_str(&file), 0, &temporary, &err) != KAP_OK ||
-        kap_checkpoint_rename(k->opts.data_dir, FILE_NAME, temporary, &err) != KAP_OK)
-        kap_log(KAP_LOG_WARN, "run", "cannot note that the server runs", kap_kv_s("err", err.msg));
+    replace_file(k, FILE_NAME, kap_buf_str(&file));
 }
 
 /* --- the previous process --- */
@@ -116,20 +136,45 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
                       KAP_STR_ARG(kap_buf_str(&more)));
 }
 
+/* Adds the kill of the previous process to the stored number of recent kills, and returns the sum. */
+static uint64_t count_recent_kills(const struct kap_kills *k)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    const int64_t age_ns = kap_clock_wall(&kap_clock_system) - kap_checkpoint_time(k->opts.data_dir, RECENT_FILE_NAME);
+    uint64_t count = 1;
+    if (age_ns < RECENT_NS && read_file(k, RECENT_FILE_NAME, &file))
+        count += kap_get_u64(&(struct kap_reader){ .in = kap_buf_str(&file) }, "kills");
+    kap_buf_reset(&file);
+    kap_add_u64(&file, count);
+    replace_file(k, RECENT_FILE_NAME, kap_buf_str(&file));
+    return count;
+}
+
+/* Raises the problem of a kill. A repeated one causes an alert, because a supervisor restarts the server too quickly
+ * for the other members to report it as down. */
+static void report_kill(const struct kap_kills *k)
+{
+    KAP_AUTO_BUF struct kap_buf row = { 0 };
+    const uint64_t count = count_recent_kills(k);
+    if (count >= KILLS_TO_ALERT)
+        kap_buf_addf(&row, ". That has happened %llu times in a row", (unsigned long long)count);
+    kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
+                      "the previous process was killed, or its machine has failed. The kernel's log shows whether it "
+                      "ran out of memory%.*s",
+                      KAP_STR_ARG(kap_buf_str(&row)));
+    if (count >= KILLS_TO_ALERT)
+        kap_problem_limit_delay(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""), 0);
+}
+
 /* Reads the file of the previous process. If it exists and there is no crash report, that process was killed. */
 static void check_previous_process(struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
-    struct kap_error ignored; /* kap_checkpoint_read() reports damage itself. */
-    bool is_other_format;
-    if (kap_checkpoint_read(k->opts.data_dir, FILE_NAME, FORMAT, &file, &is_other_format, &ignored) != KAP_OK ||
-        is_other_format || k->opts.has_crashed)
+    if (!read_file(k, FILE_NAME, &file) || k->opts.has_crashed)
         return;
     struct kap_reader in = { .in = kap_buf_str(&file) };
     k->nkills = kap_get_u64(&in, "ends");
-    kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
-                      "the previous process was killed, or its machine has failed. The kernel's log shows whether it "
-                      "ran out of memory");
+    report_kill(k);
     if (k->nkills >= KILLS_TO_SKIP_REPLAY)
         restore_less(k, in.in);
 }

@@ -8,6 +8,9 @@
  * while they restored large task states. Each new start would repeat whatever exceeded the memory. So after two such
  * kills the server does not replay the input log, and after three it also discards the largest checkpoints.
  *
+ * DATA_DIR/recent-kills.checkpoint counts all kills that were less than an hour apart. From the third on, the problem
+ * ServerKilled raises an alert.
+ *
  * The daemon owns the object, and calls these functions on the main thread. */
 #ifndef KAP_SERVER_CRASH_KILLS_H
 #define KAP_SERVER_CRASH_KILLS_H

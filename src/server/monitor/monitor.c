@@ -14,6 +14,8 @@
 
 /* Time between rounds. */
 #define ROUND_NS (5 * KAP_S)
+/* Time until the first round of a server that is killed again and again. It may not live for a whole round. */
+#define HASTY_ROUND_NS KAP_S
 /* Time in which the tasks of a member that has stood back catch up. */
 #define CATCH_UP_NS (30 * KAP_S)
 enum {
@@ -271,9 +273,19 @@ struct kap_monitor *kap_monitor_new(const struct kap_api *api)
     return m;
 }
 
+static bool is_killed_repeatedly(void)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_problem_list list = kap_problems_list(arena);
+    for (size_t i = 0; i < list.n; i++)
+        if (list.v[i].kind == KAP_PROBLEM_SERVER_KILLED)
+            return list.v[i].has_alert;
+    return false;
+}
+
 void kap_monitor_start(struct kap_monitor *m)
 {
-    kap_timer_start(&m->timer, "monitor", run_round, m, ROUND_NS);
+    kap_timer_start(&m->timer, "monitor", run_round, m, is_killed_repeatedly() ? HASTY_ROUND_NS : ROUND_NS);
 }
 
 void kap_monitor_free(struct kap_monitor *m)
