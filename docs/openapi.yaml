@@ -1817,6 +1817,10 @@ paths:
         in: query
         description: TAG=VALUE, field.NAME=VALUE, or a value of level (CRITICAL by default), task, event or measurement.
         schema: {type: array, items: {type: string}}
+      - name: by-hand
+        in: query
+        description: Preview a page by hand instead. The path then has a name as for raiseAlert.
+        schema: {type: boolean}
       responses:
         '200':
           description: The handlers of the topic, and of those that the alert is published to.

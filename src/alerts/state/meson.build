@@ -49,6 +49,7 @@ sources += files(
     'table/table.c',
     'table/threads.c',
     'topics/compaction.c',
+    'topics/predicted_route.c',
     'topics/recipients.c',
     'topics/routing.c',
     'topics/states.c',

@@ -1,13 +1,10 @@
 /* Evaluates which handlers of a topic match an alert, without sending anything or changing the state of their `match`
- * expressions. This serves three purposes: *fallback* handlers, which get only what no other handler matches; the
- * warning about open alerts that no handler matches; and the route of an imagined alert. routing.h and
- * topics_internal.h declare the functions. */
+ * expressions. This serves *fallback* handlers, which get only what no other handler matches, the warning about open
+ * alerts that no handler matches, and explanations for users. routing.h and topics_internal.h declare the functions. */
 #include "alerts/state/topics/routing.h"
 
-#include "alerts/notify/service.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/daemon/quarantine.h"
-#include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
 struct kap_str kap_topic_get_schedule(struct kap_str topic)
@@ -34,8 +31,7 @@ static bool is_responsible(const struct kap_handler *h, const struct kap_event *
     return !h->disabled && would_match(h, &first);
 }
 
-/* Returns whether the handler publishes to no topic, which is how alerts are dropped on purpose. */
-static bool drops_alerts(const struct kap_handler *h)
+bool kap_handler_drops_alerts(const struct kap_handler *h)
 {
     return strcmp(h->type->kind, "publish") == 0 && kap_handler_get_targets(h).n == 0;
 }
@@ -74,6 +70,21 @@ bool kap_topic_explain_mismatch(const struct kap_topic *t, const struct kap_hand
     return true;
 }
 
+bool kap_contact_explain_exclusion(const struct kap_handler *contact, const struct kap_event *ev, int64_t wall_ns,
+                                   struct kap_buf *out)
+{
+    const size_t before = out->n;
+    if (contact->disabled) {
+        kap_buf_adds(out, "disable-handlers contains its kind");
+    } else if (!kap_handler_is_in_hours(contact, wall_ns)) {
+        kap_buf_adds(out, "outside the hours of the contact");
+    } else if (!is_responsible(contact, ev)) {
+        kap_buf_adds(out, "the match of the contact excludes the alert");
+        kap_match_write_values(contact->match, ev, out);
+    }
+    return out->n > before;
+}
+
 /* --- Alerts that no handler matches --- */
 
 /* Returns whether any destination has accepted the open alert at its present level or a higher one. */
@@ -88,7 +99,8 @@ static bool was_sent(const struct kap_active_alert *o)
 bool kap_handler_has_missed_row(const struct kap_handler *h, const struct kap_active_alert *o)
 {
     bool has_entry = false;
-    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates || drops_alerts(h))
+    if (o->state->level == KAP_LEVEL_OK || o->is_nflog_assumed || h->disabled || h->type->escalates ||
+        kap_handler_drops_alerts(h))
         return false;
     for (size_t i = 0; i < o->nflog_count; i++) {
         const struct kap_nflog_entry *r = &o->nflog[i];
@@ -115,7 +127,8 @@ static bool came_too_late(const struct kap_handler *h, const struct kap_active_a
 static bool is_receiver(const struct kap_handler *h, const struct kap_active_alert *o, const struct kap_event *ev,
                         bool counts_publish)
 {
-    if (kap_match_excludes_tags(h->match, ev) || (!counts_publish && h->type->passes_states && !drops_alerts(h)))
+    if (kap_match_excludes_tags(h->match, ev) ||
+        (!counts_publish && h->type->passes_states && !kap_handler_drops_alerts(h)))
         return false;
     if (is_responsible(h, ev))
         return ev->is_quiet || !came_too_late(h, o);
@@ -203,131 +216,13 @@ bool kap_row_is_filtered(struct kap_topics *ts, const struct kap_active_alert *o
     return is_filtered;
 }
 
-/* --- The route of an imagined alert --- */
-
-/* The state of writing a route. `ev` has the topic that is being written. */
-struct route {
-    struct kap_topics *ts;
-    struct kap_event ev;
-    struct kap_json *j;
-    int64_t wall_ns;
-    /* Topics that the event reaches, each once. The list grows while `publish` handlers are written. */
-    const struct kap_topic **topics;
-    size_t ntopics, cap;
-    /* A handler other than `publish` would be notified. */
-    bool reaches_somebody;
-};
+/* --- Listing handlers --- */
 
 struct kap_strings kap_handler_get_targets(const struct kap_handler *h)
 {
     if (strcmp(h->type->kind, "publish") != 0)
         return (struct kap_strings){ 0 };
     return *(const struct kap_strings *)((const char *)h->options + h->type->props[0].offset);
-}
-
-static void add_topic(struct route *r, struct kap_str name)
-{
-    const struct kap_topic *t = kap_topics_find(r->ts, name);
-    if (!t)
-        return;
-    for (size_t i = 0; i < r->ntopics; i++)
-        if (r->topics[i] == t)
-            return;
-    KAP_GROW(r->topics, r->cap, r->ntopics + 1);
-    r->topics[r->ntopics++] = t;
-}
-
-/* Appends why a matching handler would still not be notified, and returns true. Returns false if nothing prevents it.
- * `out` must be empty. */
-static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
-{
-    const unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns);
-    struct kap_handler_env env;
-    struct kap_error err;
-    kap_topics_get_env(r->ts, h->type, &env);
-    if (h->disabled)
-        kap_buf_adds(out, "disable-handlers contains its kind");
-    else if (drops_alerts(h))
-        kap_buf_adds(out, "it drops the alert on purpose");
-    else if (kap_service_choose(h->type, h->options, &env, &err) != KAP_OK)
-        kap_buf_adds(out, err.msg);
-    else if (!kap_handler_is_in_hours(h, r->wall_ns))
-        kap_buf_adds(out, "outside the hours of the handler");
-    else if ((mutes & KAP_MUTED_SILENCE) && !h->rules.ignores_silences)
-        kap_buf_adds(out, "a silence matches the alert");
-    return out->n > 0;
-}
-
-/* Appends the people of a schedule, as in "schedule ops: ann, then ben, eva". Returns false if it has nobody or does
- * not exist. */
-static bool write_people(const struct route *r, struct kap_str schedule, struct kap_buf *out)
-{
-    const struct kap_steps *steps = r->ts->schedules.steps ? kap_escalation_get_steps(r->ts, schedule, r->wall_ns)
-                                                           : NULL;
-    size_t n = 0;
-    kap_buf_addf(out, "schedule %.*s", KAP_STR_ARG(schedule));
-    for (size_t i = 0; steps && i < steps->n; i++)
-        for (size_t k = 0; k < steps->v[i].n; k++, n++)
-            kap_buf_addf(out, "%s%.*s", n == 0 ? ": " : k ? ", " : ", then ", KAP_STR_ARG(steps->v[i].v[k].id));
-    if (n == 0)
-        kap_buf_adds(out, steps ? " has nobody on call" : " does not exist");
-    return n > 0;
-}
-
-/* Writes one element of "receivers", and adds the topics that the handler publishes to. `match` is the text of its
- * expression. */
-static void write_receiver(struct route *r, const struct kap_topic *t, const struct kap_handler *h, const char *match)
-{
-    KAP_AUTO_BUF struct kap_buf detail = { 0 };
-    const struct kap_strings targets = kap_handler_get_targets(h);
-    const bool is_notified = !kap_topic_explain_mismatch(t, h, match, &r->ev, &detail) &&
-                             !explain_obstacle(r, h, &detail) &&
-                             (!h->type->escalates || write_people(r, *(const struct kap_str *)h->options, &detail));
-    for (size_t i = 0; is_notified && i < targets.n; i++) {
-        kap_buf_addf(&detail, "%s%.*s", i ? ", " : "publishes to ", KAP_STR_ARG(targets.v[i]));
-        add_topic(r, targets.v[i]);
-    }
-    if (detail.n == 0 && h->rules.is_fallback)
-        kap_buf_adds(&detail, "no other handler matches");
-    r->reaches_somebody |= is_notified && !h->type->passes_states;
-    kap_json_object(r->j);
-    kap_json_member_str(r->j, "topic", r->ev.topic);
-    kap_json_member_str(r->j, "handler", h->id);
-    kap_json_member_cstr(r->j, "kind", h->type->kind);
-    kap_json_member_bool(r->j, "notified", is_notified);
-    kap_json_member_str(r->j, "detail", kap_buf_str(&detail));
-    kap_json_object_end(r->j);
-}
-
-void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
-{
-    kap_topics_write_routes(ts, ev, &ev->topic, 1, j);
-}
-
-void kap_topics_write_routes(struct kap_topics *ts, const struct kap_event *ev, const struct kap_str *topics, size_t n,
-                             struct kap_json *j)
-{
-    struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
-    kap_json_member_array(j, "receivers");
-    kap_lock(&ts->lock);
-    for (size_t i = 0; i < n; i++) {
-        const struct kap_str schedule = kap_topic_get_schedule(topics[i]);
-        if (schedule.n && kap_escalation_get_steps(ts, schedule, r.wall_ns))
-            (void)kap_topics_find_or_add(ts, topics[i]);
-        add_topic(&r, topics[i]);
-    }
-    for (size_t i = 0; i < r.ntopics; i++) {
-        const struct kap_topic *t = r.topics[i];
-        r.ev.topic = kap_sym_str(t->name);
-        for (size_t k = 0; k < t->ninlines; k++)
-            write_receiver(&r, t, t->inlines[k], "");
-        for (size_t k = 0; k < t->ndefined; k++)
-            write_receiver(&r, t, t->defined[k].handler, t->defined[k].spec.match);
-    }
-    kap_unlock(&ts->lock);
-    kap_json_array_end(j);
-    kap_json_member_bool(j, "reaches-somebody", r.reaches_somebody);
-    kap_free(r.topics);
 }
 
 struct kap_listed_handler *kap_topics_list_handlers(struct kap_topics *ts, size_t *ret_n)

@@ -30,6 +30,14 @@ struct kap_listed_handler *kap_topics_list_handlers(struct kap_topics *ts, size_
 /* Returns the topics to which a `publish` handler passes events. The list is empty for other kinds, and belongs to the
  * handler. */
 struct kap_strings kap_handler_get_targets(const struct kap_handler *h);
+/* Returns whether the handler publishes to no topic, which is how alerts are dropped on purpose. */
+bool kap_handler_drops_alerts(const struct kap_handler *h);
+/* Appends why a person's contact is not notified of a new alert with this event, and returns true. Returns false if the
+ * contact applies to it. */
+bool kap_contact_explain_exclusion(const struct kap_handler *contact, const struct kap_event *ev, int64_t wall_ns,
+                                   struct kap_buf *out);
+/* Appends what inhibits an inhibited event. The caller holds the lock of the topics. */
+void kap_topics_explain_inhibition(const struct kap_topics *ts, const struct kap_event *ev, struct kap_buf *out);
 
 struct kap_active_alert;
 /* Returns whether the handler was not sent the open alert, and will not be sent it before the alert's next event. The

@@ -19,17 +19,15 @@ struct query {
     bool is_past;
 };
 
-/* Appends what inhibits the event. */
-static enum kap_unsent_reason explain_inhibition(const struct query *v, struct kap_buf *out)
+void kap_topics_explain_inhibition(const struct kap_topics *ts, const struct kap_event *ev, struct kap_buf *out)
 {
     struct kap_str id;
-    const struct kap_active_alert *source = kap_inhibitions_find_source(v->ts, v->ev, &id);
+    const struct kap_active_alert *source = kap_inhibitions_find_source(ts, ev, &id);
     if (source)
         kap_buf_addf(out, "%.*s inhibits it (inhibition %.*s)", KAP_STR_ARG(kap_state_id(source->state)),
                      KAP_STR_ARG(id));
     else
         kap_buf_adds(out, "another alert inhibits its category");
-    return KAP_UNSENT_INHIBITED;
 }
 
 /* Appends what an internal handler does with an event that it gets. */
@@ -73,8 +71,10 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
         return KAP_UNSENT_MATCH;
     if (h->type->internal && v->is_past)
         return explain_passing_on(h, mismatch);
-    if (v->alert && kap_inhibitors_mute_event(v->ts, v->ev))
-        return explain_inhibition(v, mismatch);
+    if (v->alert && kap_inhibitors_mute_event(v->ts, v->ev)) {
+        kap_topics_explain_inhibition(v->ts, v->ev, mismatch);
+        return KAP_UNSENT_INHIBITED;
+    }
     if (v->alert && v->alert->level && kap_rule_is_stopped(v->ts, v->alert->rule))
         return KAP_UNSENT_STOPPED;
     if (r && r->is_out_of_date && kap_handler_has_groups(h) &&
@@ -93,17 +93,6 @@ static enum kap_unsent_reason find_unsent_reason(const struct query *v, const st
     return KAP_UNSENT_MATCH;
 }
 
-/* The context of report_contact(): the caller's callback, and what to report for each contact. */
-struct contacts {
-    void (*fn)(void *ctx, const struct kap_topic_receiver *r);
-    void *ctx;
-    const char *kind;
-    enum kap_unsent_reason reason;
-    const char *mismatch;
-    /* The row's active alert, or NULL. */
-    const struct kap_active_alert *alert;
-};
-
 /* Returns whether the row has notified any person's contact, whose IDs are the only ones with a slash. `o` may be
  * NULL. */
 static bool has_contacts(const struct kap_active_alert *o)
@@ -114,37 +103,65 @@ static bool has_contacts(const struct kap_active_alert *o)
     return false;
 }
 
-static void report_contact(void *ctx, struct kap_str contact)
+struct contact_ids {
+    const struct kap_sym **v;
+    size_t n, cap;
+};
+
+static void add_contact_id(void *ctx, struct kap_str contact)
 {
-    const struct contacts *c = ctx;
-    struct kap_topic_receiver receiver = { contact, c->kind, c->mismatch, c->reason };
-    const struct kap_nflog_entry *r = c->alert ? kap_nflog_find_latest(c->alert, contact) : NULL;
-    if (c->reason == KAP_UNSENT_TURN && r && r->result == KAP_RESULT_QUEUED) {
-        receiver.reason = KAP_UNSENT_MATCH;
-        receiver.mismatch = "it is waiting in the contact's queue";
+    struct contact_ids *all = ctx;
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n++] = kap_sym(contact);
+}
+
+/* Appends why a contact whose handler applies to the alert was not notified, and returns true. Returns false if the
+ * reason can only be that its turn has not come. */
+static bool explain_contact(const struct query *v, struct kap_str id, struct kap_buf *out)
+{
+    const struct kap_nflog_entry *r = v->alert ? kap_nflog_find_latest(v->alert, id) : NULL;
+    if (r && r->result == KAP_RESULT_QUEUED) {
+        kap_buf_adds(out, "it is waiting in the contact's queue");
+        return true;
     }
-    c->fn(c->ctx, &receiver);
+    struct kap_handler *contact = v->ev->level != KAP_LEVEL_OK ? kap_topics_find_contact(v->ts, id) : NULL;
+    const bool is_excluded = contact && kap_contact_explain_exclusion(contact, v->ev, v->wall_ns, out);
+    kap_handler_unref(contact);
+    return is_excluded;
+}
+
+/* Calls `fn` for each contact of the handler's schedule. They inherit the reason in `handler`, and get KAP_UNSENT_TURN
+ * if there is no other one. The caller knows from the delivery results which of them were notified. */
+static void report_contacts(const struct query *v, struct kap_str schedule, struct kap_topic_receiver handler,
+                            void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    struct contact_ids ids = { 0 }; /* They are collected first, because the schedules are locked meanwhile. */
+    v->ts->schedules.contacts(v->ts->schedules.ctx, schedule, add_contact_id, &ids);
+    for (size_t i = 0; i < ids.n; i++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        struct kap_topic_receiver contact = handler;
+        contact.id = kap_sym_str(ids.v[i]);
+        if (handler.reason == KAP_UNSENT_NO_REASON) {
+            contact.reason = explain_contact(v, contact.id, &text) ? KAP_UNSENT_MATCH : KAP_UNSENT_TURN;
+            contact.mismatch = kap_buf_str(&text).p;
+        }
+        fn(ctx, &contact);
+    }
+    kap_free((void *)ids.v);
 }
 
 /* Calls `fn` for one handler. A handler that escalates is reported as the contacts of its schedule, unless it does not
- * apply and has notified nobody. These get the reason KAP_UNSENT_TURN by default, and the caller knows from the
- * delivery results which of them were notified. */
+ * apply and has notified nobody. */
 static void report_handler(const struct query *v, const struct kap_handler *h, const char *match,
                            void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     KAP_AUTO_BUF struct kap_buf mismatch = { 0 };
     const enum kap_unsent_reason reason = find_unsent_reason(v, h, match, &mismatch);
-    const struct kap_schedules *e = &v->ts->schedules;
-    struct contacts c = { fn,
-                          ctx,
-                          h->type->kind,
-                          reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason,
-                          kap_buf_str(&mismatch).p,
-                          v->alert };
-    if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
-        e->contacts(e->ctx, *(const struct kap_str *)h->options, report_contact, &c);
+    const struct kap_topic_receiver handler = { h->id, h->type->kind, kap_buf_str(&mismatch).p, reason };
+    if (h->type->escalates && v->ts->schedules.contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->alert)))
+        report_contacts(v, *(const struct kap_str *)h->options, handler, fn, ctx);
     else
-        fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, c.mismatch, reason });
+        fn(ctx, &handler);
 }
 
 static void report_all_handlers(const struct query *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r),

@@ -1,9 +1,12 @@
 /* GET /alerts/route/TOPIC?label=KEY=VALUE&..: shows who would be notified now of a new alert with these labels. The
  * route builds a sample event from the labels, and alerts/state/topics/routing.h checks it against the handlers.
- * Nothing is sent or stored. It runs in the `http call` pool. */
+ * With by-hand=true, it previews POST /alerts/raise for that name instead. Nothing is sent or stored. It runs in the
+ * `http call` pool. */
+#include "alerts/state/events/labels.h"
 #include "alerts/state/topics/routing.h"
 #include "api/console/routes.h"
 #include "api/v1/resource.h"
+#include "api/v1/senders.h"
 #include "base/data/point.h"
 #include "base/encoding/json_member.h"
 
@@ -44,7 +47,8 @@ static enum kap_status read_label(struct kap_str text, struct kap_event *ev, str
 }
 
 /* Fills in the sample event from the request's path and labels. Its level is CRITICAL unless a label sets it. In the
- * topic KAP_POSTED_TOPIC, the event is made to look like an alert that was posted through the API. */
+ * topic KAP_POSTED_TOPIC, the event is made to look like an alert that was posted through the API, whose level follows
+ * from its label `severity`. */
 static enum kap_status read_event(struct kap_request *rq, struct kap_event *ev, struct kap_error *err)
 {
     const struct kap_str *labels;
@@ -56,7 +60,7 @@ static enum kap_status read_event(struct kap_request *rq, struct kap_event *ev, 
     ev->topic = kap_request_tail(rq);
     ev->task = ev->id = ev->name = ev->category = KAP_STR("");
     ev->node = kap_str(kap_str_is(ev->topic, KAP_POSTED_TOPIC) ? KAP_POSTED_RUN : "");
-    ev->level = KAP_LEVEL_CRITICAL;
+    ev->level = KAP_LEVEL_OK;
     ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + 1);
     for (size_t i = 0; i < n; i++)
         KAP_TRY(read_label(labels[i], ev, tags, &ntags, err));
@@ -64,7 +68,33 @@ static enum kap_status read_event(struct kap_request *rq, struct kap_event *ev, 
         ev->name = ev->task;
     kap_tags_unref(ev->tags);
     ev->tags = kap_tags_new(tags, ntags);
+    if (ev->level == KAP_LEVEL_OK)
+        ev->level = kap_event_is_posted(ev) ? kap_labels_get_level(ev->tags) : KAP_LEVEL_CRITICAL;
     return KAP_OK;
+}
+
+/* Writes the route of the page that the request's user would raise by hand with the sample's level and tags. The
+ * sample's topic is the name that is paged. */
+static void write_route_of_page(const struct kap_api *api, struct kap_request *rq, const struct kap_event *sample,
+                                struct kap_json *j)
+{
+    const struct kap_recipient to = kap_api_find_recipient(api, sample->topic, kap_request_arena(rq));
+    json_auto_t *labels = json_object();
+    for (uint32_t i = 0; i < sample->tags->n; i++)
+        json_object_set_new(labels, sample->tags->v[i].key->s, kap_json_tree_str(sample->tags->v[i].val));
+    if (kap_request_user(rq).n)
+        json_object_set_new(labels, "raised_by", kap_json_tree_str(kap_request_user(rq)));
+    struct kap_event *ev = kap_open_ended_event_new(&(struct kap_open_ended_alert){ .origin = KAP_ORIGIN_PERSON,
+                                                                                    .key = KAP_STR("preview"),
+                                                                                    .name = KAP_STR("RaisedByHand"),
+                                                                                    .topic = sample->topic,
+                                                                                    .summary = KAP_STR(""),
+                                                                                    .level = sample->level,
+                                                                                    .time_ns = sample->time_ns,
+                                                                                    .since_ns = sample->time_ns,
+                                                                                    .labels = labels });
+    kap_topics_write_routes(api->topics, ev, to.topics, to.n, j);
+    kap_event_unref(ev);
 }
 
 static void show_route(void *ctx, struct kap_request *rq)
@@ -78,7 +108,10 @@ static void show_route(void *ctx, struct kap_request *rq)
         kap_reply_json(rq, &j);
         kap_json_object(&j);
         kap_json_member_cstr(&j, "level", kap_level_name(ev->level));
-        kap_topics_write_route(api->topics, ev, &j);
+        if (kap_str_is(kap_request_query(rq, "by-hand"), "true"))
+            write_route_of_page(api, rq, ev, &j);
+        else
+            kap_topics_write_route(api->topics, ev, &j);
         kap_json_object_end(&j);
         kap_reply_body(rq, 200, NULL);
     } else {
@@ -88,6 +121,6 @@ static void show_route(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alert_route[] = {
-    { "GET", "/alerts/route/", show_route, KAP_FOR_API, 0, "label" },
+    { "GET", "/alerts/route/", show_route, KAP_FOR_API, 0, "label by-hand" },
     { 0 },
 };

@@ -23,9 +23,9 @@ function parseLabelsSoFar(text: string): Record<string, string> {
 }
 
 function RoutePreview({ topic, level, labels }: { topic: string; level: string; labels: string }) {
-  const allLabels = { task: 'RaisedByHand', severity: level.toLowerCase(), ...parseLabelsSoFar(labels), level }
+  const allLabels = { ...parseLabelsSoFar(labels), level }
   const query = new URLSearchParams(Object.entries(allLabels).map(([name, value]) => ['label', `${name}=${value}`]))
-  const route = useResponse<Responses['showRoute']>(`/alerts/route${buildPath(topic)}?${query}`, 'handlers silences').value
+  const route = useResponse<Responses['showRoute']>(`/alerts/route${buildPath(topic)}?by-hand=true&${query}`, 'handlers silences').value
   if (!route) return null
   const describe = ({ handler, detail }: Schemas['RouteReceiver']) => (detail ? `${handler} (${detail})` : handler)
   if (!route['reaches-somebody']) return <Warning>Nobody would be notified: {route.receivers.map(describe).join('; ')}.</Warning>
