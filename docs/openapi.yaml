@@ -1872,6 +1872,7 @@ paths:
                       properties:
                         topic: {type: string}
                         handler: {type: string}
+                        handler-name: {type: string, description: 'For people: the handler, or a contact as in "call to ann".'}
                         kind: {type: string}
                         result: {type: string, enum: [sent, retrying, refused, not reached, not sent]}
                         time: {type: string, format: date-time, description: When it was sent or tried last.}
@@ -4886,6 +4887,7 @@ components:
       type: object
       required: [truncated, databases]
       properties:
+        subject-tags: {type: array, items: {type: string}, description: 'The tags that say what an alert is about, with the preferred one first.'}
         truncated: {type: boolean, description: 'More than 200,000 series match: tags and counts of series are those of the newest ones.'}
         databases:
           type: array
@@ -5665,6 +5667,7 @@ components:
                 properties:
                   topic: {type: string}
                   id: {type: string}
+                  name: {type: string}
                   message: {type: string}
                   count: {type: integer}
     AlertName:
@@ -5740,10 +5743,25 @@ components:
       required: [alerts]
       properties:
         alerts: {type: integer, description: Number of alerts.}
+    AlertIdentity:
+      type: object
+      required: [origin, name]
+      properties:
+        origin: {type: string, enum: [task, rule-file, prometheus, opsgenie, heartbeat, page]}
+        rule: {type: string, description: 'The task or the label alertname. Absent if that label only names the route by which the alert arrived.'}
+        subject:
+          type: object
+          description: 'What the alert is about: the first tag of [alert] subject-tags that it has.'
+          required: [tag, value]
+          properties:
+            tag: {type: string}
+            value: {type: string}
+        name: {type: string, description: 'For people, as in "DiskFull on web1". Several alerts can have one name.'}
     Alert:
       type: object
       required: [topic, id, state, level, count, message]
       properties:
+        identity: {$ref: '#/components/schemas/AlertIdentity'}
         topic: {type: string, description: The main one.}
         topics:
           type: array
@@ -5782,6 +5800,7 @@ components:
             required: [handler, result]
             properties:
               handler: {type: string}
+              handler-name: {type: string, description: 'For people: the handler, or a contact as in "call to ann".'}
               kind: {type: string}
               topic: {type: string}
               result: {type: string, enum: [sent, retrying, given-up]}
@@ -5980,7 +5999,9 @@ components:
       properties:
         topic: {type: string}
         handler: {type: string}
+        handler-name: {type: string, description: 'For people: the handler, or a contact as in "call to ann".'}
         event: {type: string}
+        event-name: {type: string, description: The name of the alert. Both names are absent from the list without parameters.}
         level:
           type: string
           enum: [OK, INFO, WARNING, CRITICAL]
@@ -6080,6 +6101,7 @@ components:
       type: object
       required: [time, topic, id, level, previous]
       properties:
+        identity: {$ref: '#/components/schemas/AlertIdentity'}
         time: {type: string, format: date-time}
         topic: {type: string}
         id: {type: string}

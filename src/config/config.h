@@ -287,6 +287,8 @@ struct kap_config_alert {
     struct kap_str default_texts;
     /* "notify" or "text". If it is empty, the site's origin decides. */
     struct kap_str mentions_in_data;
+    /* The tags that say what an alert is about (alerts/state/events/identity.h). If it is empty, a default applies. */
+    struct kap_strings subject_tags;
     /* Limits of the alert history. A size of 0 bytes disables the history, and an age of 0 means no limit. */
     int64_t history_size, history_age_ns;
 };

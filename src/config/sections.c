@@ -370,6 +370,9 @@ static const struct kap_prop alert_props[] = {
     KEY(STRING, struct kap_config_alert, mentions_in_data, "mentions-in-data",
         "Whether @name in a tag, field or label notifies that person or group in a chat: \"notify\" or \"text\". Data "
         "never notify a whole channel. Default: notify for a site that began with 0.4.0 or earlier, else text."),
+    KEY(STRINGS, struct kap_config_alert, subject_tags, "subject-tags",
+        "The first of these tags that an alert has says what it is about. Default: agent_host, host, host.name, "
+        "hostname, the objects of Kubernetes down to pod and node, instance, entity. Must be equal on all members."),
     KEY(INT, struct kap_config_alert, history_size, "history-size",
         "Disk space for the history of alerts and notifications, in bytes. Texts and copies of other members need up "
         "to 7/8 of it in addition. 0: no history."),

@@ -2,6 +2,7 @@
  * kap_daemon_register_part() just before it is created, so that daemon_parts.c can end the modules in reverse order,
  * also after a failed start. daemon_impl.h describes the modules, and lists the other files of the daemon. */
 #include "server/daemon_impl.h"
+#include "alerts/state/events/identity.h"
 #include "api/console/page/console.h"
 #include "base/threads/activity.h"
 #include "base/network/blocked_addresses.h"
@@ -63,6 +64,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     bool has_lost_rows;
     KAP_TRY(kap_cluster_repair_catalog(d->data_dir, &has_lost_rows, err));
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
+    kap_identity_set_subject_tags(alert->subject_tags);
     const struct kap_backup_restore_options restored = { d->data_dir, d->identity.server_id, alert->persist_topics,
                                                          d->config };
     KAP_TRY(kap_backup_finish_restore(&restored, err));

@@ -2,7 +2,10 @@
  * /input/schema (input_log.h). */
 #include "server/input_log.h"
 
+#include "alerts/state/events/identity.h"
+#include "api/v1/forwarding/merged_list.h"
 #include "api/v1/resource.h"
+#include "base/encoding/json_member.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "config/section_input.h"
@@ -57,7 +60,8 @@ void kap_daemon_write_input_log_stats(struct kap_input_log *log, struct kap_stat
     kap_stat_end(w);
 }
 
-/* Handles GET /input/schema, which lists the measurements, tags and fields of the logged points. */
+/* Handles GET /input/schema, which lists the measurements, tags and fields of the logged points. It adds the
+ * tags that name the subject of an alert, so that a form can propose one to group by. */
 static void show_schema(void *ctx, struct kap_request *rq)
 {
     struct kap_input_log *log = ((const struct kap_api *)ctx)->input_log;
@@ -67,12 +71,18 @@ static void show_schema(void *ctx, struct kap_request *rq)
                                             .measurement = measurement,
                                             .most_series = SCHEMA_SERIES,
                                             .most_values = measurement.n ? SCHEMA_VALUES_OF_ONE : SCHEMA_VALUES };
+    const struct kap_strings subject_tags = kap_identity_get_subject_tags();
+    struct kap_json_tree tree;
     struct kap_json j;
     if (log)
         kap_input_log_flush(log);
-    kap_reply_json(rq, &j);
+    kap_json_tree_init(&j, &tree);
     kap_log_schema_write(log ? kap_input_log_folder(log) : NULL, &q, &j);
-    kap_reply_body(rq, 200, NULL);
+    json_auto_t *response = kap_json_tree_done(&j), *names = json_array();
+    for (size_t i = 0; i < subject_tags.n; i++)
+        json_array_append_new(names, kap_json_tree_str(subject_tags.v[i]));
+    json_object_set(response, "subject-tags", names);
+    kap_reply_tree(rq, response);
 }
 
 const struct kap_route kap_routes_input[] = {

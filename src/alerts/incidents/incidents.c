@@ -4,7 +4,8 @@
  * grouping (group.c) are put off until a reader takes the lock. */
 #include "alerts/incidents/incidents_impl.h"
 
-#include "alerts/state/events/posted_event.h"
+#include "alerts/state/events/identity.h"
+#include "alerts/state/listing/listed_event.h"
 #include "base/data/binary.h"
 #include "base/memory/mem.h"
 #include "base/memory/small_alloc.h"
@@ -12,11 +13,10 @@
 #include <stdlib.h>
 
 /* ENDED_MAX is the number of ended episodes that are kept, and LOOK_BACK the number of one alert's episodes that a
- * search by time visits. TITLE_BYTES limits a title. The others are the version and the flags of the binary form. */
+ * search by time visits. The others are the version and the flags of the binary form. */
 enum {
     ENDED_MAX = 20000,
     LOOK_BACK = 1000,
-    TITLE_BYTES = 130,
     VERSION = 1,
     LEVEL_MASK = 3,
     IS_LOCATED = 1 << 2,
@@ -342,69 +342,40 @@ static void set_acknowledgement(struct episode *p, struct kap_str by, struct kap
     p->info.by_ns = by_ns;
 }
 
-/* Stores the beginning of the message's first line as the episode's title, unless that has a host or a title. */
-static void set_title(struct episode *p, struct kap_str message)
+/* Stores a copy of the episode's title, unless it has one already. */
+static void set_title(struct episode *p, struct kap_str title)
 {
-    if (p->info.host_tag->n || p->info.title.n || message.n == 0)
+    if (p->info.title.n || title.n == 0)
         return;
-    message = kap_utf8_cut(kap_str_trim(message), TITLE_BYTES);
     kap_free(p->title_memory);
-    p->title_memory = kap_strndup(message.p, message.n);
-    p->info.title = kap_strn(p->title_memory, strcspn(p->title_memory, "\r\n"));
+    p->title_memory = kap_strndup(title.p, title.n);
+    p->info.title = kap_str(p->title_memory);
 }
 
-/* Returns whether the alert was raised by hand or through Opsgenie's API, so that its ID is random or a key of its
- * sender. The ID decides, because the history does not record the origin. */
-static bool has_opaque_id(const struct kap_listed_alert *a)
+/* Returns whether the usual name of an incident, "HOST: RULE", would not describe this alert. */
+static bool needs_title(const struct episode *p, const struct kap_event *ev)
 {
-    return kap_str_is(a->node, KAP_POSTED_RUN) && (kap_str_has_prefix(a->id, KAP_STR(KAP_ORIGIN_PERSON ":")) ||
-                                                   kap_str_has_prefix(a->id, KAP_STR(KAP_ORIGIN_OPSGENIE ":")));
+    return kap_identity_is_named_after_route(ev) || (p->info.host_tag->n == 0 && kap_event_has_labels(ev));
 }
 
-/* Returns whether the event ID lists all labels of the alert, as in DiskFull{env="prod"}
- * (alerts/state/events/labels.h). */
-static bool has_labels_in_id(const struct kap_listed_alert *a)
+/* Returns the tag by which the episodes of an alert are related to others and counted. That is its subject, or else the
+ * only tag from which its script makes the event ID, such as the URL of a check. Without such a tag, returns the empty
+ * symbol with the event ID. */
+static struct kap_tag find_host(const struct kap_event *ev)
 {
-    return kap_str_has_suffix(a->id, KAP_STR("\"}")) && memmem(a->id.p, a->id.n, "=\"", 2);
-}
-
-/* Returns how well a tag names what the alert is about. Higher is better, and 0 means not at all. */
-static size_t rate_host_tag(const struct kap_listed_alert *a, const struct kap_tag *tag)
-{
-    /* The best comes last. Beside a node or a pod, `instance` is often an exporter that reports on many of them. */
-    static const char *const labels[] = { "instance", "pod", "node", "hostname" };
-    const struct kap_str key = kap_sym_str(tag->key);
-    if (tag->val.n == 0)
-        return 0;
-    if (kap_str_is(key, "host"))
-        return SIZE_MAX;
-    /* An opaque ID such as page:3fdb07 may contain the value of a tag such as team=db by chance. */
-    if (!has_labels_in_id(a) && !has_opaque_id(a))
-        return memmem(a->id.p, a->id.n, tag->val.p, tag->val.n) != NULL;
-    /* The server's own alerts have no labels but their subject, severity and topic. */
-    if (a->ntopics && kap_str_is(kap_sym_str(a->topics[0]), "kapacitor"))
-        return !kap_str_is(key, "severity") && !kap_str_is(key, "topic");
-    for (size_t i = 0; i < KAP_COUNT(labels); i++)
-        if (kap_str_is(key, labels[i]))
-            return i + 1;
-    return 0;
-}
-
-/* Finds what an alert is about. Returns the first of the tags that name it best, and sets `ret` to its value. Without
- * such a tag, returns the empty symbol and sets `ret` to the event ID. */
-static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct kap_str *ret)
-{
-    struct kap_tag best = { kap_sym_empty, a->id };
-    size_t best_rating = 0;
-    for (uint32_t i = 0; i < a->tags->n; i++) {
-        const size_t rating = rate_host_tag(a, &a->tags->v[i]);
-        if (rating > best_rating) {
-            best = a->tags->v[i];
-            best_rating = rating;
+    const struct kap_subject subject = kap_identity_find_subject(ev);
+    if (subject.tag->n)
+        return (struct kap_tag){ subject.tag, subject.value };
+    const struct kap_tag *in_id = NULL;
+    size_t n = 0;
+    for (uint32_t i = 0; i < ev->tags->n && kap_identity_get_origin(ev) == KAP_FROM_TASK; i++) {
+        const struct kap_tag *tag = &ev->tags->v[i];
+        if (tag->val.n && memmem(ev->id.p, ev->id.n, tag->val.p, tag->val.n)) {
+            in_id = tag;
+            n++;
         }
     }
-    *ret = best.val;
-    return best.key;
+    return n == 1 ? *in_id : (struct kap_tag){ kap_sym_empty, ev->id };
 }
 
 static struct alert_key make_alert_key(const struct kap_listed_alert *a)
@@ -427,7 +398,7 @@ static void make_open(struct kap_incidents *x, struct episode *p)
 static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a, bool is_present)
 {
     const struct alert_key alert = make_alert_key(a);
-    struct kap_str host;
+    const struct kap_event ev = kap_listed_alert_as_event(a);
     kap_lock(&x->lock);
     const bool is_opening = !is_present && a->previous == KAP_LEVEL_OK && a->level != KAP_LEVEL_OK;
     struct episode *p = find_continued(x, &alert, a->open_ns, is_opening);
@@ -435,13 +406,16 @@ static bool note_alert(struct kap_incidents *x, const struct kap_listed_alert *a
         p = find_in_topics(x, a);
     const bool is_new = !p;
     if (is_new) {
-        const struct kap_sym *tag = find_host(a, &host);
-        p = add_episode(x, &alert, a->open_ns, tag, host);
+        const struct kap_tag host = find_host(&ev);
+        p = add_episode(x, &alert, a->open_ns, host.key, host.val);
     }
     if (a->level > p->info.level) /* The title is that of the worst level. */
         p->info.title = KAP_STR("");
-    if (a->level != KAP_LEVEL_OK && has_opaque_id(a))
-        set_title(p, a->message);
+    if (a->level != KAP_LEVEL_OK && p->info.title.n == 0 && needs_title(p, &ev)) {
+        KAP_AUTO_BUF struct kap_buf name = { 0 };
+        kap_identity_write_name(&ev, &name);
+        set_title(p, kap_buf_str(&name));
+    }
     p->has_opening |= is_opening;
     p->info.level = KAP_MAX(p->info.level, KAP_MAX(a->level, a->worst));
     x->is_counted = false;

@@ -33,13 +33,11 @@ struct kap_incident_alert {
     const struct kap_sym *topic, *task, *node;
     /* The event ID. */
     struct kap_str id;
-    /* What the alert is about, as a tag and its value. This is the tag "host", or else the first tag whose value occurs
-     * in the event ID; for a Prometheus alert, a label such as "instance". Without such a tag, `host_tag` is empty and
-     * `host` is the event ID. */
+    /* The alert's subject (alerts/state/events/identity.h), or the only tag in the event ID of a script's alert.
+     * Without either, `host_tag` is empty and `host` is the event ID. */
     const struct kap_sym *host_tag;
     struct kap_str host;
-    /* The beginning of the message, if the alert has no host and an ID that means nothing to people. Otherwise empty.
-     */
+    /* The alert's name, if it has no rule, or labels but no subject. Otherwise empty. */
     struct kap_str title;
     /* The highest level that the episode has reached. */
     enum kap_level level;

@@ -11,7 +11,7 @@ enum { RULES_MAX = 64, NAMED_MAX = 4 };
 /* The rules of an incident, and the hosts on which they have alerted. */
 struct rules {
     struct rule {
-        const struct kap_sym *name;
+        struct kap_str name;
         /* Number of hosts on which the rule has alerted. */
         size_t hosts;
         /* Number of hosts that the rule watches at the incident's location, or 0 if it is unknown. */
@@ -30,14 +30,20 @@ struct rules {
 static int compare_rules(const void *x, const void *y)
 {
     const struct rule *a = x, *b = y;
-    return a->hosts != b->hosts ? (a->hosts > b->hosts ? -1 : 1) : kap_sym_cmp(a->name, b->name);
+    return a->hosts != b->hosts ? (a->hosts > b->hosts ? -1 : 1) : kap_str_cmp(a->name, b->name);
+}
+
+/* Returns the name under which an incident lists the episode. An alert without a rule has its own name there. */
+static struct kap_str get_listed_name(const struct kap_incident_alert *p)
+{
+    return p->title.n ? p->title : kap_sym_str(get_episode_rule(p));
 }
 
 /* Returns the rule with this name, and adds it if necessary. Returns NULL if the list is full. */
-static struct rule *ensure_rule(struct rules *r, const struct kap_sym *name)
+static struct rule *ensure_rule(struct rules *r, struct kap_str name)
 {
     size_t i = 0;
-    while (i < r->n && r->v[i].name != name)
+    while (i < r->n && !kap_str_eq(r->v[i].name, name))
         i++;
     if (i == RULES_MAX)
         return NULL;
@@ -70,7 +76,7 @@ static void collect_rules(struct kap_incidents *x, const struct incident *i, str
     x->visit_stamp++;
     for (const struct kap_incident_alert *s = i->info.first; s; s = s->next) {
         const struct episode *p = (const struct episode *)(const void *)s;
-        struct rule *rule = ensure_rule(r, get_episode_rule(s));
+        struct rule *rule = ensure_rule(r, get_listed_name(s));
         r->hosts += p->host->visit_stamp != x->visit_stamp;
         p->host->visit_stamp = x->visit_stamp;
         if (!rule)
@@ -85,7 +91,7 @@ static void collect_rules(struct kap_incidents *x, const struct incident *i, str
 static void add_rules(const struct rules *r, struct kap_buf *out)
 {
     for (size_t i = 0; i < KAP_MIN(r->n, (size_t)NAMED_MAX); i++)
-        kap_buf_addf(out, "%s%s", i ? ", " : "", r->v[i].name->s);
+        kap_buf_addf(out, "%s%.*s", i ? ", " : "", KAP_STR_ARG(r->v[i].name));
     if (r->n > NAMED_MAX)
         kap_buf_addf(out, " and %zu more", r->n - NAMED_MAX);
 }
@@ -137,7 +143,7 @@ void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, 
     add_hosts(&r, out);
     if (r.value.n)
         kap_buf_addf(out, " with %.*s=%.*s", KAP_STR_ARG(r.tag), KAP_STR_ARG(r.value));
-    kap_buf_addf(out, " had an alert of the task %s.", r.v[0].name->s);
+    kap_buf_addf(out, " had an alert of the task %.*s.", KAP_STR_ARG(r.v[0].name));
 }
 
 /* Appends " (2 recovered)" if some, but not all, of the hosts that the incident's name counts are OK again. */
@@ -149,7 +155,7 @@ static void add_recovered(struct kap_incidents *x, const struct kap_incident *i,
     x->visit_stamp++;
     for (const struct kap_incident_alert *s = i->first; s; s = s->next) {
         const struct episode *p = (const struct episode *)(const void *)s;
-        if (s->ended_ns || get_episode_rule(s) != r.v[0].name)
+        if (s->ended_ns || !kap_str_eq(get_listed_name(s), r.v[0].name))
             continue;
         nopen += p->task_host->visit_stamp != x->visit_stamp;
         p->task_host->visit_stamp = x->visit_stamp;

@@ -16,6 +16,7 @@ sources += files(
     'content/group_texts.c',
     'content/link.c',
     'content/problem_report.c',
+    'content/receiver_name.c',
     'content/report.c',
     'content/sent_content.c',
     'dispatcher/awaited_events.c',

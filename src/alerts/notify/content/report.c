@@ -8,6 +8,7 @@
 #include "alerts/notify/content/problem_report.h"
 #include "alerts/state/escalation/announcement_event.h"
 #include "alerts/state/escalation/pages.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/notified_alerts.h"
@@ -135,27 +136,6 @@ static bool contains_text(struct kap_str text, struct kap_str part)
     return part.n == 0 || (text.n && memmem(text.p, text.n, part.p, part.n));
 }
 
-/* Returns the name of the Kubernetes object that the alert is about, or NULL. For such alerts `instance` is the address
- * of an exporter, and `pod` is too if the metric has no pod of its own. */
-static const struct kap_str *find_kubernetes_object(const struct kap_event *ev)
-{
-    static const char *const labels[] = {
-        "persistentvolumeclaim", "persistentvolume", "job_name",   "cronjob",
-        "statefulset",           "daemonset",        "deployment", "horizontalpodautoscaler",
-        "resourcequota",         "exported_pod",     "pod",        "node"
-    };
-    for (size_t i = 0; i < KAP_COUNT(labels); i++) {
-        const struct kap_str *name = kap_tags_get(ev->tags, kap_sym_c(labels[i]));
-        const struct kap_str *job = kap_tags_get(ev->tags, kap_sym_c("job"));
-        const bool is_exporter = name && strcmp(labels[i], "pod") == 0 &&
-                                 (contains_text(*name, KAP_STR("kube-state-metrics")) ||
-                                  (job && contains_text(*job, KAP_STR("exporter")) && contains_text(*name, *job)));
-        if (name && name->n && !is_exporter)
-            return name;
-    }
-    return NULL;
-}
-
 /* Returns what a labelled alert says: its message, or else its name. */
 static struct kap_str get_labelled_text(const struct kap_event *ev)
 {
@@ -170,31 +150,27 @@ static struct kap_str get_labelled_text(const struct kap_event *ev)
 static struct kap_str make_object_title(const struct kap_event *ev, const char *state, struct kap_arena *arena)
 {
     enum { TEXT_BYTES = 100 }; /* An SMS then has space for the name. */
-    const struct kap_str *object = kap_event_has_labels(ev) ? find_kubernetes_object(ev) : NULL;
-    if (!object)
+    const struct kap_subject object = kap_identity_find_subject(ev);
+    if (!kap_event_has_labels(ev) || !object.is_kubernetes_object)
         return KAP_STR("");
-    const struct kap_str *space = kap_tags_get(ev->tags, kap_sym_c("exported_namespace"));
     const struct kap_str text = get_labelled_text(ev), kept = kap_utf8_cut(text, TEXT_BYTES);
     KAP_AUTO_BUF struct kap_buf title = { 0 };
-    if (!space && object != kap_tags_get(ev->tags, kap_sym_c("node")))
-        space = kap_tags_get(ev->tags, kap_sym_c("namespace"));
-    if (contains_text(kept, *object))
+    if (contains_text(kept, object.value))
         kap_buf_addf(&title, "%s: %.*s", state, KAP_STR_ARG(text));
     else
         kap_buf_addf(&title, "%s: %.*s%s (%.*s%s%.*s)", state, KAP_STR_ARG(kept), kept.n < text.n ? "..." : "",
-                     KAP_STR_ARG(*object), space ? " in " : "", KAP_STR_ARG(space ? *space : KAP_STR("")));
+                     KAP_STR_ARG(object.value), object.space.n ? " in " : "", KAP_STR_ARG(object.space));
     return make_line(kap_buf_str(&title), arena);
 }
 
-/* Returns the headline of a labelled alert: its text, with the instance or host added, because the text is often the
- * same for all of them. */
+/* Returns the headline of a labelled alert: its text, with its subject added, because the text is often the same for
+ * all subjects. */
 static struct kap_str make_labelled_headline(const struct kap_event *ev, struct kap_arena *arena)
 {
-    const struct kap_str text = get_labelled_text(ev), *where = kap_tags_get(ev->tags, kap_sym_c("instance"));
-    where = where ? where : kap_tags_get(ev->tags, kap_sym_c("host"));
-    if (!where || contains_text(text, *where))
+    const struct kap_str text = get_labelled_text(ev), subject = kap_identity_find_subject(ev).value;
+    if (contains_text(text, subject))
         return text;
-    return kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(text), KAP_STR_ARG(*where)));
+    return kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(text), KAP_STR_ARG(subject)));
 }
 
 static void describe_labelled(struct builder *m, const struct kap_rule_facts *rule)
@@ -203,7 +179,7 @@ static void describe_labelled(struct builder *m, const struct kap_rule_facts *ru
     struct kap_report *r = &m->report;
     r->headline = make_labelled_headline(ev, m->arena);
     /* The message of a closed alert has only its ID and the reason, and an open-ended alert's ID says little. */
-    if (kap_event_get_origin(ev) && kap_event_is_closed(ev))
+    if (kap_origin_is_open_ended(kap_identity_get_origin(ev)) && kap_event_is_closed(ev))
         r->headline = kap_str(kap_arena_printf(m->arena, "%.*s (%.*s)",
                                                KAP_STR_ARG(kap_labels_find_annotation(ev, "summary")),
                                                (int)(ev->message.n - ev->id.n - 2), ev->message.p + ev->id.n + 2));

@@ -49,7 +49,7 @@ struct kap_report {
     struct kap_str value;
     /* `state`, `headline` and `value` in one line. */
     struct kap_str title;
-    /* The title for an SMS or a call, which has no table of labels. It names the broken thing and not its exporter. */
+    /* The title for an SMS or a call, which has no table of labels. It adds the namespace of a pod, for example. */
     struct kap_str short_title;
     /* The longer text of a Prometheus-style alert. May be empty. */
     struct kap_str description;

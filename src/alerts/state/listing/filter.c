@@ -3,6 +3,7 @@
 #include "alerts/state/listing/filter.h"
 
 #include "alerts/silences/mistakes.h"
+#include "alerts/state/listing/listed_event.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
 
@@ -166,8 +167,27 @@ static bool topics_match(const struct kap_matcher *m, const struct kap_listed_al
     return !m->is_equal;
 }
 
-/* Returns whether the alert matches the term. An ended alert counts with its highest level. A missing tag counts as
- * empty, except that `alertname` defaults to the task. */
+/* Returns whether the term is about a label that an alert can have without a tag of that name. */
+static bool is_about_label(const struct kap_matcher *m)
+{
+    return kap_str_is(m->name, "alertname") || kap_str_is(m->name, "severity");
+}
+
+/* Matches `alertname` or `severity` as Alertmanager's API does, in which the severity of a script's alert is its level.
+ * Such a label can hide another value, such as the tag `severity` of syslog data. Then = and =~ need one of the two
+ * values to match, and != and !~ need both not to. */
+static bool label_matches(const struct kap_matcher *m, const struct kap_str *tag, const struct kap_listed_alert *a)
+{
+    struct kap_event ev = kap_listed_alert_as_event(a);
+    ev.level = a->ended_ns ? a->worst : a->level;
+    const struct kap_str *hidden = tag ? tag : kap_str_is(m->name, "alertname") ? &a->task : NULL;
+    if (hidden && kap_matcher_matches_value(m, *hidden) == m->is_equal)
+        return m->is_equal;
+    return kap_matcher_matches(m, &ev);
+}
+
+/* Returns whether the alert matches the term. An ended alert counts with its highest level, and a missing tag counts as
+ * empty. */
 static bool term_matches(const struct term *term, const struct kap_listed_alert *a)
 {
     const struct kap_matcher *m = &term->matcher;
@@ -181,7 +201,7 @@ static bool term_matches(const struct term *term, const struct kap_listed_alert 
     case TAG: break;
     }
     const struct kap_str *tag = term->tag ? kap_tags_get(a->tags, term->tag) : NULL;
-    return kap_matcher_matches_value(m, tag ? *tag : kap_str_is(m->name, "alertname") ? a->task : KAP_STR(""));
+    return is_about_label(m) ? label_matches(m, tag, a) : kap_matcher_matches_value(m, tag ? *tag : KAP_STR(""));
 }
 
 bool kap_alert_filter_matches(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
@@ -233,6 +253,18 @@ static void write_regex(const struct term *term, struct kap_buf *out)
         kap_buf_adds(out, "|main:.*");
 }
 
+/* Returns the label that a silence has to test for a term about a tag. A `severity` that is no level, such as "err",
+ * can only mean a tag. */
+static struct kap_str choose_label(const struct kap_matcher *m, struct kap_arena *arena)
+{
+    bool names_level = false;
+    for (enum kap_level level = KAP_LEVEL_INFO; level <= KAP_LEVEL_CRITICAL; level++)
+        names_level |= kap_matcher_matches_value(m, kap_level_label(level)) == m->is_equal;
+    if (kap_str_is(m->name, "alertname") || (kap_str_is(m->name, "severity") && names_level))
+        return m->name;
+    return kap_tag_label(m->name, arena);
+}
+
 enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, json_t *matchers, struct kap_error *err)
 {
     static const char *const labels[] = {
@@ -250,9 +282,7 @@ enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, 
                             "filter: a silence cannot search for the text \"%.*s\", as messages change: "
                             "name a tag, task, topic, level or event, as in event=*%.*s*",
                             KAP_STR_ARG(m->value), KAP_STR_ARG(m->value));
-        const struct kap_str name = term->subject != TAG                ? kap_str(labels[term->subject])
-                                    : kap_str_is(m->name, labels[TASK]) ? m->name
-                                                                        : kap_tag_label(m->name, arena);
+        const struct kap_str name = term->subject == TAG ? choose_label(m, arena) : kap_str(labels[term->subject]);
         write_regex(term, &regex);
         if (json_array_append_new(matchers, json_pack("{s:s%, s:s%, s:b, s:b}", "name", name.p, name.n, "value",
                                                       regex.p, regex.n, "isRegex", true, "isEqual", m->is_equal)) != 0)

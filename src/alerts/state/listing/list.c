@@ -263,6 +263,7 @@ void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_even
     a->message = kap_utf8_cut(ev->message, KAP_LISTED_MESSAGE);
     a->has_expired = kap_event_has_expired(ev);
     a->origin = kap_event_get_origin(ev);
+    a->from_labels = ev->from_labels;
     a->fields = ev->fields;
     a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
 }

@@ -81,6 +81,8 @@ struct kap_listed_alert {
     struct kap_listed_escalation *escalations;
     size_t nescalations;
     bool is_inhibited;
+    /* The alert was raised by alert().fromLabels(), as those of rule files are. */
+    bool from_labels;
     /* The alert has ended only because its sender has stopped repeating it. */
     bool has_expired;
     /* Where an open-ended alert comes from (alerts/state/events/posted_event.h), or NULL for any other alert. */

@@ -3,6 +3,7 @@
 #include "api/console/alerts/alert_select.h"
 
 #include "alerts/silences/matcher.h"
+#include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
@@ -13,9 +14,9 @@
 
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic)
 {
-    return (struct kap_event){
-        .topic = kap_sym_str(topic), .task = a->task, .node = a->node, .id = a->id, .level = a->level, .tags = a->tags
-    };
+    struct kap_event ev = kap_listed_alert_as_event(a);
+    ev.topic = kap_sym_str(topic);
+    return ev;
 }
 
 /* --- States and matching --- */

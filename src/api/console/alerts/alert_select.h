@@ -52,8 +52,8 @@ bool alert_is_row_key(struct kap_str fold);
 /* Returns the item of an alert: its state, and who has acknowledged it. */
 struct alert_item alert_make_item(const struct alert_selection *s, const struct kap_listed_alert *a);
 
-/* Returns an event that stands for the alert in this topic, with just the fields that silences and matchers compare. It
- * borrows from the alert. */
+/* Returns an event that stands for the alert in this topic, as kap_listed_alert_as_event() does for its main
+ * topic. */
 struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
 /* Writes "escalation": for each on-call schedule of the alerts of a row, its current round and step, and the steps

@@ -2,6 +2,7 @@
  * {"key": TEXT, "services": {SERVICE: {KEY: DIGEST}}, "folders": {FOLDER: DIGEST}}. */
 #include "api/v1/health/problem_settings.h"
 
+#include "alerts/state/events/identity.h"
 #include "base/daemon/members.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/base64.h"
@@ -64,6 +65,14 @@ static void add_number(json_t *digests, const char *service, const char *key, in
     add_key(digests, service, key, kap_str(text));
 }
 
+static void add_list(json_t *digests, const char *service, const char *key, struct kap_strings values)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; i < values.n; i++)
+        kap_buf_addq(&text, values.v[i]);
+    add_key(digests, service, key, kap_buf_str(&text));
+}
+
 /* Adds the settings in which the replicas of a task must agree to raise the same events. They are read at the start. */
 static void add_rule_settings(json_t *digests, const struct kap_config *config)
 {
@@ -97,6 +106,7 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     add_key(digests, "[alert]", "mentions-in-data", kap_overrides_get_mentions_in_data(api->overrides));
     const struct kap_config_alert *alert = kap_config_section(api->config, "alert");
     add_number(digests, "[alert]", "single-messages", alert->single_messages);
+    add_list(digests, "[alert]", "subject-tags", kap_identity_get_subject_tags());
     add_rule_settings(digests, api->config);
     kap_sideload_each_folder(add_folder, digests);
     return digests;

@@ -210,7 +210,7 @@ TEST(a_shared_label_is_not_a_host)
         { "ops", "env", "prod", "instance", "a:80", "a:80: Slow" },
         { "ops", "instance", "exporter", "pod", "api-1", "api-1: Slow" },
         { "ops", "host", "a", "node", "b", "a: Slow" },
-        { "ops", "env", "prod", "team", "db", "Slow{env=\"prod\",team=\"db\"}: Slow" },
+        { "ops", "env", "prod", "team", "db", "Slow (prod, db)" },
         { "kapacitor", "severity", "critical", "task", "cpu", "cpu: Slow" },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
@@ -220,6 +220,7 @@ TEST(a_shared_label_is_not_a_host)
         KAP_AUTO_BUF struct kap_buf id = { 0 };
         kap_labels_write_id(KAP_STR("Slow"), tags, kap_str(c[0]), &id);
         struct kap_listed_alert a = alert_of("Slow", id.p, 0, tags);
+        a.node = KAP_STR(KAP_POSTED_RUN);
         a.topics = (const struct kap_sym *[]){ kap_sym_c(c[0]) };
         struct kap_incidents *x = kap_incidents_new();
         assert_true(kap_incidents_note(x, &a));
@@ -228,7 +229,24 @@ TEST(a_shared_label_is_not_a_host)
     }
 }
 
-TEST(a_page_without_a_host_is_named_by_its_message)
+TEST(a_scripts_alert_without_a_subject_is_counted_by_a_tag_only_if_its_id_has_no_other)
+{
+    static const char *const cases[][2] = { { "orders", "orders: lag" }, { "prod/orders", "prod/orders: lag" } };
+    const struct kap_tag tags[] = { { kap_sym_c("cluster"), KAP_STR("prod") },
+                                    { kap_sym_c("queue"), KAP_STR("orders") } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_listed_alert a = alert_of("lag", cases[i][0], 0, kap_tags_new(tags, KAP_COUNT(tags)));
+        struct kap_incidents *x = kap_incidents_new();
+        assert_true(kap_incidents_note(x, &a));
+        kap_incidents_lock(x);
+        assert_string_equal(kap_incidents_of(x, &a)->first->host_tag->s, i ? "" : "queue");
+        kap_incidents_unlock(x);
+        expect(x, cases[i][1]);
+        kap_tags_unref(a.tags);
+    }
+}
+
+TEST(a_page_without_a_rule_is_named_by_its_message)
 {
     /* The first two IDs contain the value of the tag by chance, and must not become one incident. */
     static const char *const cases[][4] = { { "page:3fdb07", "team", "db", "The shop is down\nsince noon" },
@@ -238,7 +256,7 @@ TEST(a_page_without_a_host_is_named_by_its_message)
     struct kap_incidents *x = kap_incidents_new(), *copy = kap_incidents_new();
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         const struct kap_tag tag = { kap_sym_c(cases[i][1]), kap_str(cases[i][2]) };
-        struct kap_listed_alert a = alert_of("Rule", cases[i][0], (int64_t)i, kap_tags_new(&tag, 1));
+        struct kap_listed_alert a = alert_of("Opsgenie", cases[i][0], (int64_t)i, kap_tags_new(&tag, 1));
         a.node = KAP_STR(KAP_POSTED_RUN);
         a.message = kap_str(cases[i][3]);
         struct kap_listed_alert recovery = a;
@@ -254,8 +272,8 @@ TEST(a_page_without_a_host_is_named_by_its_message)
         assert_int_equal(kap_incidents_unpack(copy, &text, 1), 1);
         kap_tags_unref(a.tags);
     }
-    expect(x, "The shop is down; The backup has failed; Disk full; web1: Rule");
-    expect(copy, "The shop is down; The backup has failed; Disk full; web1: Rule");
+    expect(x, "The shop is down; The backup has failed; Disk full; Load (web1)");
+    expect(copy, "The shop is down; The backup has failed; Disk full; Load (web1)");
 }
 
 TEST(an_alert_that_comes_back_continues_its_incident)
