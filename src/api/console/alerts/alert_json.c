@@ -7,6 +7,9 @@
  * write_value() and write_next_step(), which write a value. */
 #include "api/console/alerts/alert_select.h"
 
+#include "alerts/notify/content/receiver_name.h"
+#include "alerts/state/events/identity.h"
+#include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
 #include "api/console/alerts/alert_incident.h"
 #include "api/console/alerts/alert_texts.h"
@@ -55,8 +58,15 @@ static void write_tags(struct kap_json *j, const struct kap_tags *t)
     kap_json_object_end(j);
 }
 
+static void write_identity(struct kap_json *j, const struct kap_listed_alert *a)
+{
+    const struct kap_event ev = kap_listed_alert_as_event(a);
+    kap_identity_write_json(&ev, j);
+}
+
 void kap_alert_write_data(const struct kap_listed_alert *a, struct kap_json *j)
 {
+    write_identity(j, a);
     write_tags(j, a->tags);
     write_fields(j, a);
 }
@@ -73,8 +83,11 @@ static void write_notifications(const struct alert_selection *s, const struct ka
     for (size_t i = 0; i < a->nresults; i++) {
         const struct kap_listed_result *t = &a->results[i];
         struct kap_handler *h = kap_topics_find_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
+        KAP_AUTO_BUF struct kap_buf name = { 0 };
+        kap_receiver_write_name(kap_sym_str(t->handler), h, &name);
         kap_json_object(j);
         kap_json_member_str(j, "handler", kap_sym_str(t->handler));
+        kap_json_member_str(j, "handler-name", kap_buf_str(&name));
         if (h)
             kap_json_member_str(j, "kind", kap_str(h->type->kind));
         kap_json_member_str(j, "topic", kap_sym_str(t->topic));
@@ -310,6 +323,7 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
     kap_json_member_str(j, "id", a->id);
     kap_json_member_str(j, "task", a->task);
     kap_json_member_str(j, "node", a->node);
+    write_identity(j, a);
     kap_json_member_str(j, "state", kap_str(states[it->state]));
     kap_json_member_str(j, "level", kap_str(kap_level_name(a->level)));
     kap_json_member_str(j, "previous", kap_str(kap_level_name(a->previous)));

@@ -98,7 +98,8 @@ static struct kap_alert_row describe_row(const struct alert_selection *s, const 
     for (size_t i = 0; i < a->nresults; i++) {
         if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.notified_ns)
             continue;
-        r.notified_handler = kap_sym_str(a->results[i].handler);
+        r.notified_handler = alert_make_receiver_name(s->api, kap_sym_str(a->results[i].topic),
+                                                      kap_sym_str(a->results[i].handler), s->arena);
         r.notified_ns = a->results[i].time_ns;
     }
     if (row->n > 1 && row->incident) {
@@ -147,7 +148,8 @@ static void write_rows(struct alert_selection *s, const struct alert_row *rows, 
         struct kap_alert_row *r = &list->rows[i];
         const struct alert_texts texts = list->n <= DESCRIBED_ROWS_MAX ? alert_make_texts(s, &rows[i])
                                                                        : (struct alert_texts){ 0 };
-        r->title = texts.title.n ? texts.title : r->id;
+        const struct kap_listed_alert *a = rows[i].items[0].alert;
+        r->title = texts.title.n && !a->origin ? texts.title : alert_make_name(a, s->arena);
         r->summary = texts.summary.n ? texts.summary : r->message;
         alert_write_texts(&texts, &open[i].j);
         kap_json_object_end(&open[i].j);

@@ -3,7 +3,12 @@
 #include "api/console/alerts/alert_texts.h"
 
 #include "alerts/notify/content/problem_report.h"
+#include "alerts/notify/content/receiver_name.h"
+#include "alerts/notify/destination.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
+#include "alerts/state/listing/listed_event.h"
+#include "alerts/state/topics/topics.h"
 #include "base/encoding/json_member.h"
 #include "tasks/rule_facts.h"
 
@@ -41,11 +46,6 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
         return texts;
     const struct kap_listed_alert *a = row->items[0].alert;
     struct kap_event ev = alert_as_event(a, a->topics[0]);
-    ev.previous = a->previous;
-    ev.time_ns = a->time_ns;
-    ev.message = a->message;
-    ev.fields = a->fields;
-    ev.nfields = a->nfields;
     struct kap_problem_report problem;
     if (kap_problem_report_make(&ev, s->arena, &problem)) {
         texts.title = copy_text(s->arena, problem.headline);
@@ -74,4 +74,50 @@ void alert_write_texts(const struct alert_texts *texts, struct kap_json *j)
     write_optional_text(j, "summary", texts->summary);
     write_optional_text(j, "condition", texts->condition);
     write_optional_text(j, "advice", texts->advice);
+}
+
+/* --- Names --- */
+
+struct kap_str alert_make_name(const struct kap_listed_alert *a, struct kap_arena *arena)
+{
+    const struct kap_event ev = kap_listed_alert_as_event(a);
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_identity_write_name(&ev, &name);
+    return kap_arena_str(arena, kap_buf_str(&name));
+}
+
+struct kap_str alert_make_receiver_name(const struct kap_api *api, struct kap_str topic, struct kap_str handler,
+                                        struct kap_arena *arena)
+{
+    struct kap_handler *h = kap_is_contact(handler) ? kap_topics_find_handler(api->topics, topic, handler) : NULL;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_receiver_write_name(handler, h, &name);
+    kap_handler_unref(h);
+    return kap_arena_str(arena, kap_buf_str(&name));
+}
+
+static void add_event_name(const struct kap_api *api, json_t *notification)
+{
+    KAP_AUTO_BUF struct kap_buf encoded = { 0 }, name = { 0 };
+    struct kap_event *ev;
+    if (!kap_topics_get_encoded_event(api->topics, kap_json_get_str(notification, "topic"),
+                                      kap_json_get_str(notification, "event"), &encoded) ||
+        kap_event_decode(kap_buf_str(&encoded), &ev, NULL) != KAP_OK)
+        return;
+    kap_identity_write_name(ev, &name);
+    json_object_set_new(notification, "event-name", kap_json_tree_str(kap_buf_str(&name)));
+    kap_event_unref(ev);
+}
+
+void alert_add_names(const struct kap_api *api, json_t *notifications)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    for (size_t i = 0; i < json_array_size(notifications); i++) {
+        json_t *one = json_array_get(notifications, i);
+        const struct kap_str name = alert_make_receiver_name(api, kap_json_get_str(one, "topic"),
+                                                             kap_json_get_str(one, "handler"), arena);
+        json_object_set_new(one, "handler-name", kap_json_tree_str(name));
+        if (json_object_get(one, "event"))
+            add_event_name(api, one);
+    }
 }

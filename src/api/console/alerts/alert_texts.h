@@ -23,4 +23,13 @@ struct alert_texts alert_make_texts(const struct alert_selection *s, const struc
 /* Writes the texts that are not empty as members of the current JSON object. */
 void alert_write_texts(const struct alert_texts *texts, struct kap_json *j);
 
+/* Returns the name of a listed alert (alerts/state/events/identity.h), which is allocated in the arena. */
+struct kap_str alert_make_name(const struct kap_listed_alert *a, struct kap_arena *arena);
+/* Returns the name of a topic's handler or of a contact, such as "call to ann", which is allocated in the arena. */
+struct kap_str alert_make_receiver_name(const struct kap_api *api, struct kap_str topic, struct kap_str handler,
+                                        struct kap_arena *arena);
+/* Adds "handler-name" to each object of the array, which must have "topic" and "handler". Adds "event-name" too if it
+ * has an "event" that the topic still knows. The caller must not hold the lock of the topics. */
+void alert_add_names(const struct kap_api *api, json_t *notifications);
+
 #endif

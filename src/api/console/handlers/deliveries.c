@@ -13,6 +13,7 @@
 #include "api/v1/forwarding/merged_list.h"
 #include "api/v1/forwarding/proxy.h"
 #include "api/v1/validation.h"
+#include "api/console/alerts/alert_texts.h"
 #include "api/console/handlers/sent_texts.h"
 
 #include "alerts/state/topics/topics.h"
@@ -280,6 +281,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     if (body)
         kap_sent_texts_add(api, &q, json_object_get(response, "deliveries"));
     kap_merged_list_merge_page(api, rq, &merge, response);
+    alert_add_names(api, json_object_get(response, "deliveries"));
     if (kap_request_is_reader(rq))
         kap_sent_texts_remove(json_object_get(response, "deliveries"));
     kap_reply_tree(rq, response);

@@ -4,6 +4,7 @@
  * the history of all members. */
 #include "api/console/silences/silence_preview.h"
 
+#include "api/console/alerts/alert_texts.h"
 #include "api/v1/forwarding/fan_out.h"
 #include "api/v1/forwarding/merged_list.h"
 #include "api/v1/resource.h"
@@ -213,10 +214,13 @@ static bool collect_matching_alert(void *ctx, const struct kap_recorded_change *
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     const struct kap_str topic = kap_sym_str(c->alert.topics[0]);
     kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(c->alert.id));
-    if (!json_object_get(k->alerts, key.p))
-        json_object_set_new(k->alerts, key.p,
-                            json_pack("{s:s%, s:s%, s:s%, s:i}", "topic", topic.p, topic.n, "id", c->alert.id.p,
-                                      c->alert.id.n, "message", c->alert.message.p, c->alert.message.n, "count", 0));
+    if (json_object_get(k->alerts, key.p))
+        return true;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    json_object_set_new(k->alerts, key.p,
+                        json_pack("{s:s%, s:s%, s:o, s:s%, s:i}", "topic", topic.p, topic.n, "id", c->alert.id.p,
+                                  c->alert.id.n, "name", kap_json_tree_str(alert_make_name(&c->alert, arena)),
+                                  "message", c->alert.message.p, c->alert.message.n, "count", 0));
     return true;
 }
 
