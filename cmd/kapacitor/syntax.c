@@ -8,8 +8,8 @@
 
 #define PATTERNS "ID-OR-PATTERN..."
 #define ANY_PATTERNS "[ID-OR-PATTERN...]"
-#define ALERT_NAMES \
-    "ALERT is TOPIC/ID, or the ID alone if only one topic has it. The ID of an incident stands for its alerts."
+#define ALERT_NAME "ALERT is what 'alert list' shows, such as 'DiskFull on db-07', or its ID, or TOPIC/ID."
+#define ALERT_NAMES ALERT_NAME " The ID of an incident stands for its alerts."
 #define PASSWORD "The password is asked for, or taken from the first line of standard input."
 
 static const struct kap_syntax responding[] = {
@@ -19,7 +19,7 @@ static const struct kap_syntax responding[] = {
     { "alert ack", "Acknowledge alerts, which stops their escalation.", "ALERT...",
       "-by ann -note 'replacing the disk' disk/db-07", "alerts ack", "by to for note", "<alerts>", ALERT_NAMES },
     { "alert why", "Explain who was notified of an alert, and who was not.", "ALERT", "-at 03:05 disk/db-07",
-      "alerts why", "at json", "<alerts>", "ALERT is TOPIC/ID, or the ID alone if only one topic has it." },
+      "alerts why", "at json", "<alerts>", ALERT_NAME },
     { "alert unack", "Withdraw the acknowledgement of alerts.", "ALERT...", "disk/db-07", "alerts unack", "",
       "<alerts>", ALERT_NAMES },
     { "alert escalate", "Notify the next people now.", "ALERT...", "disk/db-07", "alerts escalate", "", "<alerts>",
@@ -29,8 +29,9 @@ static const struct kap_syntax responding[] = {
       "The alert stays open until somebody runs 'alert end'. If a topic and a schedule have the same name, "
       "schedule:NAME "
       "means the schedule. The exit code is 3 if nobody is notified." },
-    { "alert end", "End alerts that will not recover by themselves.", "ALERT... | -no-data [FILTER...]", "disk/db-07",
-      "alerts end", "by no-data", "<alerts>", ALERT_NAMES },
+    { "alert end", "End alerts that will not recover by themselves.", "ALERT... | FILTER... | -no-data [FILTER...]",
+      "disk/db-07", "alerts end", "by state no-data", "<alerts>",
+      ALERT_NAMES " A FILTER needs a term such as host=db-07, and ends the alerts that 'alert list' shows for it." },
     { "alert retire", "Remove hosts or devices from all rules, and end their alerts.",
       "HOST... | TAG=VALUE[,TAG=VALUE]...", "db-07", "alerts retire", "by for dry-run json" },
     { "alert route", "Show who would be notified of such an alert.", "TOPIC [TAG=VALUE...] [level=LEVEL] [task=ID]",

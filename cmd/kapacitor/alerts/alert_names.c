@@ -1,5 +1,5 @@
-/* Finds the alerts that a user names (see alert_names.h). Both topics and IDs may contain slashes, so a name such as
- * "db-07:/var" is first tried as TOPIC/ID, and then looked up in the list of all alerts. */
+/* Names alerts, and finds those that a user names (see alert_names.h). Both topics and IDs may contain slashes, so a
+ * name such as "db-07:/var" is first tried as TOPIC/ID, and then looked up in the list of all alerts. */
 #include "alerts/alert_names.h"
 
 #include "alerts/incidents/incidents.h"
@@ -7,6 +7,8 @@
 #include "base/memory/mem.h"
 #include "base/text/printable.h"
 #include "client/names.h"
+
+#include <ctype.h>
 
 static void add_parameter(struct kap_buf *path, const char *name, const char *value)
 {
@@ -57,6 +59,73 @@ enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search s
     return KAP_OK;
 }
 
+/* --- Names for people --- */
+
+static const char *get_server_name(const json_t *alert)
+{
+    const char *name = kap_json_get_cstr(json_object_get(alert, "identity"), "name");
+    return *name ? name : kap_json_get_cstr(alert, "id");
+}
+
+/* Adds the names of those tags of `a` to the object `names` whose value `b` does not have. */
+static void add_different_tags(const json_t *a, const json_t *b, json_t *names)
+{
+    json_t *tags = json_object_get(a, "tags");
+    for (void *it = json_object_iter(tags); it; it = json_object_iter_next(tags, it))
+        if (!json_equal(json_object_iter_value(it),
+                        json_object_get(json_object_get(b, "tags"), json_object_iter_key(it))))
+            json_object_set_new(names, json_object_iter_key(it), json_true());
+}
+
+/* Returns a new object that maps each name to {"first": ALERT, "tags": {..}}, with the tags in which the alerts of
+ * that name differ. */
+static json_t *compare_namesakes(const json_t *alerts)
+{
+    json_t *by_name = json_object();
+    for (size_t i = 0; i < json_array_size(alerts); i++) {
+        json_t *alert = json_array_get(alerts, i), *group = json_object_get(by_name, get_server_name(alert));
+        if (!group) {
+            json_object_set_new(by_name, get_server_name(alert), json_pack("{s:O, s:{}}", "first", alert, "tags"));
+            continue;
+        }
+        add_different_tags(alert, json_object_get(group, "first"), json_object_get(group, "tags"));
+        add_different_tags(json_object_get(group, "first"), alert, json_object_get(group, "tags"));
+    }
+    return by_name;
+}
+
+/* Returns a new JSON string with the alert's name, followed by its values of the tags that `differing` has as keys. An
+ * ID needs no such values. */
+static json_t *extend_name(const json_t *alert, const json_t *differing)
+{
+    const char *name = get_server_name(alert);
+    json_t *tags = strcmp(name, kap_json_get_cstr(alert, "id")) ? json_object_get(alert, "tags") : NULL;
+    KAP_AUTO_BUF struct kap_buf values = { 0 };
+    for (void *it = json_object_iter(tags); it; it = json_object_iter_next(tags, it))
+        if (json_object_get(differing, json_object_iter_key(it)))
+            kap_buf_addf(&values, "%s%s", values.n ? ", " : "", kap_json_get_cstr(tags, json_object_iter_key(it)));
+    return values.n ? json_sprintf("%s (%s)", name, values.p) : json_string(name);
+}
+
+json_t *kap_alerts_make_names(const json_t *alerts)
+{
+    json_auto_t *by_name = compare_namesakes(alerts), *counts = json_object();
+    json_t *names = json_array();
+    for (size_t i = 0; i < json_array_size(alerts); i++) {
+        const json_t *alert = json_array_get(alerts, i);
+        json_t *name = extend_name(alert, json_object_get(json_object_get(by_name, get_server_name(alert)), "tags"));
+        json_object_set_new(counts, json_string_value(name),
+                            json_integer(kap_json_get_int(counts, json_string_value(name)) + 1));
+        json_array_append_new(names, name);
+    }
+    for (size_t i = 0; i < json_array_size(alerts); i++)
+        if (kap_json_get_int(counts, json_string_value(json_array_get(names, i))) > 1)
+            json_array_set(names, i, json_object_get(json_array_get(alerts, i), "id"));
+    return names;
+}
+
+/* --- Finding the alerts that a user names --- */
+
 static json_t *make_alert_name(struct kap_str topic, struct kap_str id)
 {
     return json_pack("{s:o, s:o}", "topic", kap_json_tree_str(topic), "id", kap_json_tree_str(id));
@@ -74,26 +143,70 @@ static void index_alert(json_t *index, const char *text, json_t *alert)
         json_object_set(index, kap_buf_str(&shown).p, json_object_get(index, text));
 }
 
-/* Adds the names of the alerts in these states to `index`, which maps a name to the array of its alerts. Names that it
- * already has stay as they are. */
-static enum kap_status index_alerts(struct kap_client *c, const char *states, json_t *index, struct kap_error *err)
+/* Adds the IDs of the alerts in these states to `ids`, and their names to `names`. Both map a text to the array of its
+ * alerts. Texts that they already have stay as they are. */
+static enum kap_status index_alerts(struct kap_client *c, const char *states, json_t *ids, json_t *names,
+                                    struct kap_error *err)
 {
-    json_t *all, *item;
-    size_t i, total;
+    json_auto_t *all = NULL;
+    size_t total;
     KAP_TRY(kap_alerts_fetch(c, (struct kap_alert_search){ .states = states }, &all, &total, err));
-    json_t *added = json_object();
-    json_array_foreach(all, i, item)
-    {
+    json_auto_t *unique_names = kap_alerts_make_names(all), *new_ids = json_object(), *new_names = json_object();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *item = json_array_get(all, i);
         const char *topic = kap_json_get_cstr(item, "topic"), *id = kap_json_get_cstr(item, "id");
-        KAP_AUTO_FREE char *full_name = kap_asprintf("%s/%s", topic, id);
-        json_t *alert = make_alert_name(kap_str(topic), kap_str(id));
-        index_alert(added, id, alert);
-        index_alert(added, full_name, alert);
-        json_decref(alert);
+        const char *name = get_server_name(item), *unique_name = json_string_value(json_array_get(unique_names, i));
+        KAP_AUTO_FREE char *full_id = kap_asprintf("%s/%s", topic, id);
+        json_auto_t *alert = make_alert_name(kap_str(topic), kap_str(id));
+        const bool is_extended = strcmp(unique_name, name) != 0 && strcmp(unique_name, id) != 0;
+        index_alert(new_ids, id, alert);
+        index_alert(new_ids, full_id, alert);
+        if (strcmp(name, id) != 0)
+            index_alert(new_names, name, alert);
+        if (is_extended) {
+            index_alert(new_names, unique_name, alert);
+            json_object_set_new(alert, "name", json_string(unique_name));
+        }
     }
-    json_object_update_missing(index, added);
-    json_decref(added);
-    json_decref(all);
+    json_object_update_missing(ids, new_ids);
+    json_object_update_missing(names, new_names);
+    return KAP_OK;
+}
+
+/* Fills `index` with all texts that stand for alerts, unless it is filled already. An open alert hides an ended one
+ * with the same text, and an ID hides a name. */
+static enum kap_status fill_index(struct kap_client *c, json_t *index, struct kap_error *err)
+{
+    json_auto_t *names = json_object();
+    if (json_object_size(index))
+        return KAP_OK;
+    KAP_TRY(index_alerts(c, KAP_OPEN_STATES, index, names, err));
+    KAP_TRY(index_alerts(c, "ended", index, names, err));
+    json_object_update_missing(index, names);
+    return KAP_OK;
+}
+
+/* Returns whether the word begins with the name of a tag and an operator. An ID such as cpu:host=a does not. */
+static bool is_term(const char *word)
+{
+    size_t n = 0;
+    while (isalnum((unsigned char)word[n]) || (word[n] && strchr("_.-", word[n])))
+        n++;
+    return n > 0 && (word[n] == '=' || (word[n] == '!' && (word[n + 1] == '=' || word[n + 1] == '~')));
+}
+
+enum kap_status kap_alerts_is_filter(struct kap_client *c, char **words, size_t n, bool *ret, struct kap_error *err)
+{
+    json_auto_t *index = json_object();
+    *ret = false;
+    for (size_t i = 0; i < n; i++) {
+        if (!is_term(words[i]))
+            continue;
+        KAP_TRY(fill_index(c, index, err));
+        *ret = json_object_get(index, words[i]) == NULL;
+        if (!*ret)
+            break;
+    }
     return KAP_OK;
 }
 
@@ -126,16 +239,21 @@ static int report_unresolved(json_t *index, const char *name)
     KAP_AUTO_BUF struct kap_buf what = { 0 };
     const json_t *alerts = json_object_get(index, name);
     const char *meant = alerts ? NULL : kap_names_find_closest(index, name);
-    kap_buf_addf(&what, "%s \"%s\"", alerts ? "Several topics have an alert" : "There is no alert", name);
+    kap_buf_addf(&what, "%s \"%s\"", alerts ? "There are several alerts" : "There is no alert", name);
     if (meant)
         kap_buf_addf(&what, ", did you mean \"%s\"?", meant);
-    for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN_MAX; i++)
-        kap_buf_addf(&what, "%s %s/%s", i ? " or" : ": write", kap_json_get_cstr(json_array_get(alerts, i), "topic"),
-                     kap_json_get_cstr(json_array_get(alerts, i), "id"));
+    for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN_MAX; i++) {
+        const json_t *alert = json_array_get(alerts, i);
+        kap_buf_adds(&what, i ? " or " : ": write ");
+        if (json_object_get(alert, "name"))
+            kap_buf_addf(&what, "'%s'", kap_json_get_cstr(alert, "name"));
+        else
+            kap_buf_addf(&what, "%s/%s", kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"));
+    }
     return kap_command_usage_error(what.p);
 }
 
-/* `index` is filled when it is first needed. An open alert hides an ended one with the same ID. */
+/* `index` is filled when it is first needed. */
 static int resolve_name(struct kap_client *c, const char *name, json_t *index, json_t *found, json_t *incidents)
 {
     struct kap_error err;
@@ -143,12 +261,12 @@ static int resolve_name(struct kap_client *c, const char *name, json_t *index, j
     const enum kap_status st = slash ? probe_event(c, name, slash, &err) : KAP_ENOTFOUND;
     if (st == KAP_ETIMEOUT)
         return kap_program_report_error(&err);
-    if (st == KAP_ENOTFOUND && json_object_size(index) == 0 &&
-        (index_alerts(c, KAP_OPEN_STATES, index, &err) != KAP_OK || index_alerts(c, "ended", index, &err) != KAP_OK))
+    if (st == KAP_ENOTFOUND && fill_index(c, index, &err) != KAP_OK)
         return kap_program_report_error(&err);
     json_t *alerts = st == KAP_ENOTFOUND ? json_object_get(index, name) : NULL;
-    if (json_array_size(alerts) == 1)
-        json_array_extend(found, alerts);
+    const json_t *only = json_array_size(alerts) == 1 ? json_array_get(alerts, 0) : NULL;
+    if (only)
+        json_array_append_new(found, make_alert_name(kap_json_get_str(only, "topic"), kap_json_get_str(only, "id")));
     else if (!alerts && slash) /* The server may still know an alert that is not listed, from its history. */
         json_array_append_new(found, make_alert_name(kap_strn(name, (size_t)(slash - name)), kap_str(slash + 1)));
     else if (!alerts && kap_alerts_probe_incident(c, name, &err) == KAP_OK)

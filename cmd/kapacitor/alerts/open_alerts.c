@@ -10,6 +10,7 @@
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/text/printable.h"
 #include "client/output/table.h"
 #include "alerts/incidents.h"
 #include "alerts/report.h"
@@ -17,6 +18,8 @@
 #include "alerts/routes.h"
 #include "alerts/state/lifecycle/succession.h"
 #include "alerts/state/listing/filter.h"
+
+#include <unistd.h>
 
 /* The values of the flags. Each is NULL if the flag is not given. `by` is required for `ack` if the server has no
  * authentication. */
@@ -80,10 +83,18 @@ static void write_filter(char **words, size_t n, struct kap_buf *filter)
         kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
 }
 
-/* Returns the alert's message with a note if it has no data. A default message is followed by the value and the limit,
- * except in the server's own alerts, which have advice. The caller frees the result. */
-static char *format_message(const json_t *alert)
+/* Returns whether tables show the names of alerts and contacts. Scripts, which read from a pipe, get their IDs. */
+static bool shows_names(void)
 {
+    return isatty(STDOUT_FILENO);
+}
+
+/* Returns the alert's message with a note if it has no data. A default message is followed by the value and the limit,
+ * except in the server's own alerts, which have advice. The message of an open-ended alert is followed by its subject,
+ * unless that or `label`, which is the name or ID in its row, has it. The caller frees the result. */
+static char *format_message(const json_t *alert, const char *label)
+{
+    const char *subject = kap_json_get_cstr(json_object_get(json_object_get(alert, "identity"), "subject"), "value");
     KAP_AUTO_BUF struct kap_buf time = { 0 }, text = { 0 };
     const char *since = kap_json_get_cstr(alert, "no-data-since"), *summary = kap_json_get_cstr(alert, "summary");
     const char *condition = kap_json_get_cstr(alert, "condition");
@@ -92,6 +103,9 @@ static char *format_message(const json_t *alert)
     if (json_is_true(json_object_get(alert, "expired")))
         kap_buf_adds(&text, "(no longer reported) ");
     kap_buf_adds(&text, kap_json_get_cstr(alert, "message"));
+    if (json_object_get(alert, "origin") && !strstr(label, subject) &&
+        !strstr(kap_json_get_cstr(alert, "message"), subject))
+        kap_buf_addf(&text, " (%s)", subject);
     if (*summary && !json_object_get(alert, "advice"))
         kap_buf_addf(&text, " (%s%s%s)", summary, *condition ? "; " : "", condition);
     return kap_strdup(kap_buf_str(&text).p);
@@ -100,10 +114,6 @@ static char *format_message(const json_t *alert)
 /* Lists the alerts that match the filter made of `words`. `incident` is the ID of their incident, or NULL for all. */
 static int list_alerts(struct kap_client *c, const char *incident, char **words, size_t n)
 {
-    static const struct kap_text_column columns[] = {
-        { "Topic", 0, false, false }, { "ID", 0, false, false }, { "Level", 0, false, false },
-        { "Since", 0, false, false }, { "By", 0, false, false }, { "Message", 0, false, false },
-    };
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, since = { 0 }, out = { 0 };
     struct kap_error err;
     json_t *all = NULL, *alert;
@@ -118,13 +128,23 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
         warn_of_impossible_filter(kap_buf_str(&filter));
     if (kap_command_json)
         return kap_command_print_json(all);
+    json_auto_t *names = shows_names() ? kap_alerts_make_names(all) : NULL;
+    bool has_only_ids = true;
+    for (i = 0; i < json_array_size(names); i++)
+        has_only_ids &= json_equal(json_array_get(names, i), json_object_get(json_array_get(all, i), "id")) != 0;
+    const struct kap_text_column columns[] = {
+        { .title = "Topic" }, { .title = has_only_ids ? "ID" : "Alert" },
+        { .title = "Level" }, { .title = "Since" },
+        { .title = "By" },    { .title = "Message" },
+    };
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(all, i, alert)
     {
-        KAP_AUTO_FREE char *message = format_message(alert);
+        const char *label = names ? json_string_value(json_array_get(names, i)) : kap_json_get_cstr(alert, "id");
+        KAP_AUTO_FREE char *message = format_message(alert, label);
         const json_t *who = json_object_get(alert, "by");
         const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
-                                      kap_json_get_cstr(alert, "id"),
+                                      label,
                                       kap_json_get_cstr(alert, "level"),
                                       kap_command_shorten_time(kap_json_get_cstr(alert, "level-since"), &since),
                                       kap_json_get_cstr(who, "name"),
@@ -191,6 +211,51 @@ static int change_alerts(struct kap_client *c, const char *path, char **names, s
     return code;
 }
 
+/* Ends the alerts that `alert list` shows for the filter made of `words`, and prints their number. */
+static int end_matching_alerts(struct kap_client *c, char **words, size_t n)
+{
+    enum { BATCH_ALERTS = 200 };
+    KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
+    json_auto_t *all = NULL, *batch = json_array();
+    struct kap_error err;
+    size_t total, count = 0;
+    int code = 0;
+    write_filter(words, n, &filter);
+    if (kap_alerts_fetch(c, (struct kap_alert_search){ .filter = filter.p, .states = state }, &all, &total, &err) !=
+        KAP_OK)
+        return kap_program_report_error(&err);
+    for (size_t i = 0; i < json_array_size(all) && code == 0; i++) {
+        const json_t *alert = json_array_get(all, i);
+        if (!json_object_get(alert, "ended"))
+            json_array_append_new(batch, json_pack("{s:O, s:O}", "topic", json_object_get(alert, "topic"), "id",
+                                                   json_object_get(alert, "id")));
+        if (json_array_size(batch) == BATCH_ALERTS || (json_array_size(batch) && i + 1 == json_array_size(all))) {
+            code = post_action(c, "/alerts/end", "alerts", batch);
+            count += code == 0 ? json_array_size(batch) : 0;
+            json_array_clear(batch);
+        }
+    }
+    if (count == 0 && code == 0) {
+        kap_buf_addf(&out, "There is no alert with the name \"%s\", and no open one matches it as a filter", filter.p);
+        return kap_command_usage_error(out.p);
+    }
+    if (count == 0)
+        return code;
+    kap_buf_addf(&out, "Ended %zu %s.\n", count, count == 1 ? "alert" : "alerts");
+    const int print_code = kap_command_print(&out);
+    return code ? code : print_code;
+}
+
+/* Ends the alerts that the words name, or select as a filter. */
+static int end_alerts(struct kap_client *c, char **words, size_t n)
+{
+    struct kap_error err;
+    bool is_filter;
+    if (kap_alerts_is_filter(c, words, n, &is_filter, &err) != KAP_OK)
+        return kap_program_report_error(&err);
+    return is_filter ? end_matching_alerts(c, words, n) : change_alerts(c, "/alerts/end", words, n);
+}
+
 /* Ends all alerts without data that match the filter made of `words`, and prints their number. */
 static int end_alerts_without_data(struct kap_client *c, char **words, size_t n)
 {
@@ -207,6 +272,15 @@ static int end_alerts_without_data(struct kap_client *c, char **words, size_t n)
     return kap_command_print(&out);
 }
 
+/* Appends a line that ends with a text from the server. A sender or a user may have written that, so its control
+ * characters are escaped. */
+static void add_line(struct kap_buf *out, const char *start, const char *text)
+{
+    kap_buf_adds(out, start);
+    kap_add_printable(out, kap_str(text));
+    kap_buf_addc(out, '\n');
+}
+
 /* Appends the alert's message if it gives a decision of the server. That of a recovery without a point is "ID:
  * REASON". */
 static void add_decision(const json_t *response, struct kap_buf *out)
@@ -215,7 +289,7 @@ static void add_decision(const json_t *response, struct kap_buf *out)
     const char *message = kap_json_get_cstr(response, "message");
     const bool has_ended = kap_str_is(kap_json_get_str(response, "level"), "OK");
     if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
-        kap_buf_addf(out, "%s\n", message);
+        add_line(out, "", message);
 }
 
 /* Appends the endpoint's last response if the delivery to the receiver was refused or is being retried. The response is
@@ -272,11 +346,11 @@ static int explain_notifications(struct kap_client *c, const char *topic, const 
         return kap_command_print_json(response);
     KAP_AUTO_BUF struct kap_buf when = { 0 };
     const char *muted_by = kap_json_get_cstr(response, "held-by");
-    kap_buf_addf(&out, "%s since %s%s%s\n", kap_json_get_cstr(response, "level"),
-                 kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when),
-                 *muted_by ? ", held back by " : "", muted_by);
+    kap_buf_addf(&out, "%s since %s", kap_json_get_cstr(response, "level"),
+                 kap_command_shorten_time(kap_json_get_cstr(response, "level-since"), &when));
+    add_line(&out, *muted_by ? ", held back by " : "", muted_by);
     if (*kap_json_get_cstr(response, "end-held-by"))
-        kap_buf_addf(&out, "Its end is held back: %s\n", kap_json_get_cstr(response, "end-held-by"));
+        add_line(&out, "Its end is held back: ", kap_json_get_cstr(response, "end-held-by"));
     if (*kap_json_get_cstr(response, "no-data-since"))
         kap_buf_addf(&out, "It has had no data since %s, and stays open until its data return or you end it.\n",
                      kap_command_shorten_time(kap_json_get_cstr(response, "no-data-since"), &when));
@@ -288,7 +362,8 @@ static int explain_notifications(struct kap_client *c, const char *topic, const 
     {
         const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
         add_endpoint_response(c, receiver, json_object_get(response, "id"), &when);
-        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
+        const char *label_key = shows_names() && json_object_get(receiver, "handler-name") ? "handler-name" : "handler";
+        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, label_key),
                                       kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
                                       has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
         kap_text_table_add_row(t, cells);
@@ -351,7 +426,7 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n > 0 && no_data && strcmp(args[0], "end") == 0)
         return end_alerts_without_data(c, args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "end") == 0)
-        return change_alerts(c, "/alerts/end", args + 1, n - 1);
+        return end_alerts(c, args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "retire") == 0)
         return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run });
     if (n == 2 && strcmp(args[0], "why") == 0)

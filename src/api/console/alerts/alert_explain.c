@@ -4,6 +4,7 @@
 #include "api/console/alerts/alert_explain.h"
 
 #include "api/v1/health/problem_checks.h"
+#include "api/v1/forwarding/merged_list.h"
 #include "api/v1/forwarding/proxy.h"
 #include "api/v1/resource.h"
 #include "api/v1/path_segments.h"
@@ -11,7 +12,7 @@
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "api/console/alerts/alert_select.h"
+#include "api/console/alerts/alert_texts.h"
 #include "api/console/routes.h"
 #include "config/definitions/silences.h"
 #include "stream/engine/engine.h"
@@ -181,7 +182,8 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
     struct response a = { .api = api, .alert = alert, .silences = &silences };
     kap_alert_explain_silences(api, alert, now_ns, &silences);
-    kap_reply_json(rq, &a.j);
+    struct kap_json_tree tree;
+    kap_json_tree_init(&a.j, &tree);
     kap_json_object(&a.j);
     kap_json_member_str(&a.j, "id", alert->id);
     kap_json_member_cstr(&a.j, "level", kap_level_name(alert->level));
@@ -201,7 +203,9 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     }
     kap_json_array_end(&a.j);
     kap_json_object_end(&a.j);
-    kap_reply_body(rq, 200, NULL);
+    json_auto_t *response = kap_json_tree_done(&a.j);
+    alert_add_names(api, json_object_get(response, "receivers"));
+    kap_reply_tree(rq, response);
 }
 
 /* Handles GET /alerts/why/TOPIC/EVENT. */

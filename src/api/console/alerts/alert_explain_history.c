@@ -11,7 +11,7 @@
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "api/console/alerts/alert_select.h"
+#include "api/console/alerts/alert_texts.h"
 #include "history/history.h"
 
 /* At most this many notifications are collected. */
@@ -184,7 +184,8 @@ static void reply_explanation(const struct kap_api *api, struct kap_request *rq,
             kap_buf_adds(&silences, "it was silenced, acknowledged or inhibited");
     }
     struct response a = { .topic = ev.topic, .silences = kap_buf_str(&silences), .notifications = notifications };
-    kap_reply_json(rq, &a.j);
+    struct kap_json_tree tree;
+    kap_json_tree_init(&a.j, &tree);
     kap_json_object(&a.j);
     kap_json_member_str(&a.j, "id", alert->id);
     kap_json_member_str(&a.j, "level", kap_str(kap_level_name(alert->level)));
@@ -194,7 +195,9 @@ static void reply_explanation(const struct kap_api *api, struct kap_request *rq,
     write_other_receivers(&a);
     kap_json_array_end(&a.j);
     kap_json_object_end(&a.j);
-    kap_reply_body(rq, 200, NULL);
+    json_auto_t *response = kap_json_tree_done(&a.j);
+    alert_add_names(api, json_object_get(response, "receivers"));
+    kap_reply_tree(rq, response);
 }
 
 void kap_alert_explain_past(const struct kap_api *api, struct kap_request *rq, struct kap_str topic, struct kap_str id,
