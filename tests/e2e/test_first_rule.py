@@ -393,7 +393,7 @@ class Receivers(Page):
         self.b.eval('localStorage.setItem("name", "ann")')
         self.shown('escalation')
         self.click('Escalate now')
-        self.b.sees('db-1 is escalated', 'ben/post accepted it at')
+        self.b.sees('db-1 is escalated', 'webhook to ben accepted at')
         self.b.until('!document.body.innerText.includes("ben in ")', 10)  # the steps and the history are two responses
         self.choose('to', 'eva')
         self.click('Hand over to')

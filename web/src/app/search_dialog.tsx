@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { getAlertName, getAlertSummary, getTaskId } from '../alerts/alert_names'
 import { getAlertUrl } from '../alerts/alert_urls'
-import { formatAlertId } from '../alerts/history_texts'
+import { formatAlertName } from '../alerts/history_texts'
 import { mayRespond } from '../api/session'
 import type { AlertHistory, AlertList, AlertRow, Level, OnCallOverview, Task, WatchingTasks } from '../api/types'
 import { useResponse } from '../api/use_response'
@@ -157,7 +157,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
         .slice(0, 5)
         .map((change) => ({
           url: getAlertUrl(change as unknown as AlertRow),
-          name: formatAlertId(change.id),
+          name: formatAlertName(change.id, change.identity?.name),
           text: `${formatLevelLowercase(change.was ?? 'OK')} for ${formatDuration(parseDuration(change['open-for']))}`,
           time: formatTime(change.time),
           level: change.level

@@ -1,7 +1,7 @@
 /* The details of one notification: when it was sent, its body, and the receiver's response. */
 
 import { useState } from 'preact/hooks'
-import { formatAlertId } from '../alerts/history_texts'
+import { formatAlertName } from '../alerts/history_texts'
 import { mayChange } from '../api/session'
 import type { Delivery } from '../api/types'
 import { useAction } from '../api/use_action'
@@ -71,7 +71,7 @@ export function DeliveryDetails({ delivery }: { delivery: Delivery }) {
       <div class="section">
         <h2>
           <span>
-            <bdi>{formatAlertId(delivery.event)}</bdi>, {formatTime(delivery.since, { withSeconds: true })}
+            <bdi>{formatAlertName(delivery.event, delivery['event-name'])}</bdi>, {formatTime(delivery.since, { withSeconds: true })}
           </span>{' '}
           <a href={buildPath('alerts', delivery.topic, delivery.event)}>Open the alert</a>
         </h2>

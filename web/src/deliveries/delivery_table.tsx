@@ -1,6 +1,7 @@
 /* A table of notifications, in which one can be selected. Dead letters also get a checkbox. */
 
-import { formatAlertId } from '../alerts/history_texts'
+import { getReceiverName } from '../alerts/alert_names'
+import { formatAlertName } from '../alerts/history_texts'
 import type { Delivery } from '../api/types'
 import { shortenProblem } from '../cluster/member_names'
 import { LevelIcon } from '../components/level_icon'
@@ -58,13 +59,13 @@ export function DeliveryTable({
               </td>
               <td>
                 <button type="button" class="link-button item-name" onClick={() => onSelect(delivery)}>
-                  {formatAlertId(delivery.event)}
+                  {formatAlertName(delivery.event, delivery['event-name'])}
                 </button>
                 {!delivery.message?.startsWith(`${delivery.event} is `) && (
                   <small class="desktop-only muted">{summarizeMessage(delivery)}</small>
                 )}
               </td>
-              <td>{delivery.handler}</td>
+              <td>{getReceiverName(delivery)}</td>
               <td class="align-right muted">{describeResult(delivery)}</td>
             </tr>
           )

@@ -17,6 +17,9 @@ export const globToRegex = (glob: string): string =>
 /* Matchers refer to the properties of an alert by these label names. */
 const MATCHER_LABELS: Record<string, string> = { event: 'kapacitor_id', topic: 'kapacitor_topic', task: 'alertname' }
 
+/* The label `severity` of a script's alert is its level, so such a term must not become a condition on a tag. */
+const isAboutLevel = (name: string, value: string): boolean => name === 'severity' && ['info', 'warning', 'critical'].includes(value)
+
 /* The first term with "=" for the topic, the event or a tag becomes a glob. All other terms become matchers, as in Alertmanager. */
 export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event' | 'tags' | 'matchers'> {
   const patterns: { topic?: string; event?: string } = {}
@@ -25,7 +28,7 @@ export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event
   for (const { name, op, value } of terms) {
     const isTopicOrEvent = name === 'topic' || name === 'event'
     const [target, key] = isTopicOrEvent ? [patterns, name] : [tags, name.startsWith(TAG_PREFIX) ? name.slice(TAG_PREFIX.length) : name]
-    if (op === '=' && value && name !== 'task' && !(key in target)) {
+    if (op === '=' && value && name !== 'task' && !isAboutLevel(name, value) && !(key in target)) {
       Object.assign(target, { [key]: value })
       continue
     }
@@ -41,7 +44,7 @@ export function termsToConditions(terms: Term[]): Pick<Silence, 'topic' | 'event
 }
 
 /* These query parameters hold the other fields of the form for a new silence. Every other parameter is a term. */
-const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'wider', 'as']
+const FORM_PARAMETERS = ['level', 'for', 'why', 'about', 'from', 'called', 'wider', 'as']
 
 /* Decodes the terms that appendTermsToQuery() has put into a URL. */
 export const readTermsFromQuery = (query: URLSearchParams): Term[] =>

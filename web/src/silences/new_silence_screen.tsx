@@ -2,7 +2,7 @@
 
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { askForUserName } from '../account/author'
-import { formatAlertId } from '../alerts/history_texts'
+import { formatAlertName } from '../alerts/history_texts'
 import { AlertRows } from '../alerts/list/alert_rows'
 import { deleteResource, request } from '../api/client'
 import { currentUser, mayRespond } from '../api/session'
@@ -33,9 +33,10 @@ const ASCENDING_LEVELS: Level[] = ['INFO', 'WARNING', 'CRITICAL']
 
 export function NewSilenceScreen() {
   const { query } = route.use()
-  // These three parameters are set if the user came from a single alert. See getNewSilenceUrl().
+  // These four parameters are set if the user came from a single alert. See getNewSilenceUrl().
   const alertId = query.get('about') ?? ''
   const alertTopic = query.get('from') ?? ''
+  const alertName = query.get('called') ?? ''
   const widerTerm = parseTerm(query.get('wider') ?? '')
   const [terms, setTerms] = useState<Term[]>(() => [...readTermsFromQuery(query), ...readAlertmanagerFilter(location.hash)])
   const [levels, setLevels] = useState<Level[]>(() =>
@@ -77,6 +78,7 @@ export function NewSilenceScreen() {
     if (comment) draft.set('why', comment)
     if (alertId) draft.set('about', alertId)
     if (alertTopic) draft.set('from', alertTopic)
+    if (alertName) draft.set('called', alertName)
     if (widerTerm) draft.set('wider', formatTerm(widerTerm))
     if (silenceId) draft.set('as', silenceId)
     navigate(`/silences/new?${draft}`, { replace: true })
@@ -157,7 +159,7 @@ export function NewSilenceScreen() {
                   <table class="compact-table">
                     {suppressed.alerts.slice(0, 8).map((alert) => (
                       <tr key={alert.topic + alert.id}>
-                        <td class="message">{formatAlertId(alert.id)}</td>
+                        <td class="message">{formatAlertName(alert.id, alert.name)}</td>
                         <td class="message">{alert.message}</td>
                         <td class="align-right">{pluralize(alert.count, 'time')}</td>
                       </tr>
@@ -177,7 +179,7 @@ export function NewSilenceScreen() {
         <TermsField
           terms={terms}
           onChange={setTerms}
-          alertId={alertId}
+          alertName={formatAlertName(alertId, alertName)}
           alertTerms={buildTermsForAlert(alertTopic, alertId)}
           widerTerm={widerTerm}
           isExpanded={isExpanded}

@@ -11,7 +11,22 @@ export interface Term {
 export const formatTerm = (term: Term): string => term.name + term.op + term.value
 
 /* These names mean a property of the alert or a parameter of the form. A tag with such a name is written as in "tag.topic". */
-const RESERVED_NAMES = ['topic', 'event', 'task', 'level', 'id', 'severity', 'alertname', 'for', 'why', 'about', 'from', 'wider', 'as']
+const RESERVED_NAMES = [
+  'topic',
+  'event',
+  'task',
+  'level',
+  'id',
+  'severity',
+  'alertname',
+  'for',
+  'why',
+  'about',
+  'from',
+  'called',
+  'wider',
+  'as'
+]
 export const TAG_PREFIX = 'tag.'
 export const escapeTagName = (tag: string): string => (RESERVED_NAMES.includes(tag) ? TAG_PREFIX + tag : tag)
 
@@ -54,8 +69,8 @@ export const buildTermsForAlert = (topic: string, id: string): Term[] => [
   { name: 'event', op: '=', value: escapeGlob(id) }
 ]
 
-/* Returns the URL of the form that silences the rows. For a single alert, the parameter `widerTerm` suggests a broader term, such as its
- * host. */
+/* Returns the URL of the form that silences the rows. For a single alert, the parameter `wider` offers all alerts about its
+ * subject, such as its host. */
 export function getNewSilenceUrl(rows: AlertRow[]): string {
   const query = new URLSearchParams()
   const [first] = rows
@@ -64,10 +79,11 @@ export function getNewSilenceUrl(rows: AlertRow[]): string {
   appendTermsToQuery(query, singleAlert ? buildTermsForAlert(singleAlert.topic, singleAlert.id) : terms)
   query.set('level', listLevelsUpToWorst(rows).join(',').toLowerCase())
   if (singleAlert) {
-    const widerTerm = terms.find((term) => term.name === 'host') ?? terms.find((term) => singleAlert.id.includes(term.value)) ?? terms[0]
+    const { name, subject } = singleAlert.identity ?? {}
     query.set('about', singleAlert.id)
     query.set('from', singleAlert.topic)
-    if (widerTerm && widerTerm.name !== 'topic') query.set('wider', formatTerm(widerTerm))
+    if (name && name !== singleAlert.id) query.set('called', name)
+    if (subject) query.set('wider', formatTerm({ name: escapeTagName(subject.tag), op: '=', value: escapeGlob(subject.value) }))
   }
   return `/silences/new?${query}`
 }

@@ -1,16 +1,15 @@
 /* The field "Match" of a new silence. Each term becomes a chip that can be removed. */
 
 import { useState } from 'preact/hooks'
-import { formatAlertId } from '../alerts/history_texts'
 import { Button } from '../components/button'
 import { parseTerm } from './conditions'
 import { formatTerm, type Term } from './terms'
 
-/* For a single alert, two buttons choose between `alertTerms` and `widerTerm`. A phone shows the full editor only when `isExpanded`. */
+/* For a single alert, buttons choose `alertTerms`, or `widerTerm` if it has a subject. A phone shows the full editor only when `isExpanded`. */
 export function TermsField({
   terms,
   onChange,
-  alertId,
+  alertName,
   alertTerms,
   widerTerm,
   isExpanded,
@@ -18,7 +17,7 @@ export function TermsField({
 }: {
   terms: Term[]
   onChange: (otherTerms: Term[]) => void
-  alertId: string
+  alertName: string // It is empty unless the user came from a single alert.
   alertTerms: Term[]
   widerTerm: Term | undefined
   isExpanded: boolean
@@ -35,10 +34,12 @@ export function TermsField({
     <div class="form-row">
       <label for="where">Match</label>
       <div>
-        {alertId && widerTerm && (
+        {alertName && (
           <div class="group choices">
-            <Button label={`only ${formatAlertId(alertId)}`} pressed={isSelected(alertTerms)} onClick={() => onChange(alertTerms)} />
-            <Button label={`all with ${formatTerm(widerTerm)}`} pressed={isSelected([widerTerm])} onClick={() => onChange([widerTerm])} />
+            <Button label={`only ${alertName}`} pressed={isSelected(alertTerms)} onClick={() => onChange(alertTerms)} />
+            {widerTerm && (
+              <Button label={`all with ${formatTerm(widerTerm)}`} pressed={isSelected([widerTerm])} onClick={() => onChange([widerTerm])} />
+            )}
             {!isExpanded && <Button label="other…" onClick={onExpand} />}
           </div>
         )}

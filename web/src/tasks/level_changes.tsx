@@ -1,7 +1,7 @@
 /* The table of the latest changes of level among a task's alerts, with their notifications. */
 
 import { getAlertUrl } from '../alerts/alert_urls'
-import { formatAlertId } from '../alerts/history_texts'
+import { formatAlertName } from '../alerts/history_texts'
 import type { AlertChange, AlertHistory, AlertRow, Delivery } from '../api/types'
 import { useResponse } from '../api/use_response'
 import { ErrorBanner } from '../components/banners'
@@ -46,7 +46,7 @@ export function LevelChanges({ task, field }: { task: string; field?: string | u
                 </td>
                 <td>
                   <a class="item-name" href={getAlertUrl(change as unknown as AlertRow)}>
-                    {formatAlertId(change.id)}
+                    {formatAlertName(change.id, change.identity?.name)}
                   </a>
                 </td>
                 <td>

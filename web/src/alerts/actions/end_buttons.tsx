@@ -38,7 +38,7 @@ export function EndButtons({ alert, runAction }: { alert: AlertRow; runAction: R
     <>
       <Button label="End…" onClick={() => runAction(() => endAlerts(alert))} />
       {canRetire && <Button label="Retire…" onClick={() => askForAuthor().then(setRetiringAuthor)} />}
-      {retiringAuthor && <RetireDialog tags={alert.tags ?? {}} author={retiringAuthor} onClose={() => setRetiringAuthor(undefined)} />}
+      {retiringAuthor && <RetireDialog alert={alert} author={retiringAuthor} onClose={() => setRetiringAuthor(undefined)} />}
     </>
   )
 }

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import { request } from '../../api/client'
-import type { Responses } from '../../api/types'
+import type { AlertRow, Responses } from '../../api/types'
 import { useAction } from '../../api/use_action'
 import { useResponse } from '../../api/use_response'
 import { ErrorBanner } from '../../components/banners'
@@ -12,11 +12,10 @@ import { CheckboxField } from '../../components/form'
 import { showMessage } from '../../components/toast'
 import { formatNumber, formatShortList, pluralize } from '../../lib/format'
 
-/* The first of these tags that an alert has is preselected. `host` comes last, because for a polled device it names the poller. */
-const DEVICE_TAGS = ['agent_host', 'source', 'server', 'url', 'container_name', 'pod', 'instance', 'host']
-
-export function RetireDialog({ tags, author, onClose }: { tags: Record<string, string>; author: { by?: string }; onClose: () => void }) {
-  const [chosenTags, setChosenTags] = useState(DEVICE_TAGS.filter((tag) => tags[tag]).slice(0, 1))
+export function RetireDialog({ alert, author, onClose }: { alert: AlertRow; author: { by?: string }; onClose: () => void }) {
+  const tags = alert.tags ?? {}
+  const subject = alert.identity?.subject
+  const [chosenTags, setChosenTags] = useState(subject ? [subject.tag] : [])
   const [runAction, error] = useAction()
   const body = { tags: [Object.fromEntries(chosenTags.map((tag) => [tag, tags[tag]]))], ...author }
   const dryRun = useResponse<Responses['retireHosts']>(chosenTags.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })

@@ -18,13 +18,9 @@ import { HistorySection } from './history_section'
 import { ReceiversSection } from './receivers_section'
 import { ValuesSection } from './values_section'
 
-/* The ID of an alert with labels has all of them, but these do not say what it is about. */
-const GENERIC_LABELS = ['alertname', 'severity', 'topic']
-
-/* Lists the other open alerts of the same host. Without a host, it uses the first tag whose value occurs in the alert's ID. */
+/* Lists the other open alerts about the same subject, such as a host. */
 function RelatedAlerts({ alert }: { alert: AlertRow }) {
-  const tags = Object.entries(alert.tags ?? {}).filter(([name]) => !GENERIC_LABELS.includes(name))
-  const [tag, value] = tags.find(([t]) => t === 'host') ?? tags.find(([, v]) => v && alert.id.includes(v)) ?? []
+  const { tag, value } = alert.identity?.subject ?? {}
   const response = useResponse<AlertList>(
     tag ? `/alerts/events?${new URLSearchParams({ filter: formatFilterTerm(tag, value ?? ''), limit: '6' })}` : '',
     'alerts'

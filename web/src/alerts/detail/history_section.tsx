@@ -7,6 +7,7 @@ import { ErrorBanner } from '../../components/banners'
 import { LevelIcon } from '../../components/level_icon'
 import { isReceipt } from '../../deliveries/receipt'
 import { DAY, formatDuration, formatLatency, formatLevel, formatList, formatTime, now, parseDuration } from '../../lib/format'
+import { getReceiverName } from '../alert_names'
 import { quoteNote } from '../history_texts'
 
 /* Returns phrases such as "pager and chat accepted it within 0.4 s". A delivery to a person's contact, named PERSON/CONTACT, gets a
@@ -24,16 +25,16 @@ function describeDeliveries(deliveries: Delivery[]): string[] {
       .reverse()
       .map((delivery) =>
         isReceipt(delivery)
-          ? `${delivery.handler}: ${delivery.answer}`
-          : `${delivery.handler} accepted it at ${formatTime(delivery.ended, { withSeconds: true })}`
+          ? `${getReceiverName(delivery)}: ${delivery.answer}`
+          : `${getReceiverName(delivery)} accepted at ${formatTime(delivery.ended, { withSeconds: true })}`
       ),
     ...new Set(
       deliveries
         .filter((delivery) => delivery.state !== 'sent')
         .map((delivery) =>
           delivery.state === 'given-up'
-            ? `${delivery.handler}${isReceipt(delivery) ? '' : ' failed'}: ${delivery.status ?? ''} ${delivery.answer || delivery.error || ''}`
-            : `sending to ${delivery.handler}`
+            ? `${getReceiverName(delivery)}${isReceipt(delivery) ? '' : ' failed'}: ${delivery.status ?? ''} ${delivery.answer || delivery.error || ''}`
+            : `sending ${isContact(delivery) ? 'the' : 'to'} ${getReceiverName(delivery)}`
         )
     )
   ]

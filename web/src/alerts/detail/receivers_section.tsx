@@ -6,6 +6,7 @@ import { useResponse } from '../../api/use_response'
 import { getProductName } from '../../handlers/products'
 import { formatTime } from '../../lib/format'
 import { buildPath } from '../../lib/router'
+import { getReceiverName } from '../alert_names'
 import { shortenIds } from '../history_texts'
 
 export function ReceiversSection({ alert }: { alert: AlertRow }) {
@@ -34,7 +35,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
           .map((receiver) => (
             <li key={`${receiver.topic}/${receiver.handler}`} class="space-between">
               <span>
-                <b class="item-name">{receiver.handler}</b> <span class="muted">{getProductName(receiver.kind)}</span>
+                <b class="item-name">{getReceiverName(receiver)}</b> <span class="muted">{getProductName(receiver.kind)}</span>
               </span>
               <span class={`badge is-${receiver.result === 'sent' ? 'OK' : 'CRITICAL'}`}>
                 {RESULT_LABELS[receiver.result] ?? receiver.result} {formatTime(receiver.time, { withSeconds: true })}
@@ -45,7 +46,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
           <li key={reason}>
             {skipped
               .filter((receiver) => receiver.reason === reason)
-              .map((receiver) => receiver.handler)
+              .map(getReceiverName)
               .join(', ')}
             <small class="block muted">
               Not sent: {shortenIds(reason?.replace(/^(?=(acknowledgement|silence) )/, 'held back by ') ?? '')}.

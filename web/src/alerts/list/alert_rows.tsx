@@ -7,7 +7,7 @@ import { Avatar } from '../../components/avatar'
 import { LevelIcon } from '../../components/level_icon'
 import { formatAge, formatDuration, formatLevelLowercase, formatTime, pluralize } from '../../lib/format'
 import { focusElement, scrollIntoView } from '../../lib/viewport'
-import { getAlertSummary, getRowTitle, getTaskId, listDistinguishingValues } from '../alert_names'
+import { getAlertName, getAlertSummary, getReceiverName, getTaskId, listDistinguishingValues } from '../alert_names'
 import { getAlertUrl, getRowKey } from '../alert_urls'
 import { describeAcknowledgedShare } from './headline'
 import { Sparkline } from './sparkline'
@@ -20,7 +20,7 @@ function describeNotification(alert: AlertRow): ComponentChildren {
   if (lastSent)
     return (
       <span class="row-detail">
-        {lastSent.handler} <time class="block">{formatTime(lastSent.time)}</time>
+        {getReceiverName(lastSent)} <time class="block">{formatTime(lastSent.time)}</time>
       </span>
     )
   return alert.told.some((notification) => notification.result === 'given-up') ? <b class="error-text">not delivered</b> : 'sending'
@@ -60,6 +60,18 @@ interface ListOptions {
   withSparkline?: boolean
 }
 
+/* In a name such as "DiskFull on web1" the subject stands out, because many rows can have the same rule. */
+function AlertName({ alert }: { alert: AlertRow }) {
+  const name = getAlertName(alert)
+  const { rule, subject } = alert.identity ?? {}
+  if (name !== `${rule} on ${subject?.value}`) return <bdi>{name}</bdi>
+  return (
+    <>
+      <bdi>{rule}</bdi> on <bdi class="pill">{subject?.value}</bdi>
+    </>
+  )
+}
+
 /* `values` are the tag values that distinguish this row from others of the same name. */
 function AlertListItem({ alert, values, search, selected, marked, withSparkline }: ListOptions & { alert: AlertRow; values: string[] }) {
   const ref = useRef<HTMLLIElement>(null)
@@ -76,7 +88,7 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
     <li ref={ref} class={`row is-${level}${isSelected ? ' selected' : ''}${isMarked ? ' marked' : ''}`}>
       <LevelIcon level={level} size={16} decorative />
       <a class={incident ? 'item-name incident-name' : 'item-name'} href={getAlertUrl(alert, search)} aria-current={isSelected}>
-        <bdi>{getRowTitle(alert)}</bdi>
+        <AlertName alert={alert} />
         {values.map((value, i) => [
           ' ',
           <bdi key={i} class="pill">

@@ -7,7 +7,11 @@ import { formatFilters, parseFilters, type TagFilter, validateTagValue } from '.
 
 type Schema = Schemas['InputSchema']
 type Policy = Item<Item<Schema['databases']>['policies']>
-export type Measurement = Pick<Item<Policy['measurements']>, 'name' | 'series' | 'fields' | 'tags'> & { database: string }
+/* `subjectTag` is the first of its tags that says what an alert is about, such as `host` or `instance`. */
+export type Measurement = Pick<Item<Policy['measurements']>, 'name' | 'series' | 'fields' | 'tags'> & {
+  database: string
+  subjectTag?: string | undefined
+}
 
 /* Returns whether a form can put this name into a script. */
 const isUsableInScript = ({ name }: { name: string }): boolean => !validateName(name)
@@ -19,6 +23,7 @@ export const listMeasurements = (schema: Schema | undefined): Measurement[] =>
       rp.measurements.filter(isUsableInScript).map((measurement) => ({
         ...measurement,
         database: `${db.name}.${rp.name}`,
+        subjectTag: schema?.['subject-tags']?.find((name) => measurement.tags.some((t) => t.name === name)),
         fields: measurement.fields.filter(isUsableInScript),
         tags: measurement.tags.filter(isUsableInScript).map((t) => ({ ...t, values: t.values.filter((v) => !validateTagValue(v)) }))
       }))
@@ -65,7 +70,7 @@ export function fitToMeasurement(form: RuleForm, entries: FormEntries, measureme
     unusedFields = unusedFields.filter((f) => f !== fitted[name])
   }
   const groups = splitList(entries.tags).filter((t) => tags.includes(t))
-  fitted.tags = (groups.length ? groups : tags.filter((t) => t === 'host')).join(', ')
+  fitted.tags = (groups.length ? groups : tags.filter((t) => t === measurement.subjectTag)).join(', ')
   const matchesKnownValue = (filter: TagFilter) => listTagValues(measurement, filter.tag).includes(filter.value)
   const filters = parseFilters(entries.filter).filter(matchesKnownValue)
   fitted.filter = formatFilters(

@@ -7,7 +7,7 @@ import { Button } from '../../components/button'
 import { Warning } from '../../components/validation'
 import { formatList, HOUR } from '../../lib/format'
 import { ComboField, toChoices } from './combo_field'
-import { parseDatabase, splitList, validateEntry, validateName } from './entries'
+import { listGroupTags, parseDatabase, splitList, validateEntry, validateName } from './entries'
 import {
   findMixedTags,
   fitToMeasurement,
@@ -164,6 +164,14 @@ function DataWarnings({
       {missingFields.length > 0 && (
         <Warning>
           <span>{`${measurement.name} has no field ${formatList(missingFields)} with numbers. The rule cannot alert.`}</span>
+        </Warning>
+      )}
+      {form.watchesSenders && measurement.tags.length > 0 && !listGroupTags(entries).length && (
+        <Warning>
+          <span>{`Which tag names the things to watch? Without one, the rule alerts only when all of ${measurement.name} has stopped.`}</span>
+          {measurement.tags.map(({ name }) => (
+            <Button key={name} label={`Watch each ${name}`} onClick={() => onChange({ ...entries, tags: name })} />
+          ))}
         </Warning>
       )}
       {mixedTag && (

@@ -18,6 +18,7 @@ export interface RuleForm {
   fields: FormField[]
   script: string
   combinesSeries?: boolean // The rule works with any number of series in a group.
+  watchesSenders?: boolean // The rule notices that one sender has stopped only if it groups by a tag that names the senders.
 }
 
 export type FormEntries = Record<string, string>
@@ -121,6 +122,7 @@ ${FROM_NODE}    |derivative('«field»')
     // A deadman has no point to which a runbook could be added.
     fields: [database, measurement('cpu'), filter(), tags(), ...notificationFields.filter(({ name }) => name !== 'runbook')],
     combinesSeries: true,
+    watchesSenders: true,
     script: `${DBRP_STATEMENT}// Critical when no data arrived for
 var silent = 5m
 
