@@ -8,6 +8,7 @@ import pathlib
 import sys
 import time
 import unittest
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import wait_for  # noqa: E402
@@ -77,6 +78,31 @@ class Outage(Page):
         self.assertEqual(sorted(self.read_texts('.row .item-name bdi')), ['Slow', 'Slow', 'api-1', 'api-2'])
         self.assertEqual(self.read_texts("a[href='https://wiki.example/slow']"), ['Runbook'])
         self.assertEqual(self.read_texts("a[href='https://other.example/']"), ['other.example/'])
+
+    def test_the_wider_silence_and_the_related_alerts_are_those_of_the_subject_or_none(self):
+        self.member.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'cluster': 'prod', **labels}} for name, labels in (
+            ('Skew', {'instance': 'web-3:9100'}), ('Full', {'instance': 'web-3:9100', 'device': 'vda'}), ('Lag', {'queue': 'orders'}))])
+        ids = wait_for('all are open', lambda: len(rows := self.member.get('/alerts/events')['events']) == 3 and {a['task']: a['id'] for a in rows})
+        for rule, name, wider in ('Skew', 'Skew on web-3:9100', ['all with instance=web-3:9100']), ('Lag', 'Lag (prod, orders)', []):
+            self.open('/alerts/alertmanager/' + urllib.parse.quote(ids[rule]), name, 'Comes from', *['Also open on web-3:9100'] * len(wider))
+            self.assertEqual('Also open' in self.b.text(), bool(wider))
+            self.click('Silence…')
+            self.b.sees('1 open alert would be silenced')
+            self.assertEqual(self.read_texts('.choices[class~=group] button')[:1 + len(wider)], [f'only {name}', *wider])
+            self.assertNotIn('cluster=prod', self.read_texts('.form-row')[0])
+
+    def test_the_form_for_missing_data_groups_by_the_subject_or_asks_for_a_tag(self):
+        self.member.write('cpu,instance=a:9100,job=node v=1\nqueue,broker=b1,site=ams v=1', db='telegraf')
+        wait_for('the data are known', lambda: self.member.get('/input/schema?measurement=queue')['databases'])
+        self.open('/new', 'No data')
+        self.click('No data')
+        self.b.until('document.querySelector("[name=by-instance]")?.checked', 10)
+        self.assertNotIn('Which tag', self.b.text())
+        self.choose('measurement', 'queue')
+        self.b.sees('Which tag names the things to watch?')
+        self.shown('which-tag')
+        self.click('Watch each broker')
+        self.b.until('document.querySelector("[name=by-broker]").checked && !document.body.innerText.includes("Which tag")', 10)
 
     def test_a_silent_host_has_the_time_of_its_last_data(self):
         self.start_task('silent', SILENT)

@@ -1,6 +1,7 @@
 /* Implements opsgenie_alert.h. The members are those of https://docs.opsgenie.com/docs/alert-api#create-alert. */
 #include "api/opsgenie/opsgenie_alert.h"
 
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
 #include "base/encoding/json_member.h"
 #include "base/encoding/json_repair.h"
@@ -176,7 +177,7 @@ enum kap_status kap_opsgenie_read_alert(const json_t *body, struct kap_arena *ar
         .alert = { .origin = KAP_ORIGIN_OPSGENIE,
                    .key = kap_opsgenie_make_key(
                        json_is_string(alias) ? kap_json_text(alias) : read_scalar(alias, ALIAS_BYTES, arena), arena),
-                   .name = name.n ? name : KAP_STR("Opsgenie"),
+                   .name = name.n ? name : KAP_STR(KAP_OPSGENIE_ALERTNAME),
                    .level = choose_level(body, labels),
                    .summary = message,
                    .description = kap_opsgenie_read_text(body, "description", arena),

@@ -9,8 +9,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
-#include "alerts/state/events/labels.h"
-#include "alerts/state/events/posted_event.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/memory/mem.h"
 
@@ -205,17 +204,18 @@ void alerts_record_attempt(void *ctx, const struct kap_dispatch_attempt *t)
     kap_alert_changes_wake(a->changes);
 }
 
-/* Appends the summaries of the first events, if all are open-ended alerts (posted_event.h), and returns whether they
- * are. The names of their incidents would consist of IDs, which mean nothing to people. */
+/* Appends the names of the first events, if all are open-ended alerts (posted_event.h), and returns whether they
+ * are. Their messages say more than the names of their incidents. */
 static bool describe_open_ended(struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
-    enum { NAMED_MAX = 4, SUMMARY_BYTES = 60 };
+    enum { NAMED_MAX = 4, NAME_BYTES = 60 };
     for (size_t i = 0; i < n; i++)
-        if (!kap_event_get_origin(events[i]))
+        if (!kap_origin_is_open_ended(kap_identity_get_origin(events[i])))
             return false;
     for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED_MAX); i++) {
-        const struct kap_str summary = kap_labels_find_annotation(events[i], "summary");
-        kap_buf_addf(out, "%s%.*s", i ? "; " : "", KAP_STR_ARG(kap_utf8_cut(summary, SUMMARY_BYTES)));
+        KAP_AUTO_BUF struct kap_buf name = { 0 };
+        kap_identity_write_name(events[i], &name);
+        kap_buf_addf(out, "%s%.*s", i ? "; " : "", KAP_STR_ARG(kap_utf8_cut(kap_buf_str(&name), NAME_BYTES)));
     }
     kap_buf_adds(out, n > NAMED_MAX ? "; and others" : "");
     return true;

@@ -169,9 +169,11 @@ function DataWarnings({
       {form.watchesSenders && measurement.tags.length > 0 && !listGroupTags(entries).length && (
         <Warning>
           <span>{`Which tag names the things to watch? Without one, the rule alerts only when all of ${measurement.name} has stopped.`}</span>
-          {measurement.tags.map(({ name }) => (
-            <Button key={name} label={`Watch each ${name}`} onClick={() => onChange({ ...entries, tags: name })} />
-          ))}
+          <div class="actions">
+            {measurement.tags.map(({ name }) => (
+              <Button key={name} label={`Watch each ${name}`} onClick={() => onChange({ ...entries, tags: name })} />
+            ))}
+          </div>
         </Warning>
       )}
       {mixedTag && (
