@@ -83,6 +83,9 @@ class Outage(Page):
         self.member.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'cluster': 'prod', **labels}} for name, labels in (
             ('Skew', {'instance': 'web-3:9100'}), ('Full', {'instance': 'web-3:9100', 'device': 'vda'}), ('Lag', {'queue': 'orders'}))])
         ids = wait_for('all are open', lambda: len(rows := self.member.get('/alerts/events')['events']) == 3 and {a['task']: a['id'] for a in rows})
+        incident, = [i['id'] for i in self.member.get('/alerts/incidents')['incidents'] if i['open'] == 2]
+        self.open(f'/?fold={incident}', 'What happened')
+        self.b.until(r'/Critical: (Skew|Full) on web-3:9100/.test(document.body.innerText)', 10)
         for rule, name, wider in ('Skew', 'Skew on web-3:9100', ['all with instance=web-3:9100']), ('Lag', 'Lag (prod, orders)', []):
             self.open('/alerts/alertmanager/' + urllib.parse.quote(ids[rule]), name, 'Comes from', *['Also open on web-3:9100'] * len(wider))
             self.assertEqual('Also open' in self.b.text(), bool(wider))

@@ -10,6 +10,7 @@
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/state/events/identity.h"
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/grouping/group_event.h"
 #include "base/memory/mem.h"
 

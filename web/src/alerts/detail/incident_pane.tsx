@@ -20,7 +20,7 @@ import { navigate, route } from '../../lib/router'
 import { getNewSilenceUrl } from '../../silences/terms'
 import { acknowledge, unacknowledge } from '../actions/acknowledge'
 import { EndButtons } from '../actions/end_buttons'
-import { formatAlertId, quoteNote } from '../history_texts'
+import { formatAlertName, quoteNote } from '../history_texts'
 import { AlertRows } from '../list/alert_rows'
 import { describeAcknowledgedShare } from '../list/headline'
 import { AlertTitle, BackToAlerts } from './alert_pane'
@@ -31,20 +31,21 @@ const INITIAL_ALERTS = 20
 const MAX_ALERTS = 200
 const MAX_SILENCED_BY_ID = 100 // A larger incident is silenced by its common tags.
 
-const listAlertNames = (event: IncidentEvent): string => {
+/* The timeline has only IDs, so the names come from the listed `alerts`. */
+const listAlertNames = (event: IncidentEvent, alerts: AlertRow[]): string => {
   const [totalCount, listedIds] = [event.count ?? 0, event.alerts ?? []]
   return (
-    listedIds.map(formatAlertId).join(', ') +
+    listedIds.map((id) => formatAlertName(id, alerts.find((alert) => alert.id === id)?.identity?.name)).join(', ') +
     (totalCount > listedIds.length ? ` and ${pluralize(totalCount - listedIds.length, 'other')}` : '')
   )
 }
 
-const describeEvent = (event: IncidentEvent): string =>
+const describeEvent = (event: IncidentEvent, alerts: AlertRow[]): string =>
   event.what === 'taken'
     ? `${event.by} acknowledged${event.note ? `: ${quoteNote(event.note)}` : '.'}`
     : event.what === 'ended'
-      ? `${pluralize(event.count ?? 0, 'alert')} ended: ${listAlertNames(event)}.`
-      : `${formatLevel(event.level ?? 'OK')}: ${listAlertNames(event)}.`
+      ? `${pluralize(event.count ?? 0, 'alert')} ended: ${listAlertNames(event, alerts)}.`
+      : `${formatLevel(event.level ?? 'OK')}: ${listAlertNames(event, alerts)}.`
 
 /* Returns what a handler has sent, as in "chat: 2 messages about 22 alerts". */
 const describeSent = (sent: IncidentDetails['sent'][number]): string =>
@@ -56,12 +57,12 @@ const describeSent = (sent: IncidentDetails['sent'][number]): string =>
     .filter(Boolean)
     .join(', ')
 
-function IncidentHistory({ incident }: { incident: IncidentDetails }) {
+function IncidentHistory({ incident, alerts }: { incident: IncidentDetails; alerts: AlertRow[] }) {
   const lines: [string, ComponentChildren, string][] = [
     ...incident.timeline.map((event): [string, ComponentChildren, string] => [
       event.time,
       event.level ? <LevelIcon level={event.level} size={13} /> : <Avatar name={event.by ?? ''} />,
-      describeEvent(event)
+      describeEvent(event, alerts)
     ]),
     ...incident.sent.map((sent): [string, ComponentChildren, string] => [
       sent.first,
@@ -197,7 +198,7 @@ export function IncidentPane({ id, row }: { id: string; row: AlertRow | undefine
           </div>
           {row && <EscalationSection alert={row} incidentEscalations={incident.escalation} />}
           {incident.alerts > 1 && <OpenAlertsPlot curve={incident.curve} />}
-          <IncidentHistory incident={incident} />
+          <IncidentHistory incident={incident} alerts={alerts} />
         </>
       )}
       {alerts.length > 0 && (
