@@ -235,13 +235,18 @@ static void index_fd(struct kap_connections *w, struct kap_connection *c)
     w->by_fd[c->fd] = c;
 }
 
-/* Returns the nanoseconds that a new connection has waited in the listen queue. Nothing has been read yet, so its
- * latest data arrived while it was there, and the age of that data is the wait. */
-static int64_t read_accept_delay(int fd)
+/* Returns the nanoseconds since the kernel last received data on the socket, or 0 if that is unknown. For a new
+ * connection, that is the time that it has waited in the listen queue. */
+static int64_t read_data_age(int fd)
 {
     struct tcp_info info = { 0 };
     socklen_t size = sizeof info;
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_last_data_recv * KAP_MS : 0;
+}
+
+int64_t kap_connection_get_data_age(const struct kap_connection *c)
+{
+    return read_data_age(c->fd);
 }
 
 int64_t kap_connection_take_accept_delay(struct kap_connection *c)
@@ -256,7 +261,7 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
     struct kap_connection *c = KAP_NEW(struct kap_connection);
     c->watchdog = w;
     c->fd = fd;
-    c->accept_delay_ns = read_accept_delay(fd);
+    c->accept_delay_ns = read_data_age(fd);
     c->since_ns = now_ns();
     kap_lock(&w->lock);
     index_fd(w, c);

@@ -335,6 +335,9 @@ void kap_request_resume(struct kap_request *rq);
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
 /* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);
+/* Returns how long ago the complete request reached this machine, or 0 if that was less than a second ago. Unlike the
+ * age, this includes the time that it has waited in its socket while the process was suspended. */
+int64_t kap_request_get_delay_ns(const struct kap_request *rq);
 /* Returns the part of the request's age that it has waited in the admission queue for writes (api/http/admission.h). */
 int64_t kap_request_get_queued_ns(const struct kap_request *rq);
 /* Returns whether the client has closed the connection, or its sending side. */

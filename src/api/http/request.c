@@ -5,6 +5,7 @@
 
 #include "api/http/origin.h"
 #include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "base/encoding/gzip.h"
 #include "base/encoding/json_member.h"
 #include "base/network/cidr.h"
@@ -55,6 +56,12 @@ void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx)
 int64_t kap_request_age_ns(const struct kap_request *rq)
 {
     return kap_clock_mono(&kap_clock_system) - rq->start_mono;
+}
+
+int64_t kap_request_get_delay_ns(const struct kap_request *rq)
+{
+    const int64_t delay_ns = rq->connection ? kap_connection_get_data_age(rq->connection) : 0;
+    return delay_ns >= KAP_S ? delay_ns : 0;
 }
 
 int64_t kap_request_get_queued_ns(const struct kap_request *rq)

@@ -7,6 +7,7 @@
 #include "api/v1/resource.h"
 #include "base/daemon/problems.h"
 #include "base/encoding/json_member.h"
+#include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
 #include "cluster/membership/cluster.h"
@@ -178,7 +179,7 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_
                         KAP_STR_ARG(kap_utf8_cut(name, 200)));
     if (kap_api_is_failure_ping(rq))
         return KAP_OK;
-    kap_command_ping(name, kap_clock_wall(api->clock), &command);
+    kap_command_ping(name, kap_clock_wall(api->clock) - kap_request_get_delay_ns(rq), &command);
     send_command(api, &command);
     return KAP_OK;
 }
@@ -187,9 +188,10 @@ enum kap_status kap_api_submit_ping(const struct kap_api *api, const struct kap_
 
 enum kap_status kap_api_await_submitted(const struct kap_api *api, struct kap_error *err)
 {
-    return kap_alerts_await_commands(api->alerts)
-               ? KAP_OK
-               : kap_fail(err, KAP_ESTATE, "the leader of the cluster has not confirmed this yet");
+    if (!kap_alerts_await_commands(api->alerts))
+        return kap_fail(err, KAP_ESTATE, "the leader of the cluster has not confirmed this yet");
+    kap_alerts_store_if_alone(api->alerts); /* These senders do not repeat a request that was accepted. */
+    return KAP_OK;
 }
 
 int kap_api_get_sender_status(enum kap_status status)

@@ -120,6 +120,37 @@ class Absences(Scene):
         sender.stop()
         self.expect_levels('DiskFull', 'CRITICAL', 'OK')
 
+    def test_requests_that_have_waited_at_a_frozen_member_count_from_their_arrival(self):
+        leader, follower, _ = self.start_cluster()
+        self.create(leader, 'again')
+        self.expect_levels('opsgenie:again', 'CRITICAL')
+        wait_delivered(self.members)
+        follower.kill(signal.SIGSTOP)
+        connections = [follower.connect(60) for _ in range(2)]
+        for connection in connections:
+            self.addCleanup(connection.close)
+        connections[0].request('POST', '/v2/alerts', json.dumps({'message': 'Down', 'alias': 'closed'}))
+        connections[1].request('POST', '/v2/alerts/again/close', '{}')
+        time.sleep(3)       # The senders give up, and turn to another member.
+        self.create(leader, 'closed')
+        self.close(leader, 'closed')
+        self.close(leader, 'again')
+        self.create(leader, 'again')
+        self.expect_levels('opsgenie:again', 'CRITICAL', 'OK', 'CRITICAL')
+        self.expect_levels('opsgenie:closed', 'CRITICAL', 'OK')
+        follower.kill(signal.SIGCONT)
+        for connection in connections:
+            connection.getresponse()
+        self.wait_until_quiet()
+        self.assertEqual([self.list_levels('opsgenie:closed').count('CRITICAL'), self.list_levels('opsgenie:again').count('OK')], [1, 1])
+
+    def test_a_single_server_that_is_killed_after_its_response_keeps_the_alert(self):
+        server, = self.enterContext(Cluster(BUILD, ('a',))).start().members
+        server.post('/alerts/topics/alertmanager/handlers', {'id': 'log', 'kind': 'log', 'options': {'path': str(server.folder / 'alerts.log')}})
+        self.create(server, 'kept')
+        server.kill()
+        self.assertIn('opsgenie:kept', server.start().client('kapacitor', 'alert', 'list')[1])
+
     @requires('namespaces')
     def test_closes_and_repetitions_on_both_sides_of_a_partition_count_in_their_order(self):
         leader, follower, other = self.start_machines()

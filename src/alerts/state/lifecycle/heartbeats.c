@@ -325,10 +325,12 @@ void kap_heartbeats_note_post(struct kap_topics *ts, const struct kap_event *ev,
 {
     struct kap_str name;
     void *value;
+    /* A sender may date its post itself, so that time counts only if the post has waited at an absent member. */
+    const int64_t time_ns = kap_absence_has_delayed(ts, ev->time_ns) ? ev->time_ns : kap_clock_wall(ts->opts.clock);
     for (size_t i = 0; ev->level != KAP_LEVEL_OK && kap_map_next(ts->table.heartbeats, &i, &name, &value);) {
         const struct kap_heartbeat_rule *rule = value;
         if (rule->match.n && kap_matcher_list_matches(&rule->match, ev))
-            kap_heartbeats_note_ping(ts, name, kap_clock_wall(ts->opts.clock), effects);
+            kap_heartbeats_note_ping(ts, name, time_ns, effects);
     }
 }
 

@@ -17,6 +17,11 @@
 
 enum { REMEMBERED_CLOSES_MAX = 10000 }; /* Further closes during one absence are not repeated after it. */
 
+static bool is_clearly_before(int64_t a_ns, int64_t b_ns)
+{
+    return a_ns < b_ns && (uint64_t)b_ns - (uint64_t)a_ns > CLOCK_MARGIN_NS;
+}
+
 /* Returns the row's firing with this start time, or NULL. */
 static struct kap_alert_source *find_firing(const struct kap_active_alert *o, int64_t starts_ns)
 {
@@ -49,11 +54,13 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
     }
 }
 
-/* Returns the expiry that a post gives an open firing. Around an absence, an earlier end than the present one may come
- * from an old post that has waited, so it leaves the sender time to repeat the alert. */
+/* Returns the expiry that a post gives an open firing. A post that is known to precede the latest one does not shorten
+ * it. Around an absence any post may have waited in the network, so the sender keeps time to repeat the alert. */
 static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
                               const struct kap_alert_source *firing, const struct kap_post *p)
 {
+    if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, o->state->time_ns))
+        return KAP_MAX(p->ends_ns, firing->expires_ns);
     return KAP_MAX(p->ends_ns, KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing)));
 }
 
@@ -182,7 +189,8 @@ static void note_repetition(struct kap_topics *ts, struct kap_active_alert *o, i
         return;
     struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
     ev->time_ns = time_ns;
-    ev->duration_ns = KAP_MAX(time_ns - o->open_ns, 0);
+    if (__builtin_sub_overflow(time_ns, o->open_ns, &ev->duration_ns) || ev->duration_ns < 0)
+        ev->duration_ns = 0;
     (void)kap_state_set(ts, o->topic, ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
     kap_event_unref(ev);
     kap_effects_add_change(ts, effects, o);
@@ -210,10 +218,10 @@ static bool may_be_lapsed_firing(const struct kap_topics *ts, const struct kap_a
 {
     const struct kap_absence *absence = &ts->table.absence;
     const struct kap_alert_source *own = find_firing(o, p->starts_ns), none = { .expires_ns = INT64_MAX };
-    if (p->ends_ns <= absence->from_ns + CLOCK_MARGIN_NS || p->ends_ns > absence->until_ns ||
+    if (!is_clearly_before(absence->from_ns, p->ends_ns) || p->ends_ns > absence->until_ns ||
         kap_absence_get_grace_end(ts, o, own ? own : &none) <= kap_clock_wall(ts->opts.clock))
         return false;
-    return !kap_absence_lasts(absence) || p->ends_ns + CLOCK_MARGIN_NS < o->state->time_ns ||
+    return !kap_absence_lasts(absence) || is_clearly_before(p->ends_ns, o->state->time_ns) ||
            (own && p->ends_ns >= own->expires_ns);
 }
 
@@ -229,17 +237,17 @@ static void await_repetition(struct kap_topics *ts, struct kap_active_alert *o, 
     kap_row_set_timer(ts, o, own->expires_ns);
 }
 
-/* Returns whether a firing post has waited during an absence, while the other members have ended its alert. An alert
- * that has merely expired is opened again. */
+/* Returns whether a firing post has waited while its alert was ended, so that it must not open the alert again. Against
+ * an expiry, it counts as long as its own end has not passed. */
 static bool precedes_end(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_post *p)
 {
-    if (!o || !kap_absence_has_delayed(ts, p->ev->time_ns) || !kap_absence_has_delayed(ts, o->state->time_ns) ||
-        p->ev->time_ns + CLOCK_MARGIN_NS >= o->state->time_ns)
+    if (!o || !is_clearly_before(p->ev->time_ns, o->state->time_ns))
         return false;
     struct kap_event *end = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
-    const bool was_ended = !kap_event_has_expired(end);
+    const bool has_expired = kap_event_has_expired(end);
     kap_event_unref(end);
-    return was_ended;
+    return has_expired ? p->ends_ns <= kap_clock_wall(ts->opts.clock)
+                       : kap_absence_has_delayed(ts, p->ev->time_ns) && kap_absence_has_delayed(ts, o->state->time_ns);
 }
 
 /* --- Applying a post --- */

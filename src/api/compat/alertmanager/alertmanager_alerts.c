@@ -214,10 +214,10 @@ static bool check_required_members(struct kap_request *rq, const json_t *alerts)
     return true;
 }
 
-/* Submits all valid alerts, and appends the errors of the others to `errors`. */
-static void submit_alerts(const struct kap_api *api, json_t *alerts, struct kap_buf *errors)
+/* Submits all valid alerts, which arrived `delay_ns` ago, and appends the errors of the others to `errors`. */
+static void submit_alerts(const struct kap_api *api, json_t *alerts, int64_t delay_ns, struct kap_buf *errors)
 {
-    const int64_t now_ns = kap_clock_wall(api->clock);
+    const int64_t now_ns = kap_clock_wall(api->clock) - delay_ns;
     struct kap_error err;
     for (size_t i = 0; i < json_array_size(alerts); i++)
         if (submit_alert(api, json_array_get(alerts, i), now_ns, &err) != KAP_OK)
@@ -227,14 +227,14 @@ static void submit_alerts(const struct kap_api *api, json_t *alerts, struct kap_
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf errors = { 0 };
-    submit_alerts(api, alerts, &errors);
+    submit_alerts(api, alerts, 0, &errors);
 }
 
 /* Submits the alerts, waits for the leader's confirmation, and responds. */
 static void submit_and_respond(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf errors = { 0 };
-    submit_alerts(api, alerts, &errors);
+    submit_alerts(api, alerts, kap_request_get_delay_ns(rq), &errors);
     if (!kap_alerts_await_commands(api->alerts))
         kap_alertmanager_refuse_invalid(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
     else if (errors.n)
