@@ -8,7 +8,7 @@
  * delay between the two steps, or at once if the present step has reached nobody. It waits for pages of the
  * present step that are still queued.
  *
- * contacts.c notifies each person, and due_notifications.c sends the recoveries. active_alert.c keeps a round going
+ * contacts.c notifies each person, and due_recoveries.c sends the recoveries. active_alert.c keeps a round going
  * over brief recoveries. */
 #include "alerts/state/table/table_internal.h"
 

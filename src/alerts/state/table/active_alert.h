@@ -18,7 +18,7 @@
  * - A *handover* passes an alert to another person, who is then notified.
  * - An *incident* is a group of related alerts, which can be acknowledged together.
  *
- * This header has only the data structure and its basic operations. due_notifications.c and escalation.c decide what is
+ * This header has only the data structure and its basic operations. due_notifications.h and escalation.c decide what is
  * sent.
  *
  * Ownership: an active alert owns its arrays, and its symbols are interned. Threads: an active alert that is in the

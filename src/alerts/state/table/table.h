@@ -8,7 +8,7 @@
  * clock.
  *
  * The leader also *reconciles* a row when the row's timer fires or a definition changes: it compares the row with the
- * notification log, and sends the difference (due_notifications.c). This causes every repetition and escalation step,
+ * notification log, and sends the difference (due_notifications.h). This causes every repetition and escalation step,
  * and every notification that was missed while the row was *muted* by a silence, an acknowledgement or an inhibition.
  *
  * The table does no I/O. Its *driver* supplies the clock, the replicated log and facts about tasks. The server, the

@@ -163,7 +163,7 @@ const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topi
 /* Frees the indexes of all inhibitions, and the table's map of them. */
 void kap_inhibitions_free_all(struct kap_topics *ts);
 
-/* --- due_notifications.c: what is due to a handler --- */
+/* --- What is due to a handler (due_notifications.h has the rules, and names their files) --- */
 /* Returns the reasons (enum kap_mute_reason) why the event is muted, or 0. `o` is NULL if the row has no active
  * alert. */
 unsigned kap_due_get_mutes(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_event *ev,

@@ -1,5 +1,5 @@
 /* Predicts who would be notified of a new alert, without sending anything. It implements kap_topics_write_routes() of
- * routing.h. The conditions are those of due_notifications.c and escalation.c, and topics_explain.c gives the same
+ * routing.h. The conditions are those of due_notifications.h and escalation.c, and topics_explain.c gives the same
  * reasons once the alert exists. tests/e2e/escalation/test_predicted_routes.py compares the three. */
 #include "alerts/state/topics/routing.h"
 

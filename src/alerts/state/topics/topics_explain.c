@@ -1,6 +1,6 @@
 /* Explains to users why a handler of a topic is not sent the latest event of an alert, or an event from the history. It
  * implements kap_topics_each_receiver() and kap_topics_each_past_receiver() of topics.h. It checks the conditions that
- * due_notifications.c applies, but changes nothing. */
+ * due_notifications.h applies, but changes nothing. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/grouping/groups.h"

@@ -1,4 +1,4 @@
-/* What handlers are owed: examples for each rule of alerts/state/table/due_notifications.c, and for inhibition. */
+/* What handlers are owed: examples for each rule of alerts/state/table/due_notifications.h, and for inhibition. */
 #include "driver.h"
 
 #include "alerts/state/lifecycle/evaluations.h"

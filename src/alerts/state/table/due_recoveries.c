@@ -1,0 +1,127 @@
+/* Decides whether a pinned destination gets the recovery of an alert, which is rule 1 of due_notifications.h. An
+ * incident that is never closed hides the next one, and one that is closed too early stops paging for an open alert. */
+#include "alerts/state/table/due_notifications.h"
+
+#include "alerts/notify/destination.h"
+#include "base/memory/mem.h"
+
+static bool is_of_same_alert(const struct kap_topics *ts, const struct kap_active_alert *o,
+                             const struct kap_active_alert *x)
+{
+    const struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));)
+        if (other == x)
+            return true;
+    return false;
+}
+
+bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
+                               uint64_t address)
+{
+    const struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
+        if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id))
+            continue;
+        for (size_t i = 0; i < other->nflog_count; i++)
+            if (other->nflog[i].is_open && other->nflog[i].destination.address == address &&
+                !(o && is_of_same_alert(ts, o, other)))
+                return true;
+    }
+    return false;
+}
+
+/* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` is NULL if
+ * the handler no longer exists. */
+static bool has_incidents(const struct kap_topics *ts, const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = h ? NULL : kap_arena_new_small();
+    if (!r->destination.options) /* Only a damaged entry lacks the options. */
+        return true;
+    const struct kap_handler_type *type = h ? h->type
+                                            : kap_topics_find_type(ts,
+                                                                   kap_destination_kind(r->destination.options, arena));
+    /* The recovery of another row would not end this row's alert at such a service. */
+    if (type && type->alert_per_level)
+        return false;
+    return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
+}
+
+static bool is_phone_contact(const struct kap_handler *h)
+{
+    return h && kap_is_contact(h->id) && kap_handler_uses_phone(h);
+}
+
+/* Returns whether the recovery of this episode was queued for a repetition of the contact (destination.h). */
+static bool is_recovery_queued_for(const struct kap_active_alert *o, const struct kap_handler *contact)
+{
+    const uint64_t key = kap_contact_make_key(contact->id, contact->destination);
+    for (const struct kap_nflog_entry *r = o->nflog; r < o->nflog + o->nflog_count; r++)
+        if (r->handler != contact->name && !r->is_open && r->queued_ns >= o->timestamps.reached_ns[KAP_LEVEL_OK] &&
+            kap_nflog_is_of_contact(r, key))
+            return true;
+    return false;
+}
+
+bool kap_due_needs_recovery(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,
+                            struct kap_handler *h, const struct kap_event *ev)
+{
+    if ((!r->is_open && !r->is_uncertain) || (h && kap_handler_makes_calls(h)))
+        return false;
+    if (is_phone_contact(h) && (r->confirmed_level == KAP_LEVEL_OK || is_recovery_queued_for(o, h)))
+        return false;
+    if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
+        return false;
+    return !has_incidents(ts, r, h) ||
+           !kap_due_is_open_elsewhere(ts, o, kap_state_id(o->state), r->destination.address);
+}
+
+/* Returns whether another handler has already sent the recovery to the entry's address, as happens after a rename. */
+static bool has_got_recovery(const struct kap_active_alert *o, const struct kap_nflog_entry *r)
+{
+    for (size_t i = 0; i < o->nflog_count; i++) {
+        const struct kap_nflog_entry *other = &o->nflog[i];
+        if (other != r && other->destination.address == r->destination.address && other->result && !other->is_open &&
+            other->queued_ns >= r->queued_ns && !kap_is_contact(kap_sym_str(r->handler)))
+            return true;
+    }
+    return false;
+}
+
+/* Sends the recovery to a destination that its handler no longer has. This delivery uses a handler ID of its own, so it
+ * could overtake a pending notification of the alert. It therefore waits until none is pending. */
+static void send_former_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    if (kap_nflog_is_pending(r))
+        return;
+    kap_due_send(v, r, NULL, r->level);
+    kap_alert_table_add_former(v->ts, r, &name);
+    v->effects->v[v->effects->n - 1].handler = kap_arena_str(v->effects->arena, kap_buf_str(&name));
+}
+
+void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
+{
+    const struct kap_str id = kap_sym_str(r->handler);
+    struct kap_handler *h = kap_is_contact(id) ? kap_topics_find_contact(v->ts, id)
+                                               : kap_topic_find_handler(v->alert->topic, r->handler);
+    if (h && r->destination.address == 0)
+        r->destination = kap_due_get_present_destination(v, h);
+    const bool is_present = h && kap_due_has_destination(v, h, r);
+    /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is
+     * due. */
+    const bool waits = is_present &&
+                       ((is_phone_contact(h) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h));
+    if (!kap_due_is_refused(r, is_present ? h : NULL) && !waits) {
+        struct kap_event ev = kap_event_borrow(kap_reconcile_get_representative(v));
+        ev.previous = ev.level_before = r->level;
+        if ((h && h->disabled) || !kap_due_needs_recovery(v->ts, v->alert, r, is_present ? h : NULL, &ev) ||
+            (!is_present && (has_got_recovery(v->alert, r) || r->destination.address == 0)))
+            kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, v->alert->level);
+        else if (is_present)
+            kap_due_send(v, r, h, r->level);
+        else
+            send_former_recovery(v, r);
+    }
+    if (kap_is_contact(id))
+        kap_handler_unref(h);
+}
