@@ -49,10 +49,12 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
                 : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
         kap_nflog_load(entry, theirs);
     /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
-     * Otherwise reconciling does, if the other side has left it with another level than that of an open alert. */
+     * Otherwise reconciling does, if the other side has left it with another level. That includes an alert that has
+     * begun and ended in a silence on this side. If this side has no entry any more, it has sent the recovery. */
     if (!entry->destination.options) {
         const enum kap_level level = alert->state->level;
-        if ((both_changed && level != KAP_LEVEL_OK && entry->level != level && entry->result == KAP_RESULT_SENT) ||
+        const bool may_be_due = both_changed && (level != KAP_LEVEL_OK || !is_new);
+        if ((may_be_due && entry->level != level && entry->result == KAP_RESULT_SENT) ||
             (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
             kap_nflog_note_missed_event(entry);
         return;

@@ -303,6 +303,24 @@ WORLD_TEST(a_recovery_that_the_other_side_could_not_send_leaves_the_alert_reache
     world_free(other);
 }
 
+/* The alert begins and ends in a silence. The other side has neither the silence nor the end, and sends the alert. */
+WORLD_TEST(a_handler_that_only_the_other_side_has_sent_the_alert_gets_the_recovery)
+{
+    add_handler(w, "log", "");
+    silence(w, "{id: s, topic: t, duration: 1h}");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *other = split(w);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_OK);
+    jump(other, 2 * KAP_S);
+    SENT(other, "log:CRITICAL");
+    drop_silence(w, "s");
+    SENT(w, "");
+    assert_true(merge(w, other, false, true));
+    SENT(w, "log:OK");
+    world_free(other);
+}
+
 WORLD_TEST(a_handler_that_the_other_side_has_left_with_a_recovery_gets_the_open_alert)
 {
     struct world *other = split_with_false_recovery(w, "log", true);
