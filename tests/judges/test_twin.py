@@ -14,7 +14,7 @@ from twin.judge import judge  # noqa: E402
 from twin.limits import ALLOWANCES  # noqa: E402
 from twin.messages import SINGLE, Message  # noqa: E402
 from twin.stories import FAULT_BEGINS as BEGIN, FAULT_ENDS as END, PLOTS, RECEIVERS, TOPIC  # noqa: E402
-from twin.workload import ACKNOWLEDGE, CHANGE, MUTE  # noqa: E402
+from twin.workload import ACKNOWLEDGE, CHANGE, MUTE, UNMUTE  # noqa: E402
 from verdict import Verdict  # noqa: E402
 
 BEFORE, INSIDE, AFTER = 4, 30, 64  # Each stream has an alert at these seconds, and its recovery 5 s later.
@@ -62,7 +62,7 @@ def make_facts(fault, stream, cluster, single=None, requests=(), **changes):
     journal = sorted(format_request(name, m) for name, (due, got) in sides.items() for m in [*(m._replace(sender=SINGLE) for m in due), *got])
     servers = SINGLE, 'a', 'b', 'c'
     facts = {'case': vars(Case()), 'epoch': 0, 'late': 0, 'journal': journal, 'ranks': {'first': 'a'}, 'strikes': {name: [] for name in servers},
-             'acted': [(tick + 0.6, tick + 0.7, tick) for tick in (ACKNOWLEDGE, MUTE, CHANGE, 54)],
+             'acted': [(tick + 0.6, tick + 0.7, tick) for tick in (ACKNOWLEDGE, MUTE, CHANGE, UNMUTE)],
              'lists': {name: {'events?limit=1000': '{"events": []}', 'incidents': '{"incidents": []}'} for name in servers}}
     facts |= {key: [] for key in ('expected', 'steps', 'splits', 'dark', 'poor links', 'outages', 'returned apart', 'returns', 'agent cut off',
                                   'uplinks', 'slowdowns', 'gaps', 'suspensions', 'refusals', 'stalls')}
@@ -222,6 +222,15 @@ class Allowances(unittest.TestCase):
         self.assertEqual(find('partition', ('service', 'h0'), [send(20, sender='b'), episode[1]], []), {'other levels'})
         self.assertEqual(find('partition', ('service', 'h1'), [], [send(30, came=54.7)]), {'other levels'})
 
+    def test_a_false_alert_of_a_side_without_data_must_be_taken_back(self):
+        single, gap = [send(4), send(9, 'OK')], {'gaps': [('b', BEGIN, END)]}
+        for stream, kind in (EXACT[0], 'last message differs'), (BY_LEVEL[0], 'other levels'):
+            self.assertEqual(find('partition', stream, [*single, send(30, sender='b')], single, **gap), {kind})
+            self.assertEqual(find('partition', stream, [*single, send(30, sender='b'), repeat(single[1], 'a', 58)], single, **gap), set())
+        split, stale = {'splits': [(30.5, 60)]}, send(30, sender='b', came=57)
+        self.assertEqual(find('partition', ('service', 'h0'), [stale], [], **split), {'other levels'})
+        self.assertEqual(find('partition', ('service', 'h0'), [stale, send(42, 'OK', came=61)], [], **split), set())
+
     def test_an_acknowledgement_in_a_partition_excuses_only_reminders_of_its_alert(self):
         single = [send(4), send(62, 'OK')]
         reminded = [*single, send(28, sender='b')]
@@ -245,6 +254,12 @@ class Allowances(unittest.TestCase):
             self.assertEqual(find('partition', stream, paged[:1], [], [(20, verb, 'a')]), {'last message differs'})
             for fault, request in ('partition', (20, verb, 'b')), ('partition', (8, verb, 'a')), ('dark', (20, verb, 'a')):
                 self.assertIn('false', find(fault, stream, paged, [], [request]))
+
+    def test_only_a_poor_link_lets_the_side_without_the_close_page_again(self):
+        single, requests = [send(2), send(30, 'OK', 'b', 30.5)], [(30, 'close', 'b')]
+        cluster = [*single, repeat(single[0], 'a', 30.2)]
+        self.assertEqual(find('partition', OF_SENDERS[0], cluster, single, requests, **{'poor links': [(BEGIN, END)]}), set())
+        self.assertEqual(find('partition', OF_SENDERS[0], cluster, single, requests), {'twice'})
 
     def test_no_fault_excuses_the_recovery_of_an_open_alert(self):
         for fault in FAULTS:

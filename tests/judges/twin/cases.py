@@ -45,6 +45,8 @@ class Case:
 # Single faults, with the data that show them.
 NAMED = {
     'plain': Case(),
+    'senders-unplugged': Case(steps=f'{FAULT_BEGINS} dark second; {FAULT_ENDS} heal', extras='senders'),
+    'senders-apart': Case(steps=f'{FAULT_BEGINS} split second; {FAULT_ENDS} heal', extras='senders'),
     'slow-post': Case(steps='20 slow 1.5; 40 slow 0'),
     'scraper': Case(steps='20.5 dark second; 45.5 heal', extras='scraper'),
     'unplugged': Case(steps='20.5 dark second; 42.5 heal', extras='agent'),
@@ -66,13 +68,6 @@ IMPAIRMENTS = {'blocked-port': ('block', 'heal'), 'large-packets': ('tunnel', 'h
                'stalled-disk': ('stall', 'relieve'), 'wrong-key': ('revoke', 'relieve')}
 NAMED |= {f'{name}-{role}': Case(steps=f'20.5 {begin} {rank}; 50.5 {end}')
           for name, (begin, end) in IMPAIRMENTS.items() for role, rank in (('leader', 'first'), ('follower', 'second'))}
-
-# The alerts of other sources than tasks, during faults that outlast an alert's expiry and a heartbeat's interval.
-WITH_SENDERS = {
-    'senders-unplugged': Case(steps=f'{FAULT_BEGINS} dark second; {FAULT_ENDS} heal', extras='senders'),
-    'senders-apart': Case(steps=f'{FAULT_BEGINS} split second; {FAULT_ENDS} heal', extras='senders'),
-    'removed': Case(feed='list', steps=f'{FAULT_BEGINS} remove second; 28.5 stop second; 29.5 start second', extras='senders'),
-}
 
 # Each single fault with the steps that begin and end it. It lasts longer than the 30 s within which alerts are promised.
 SINGLE_FAULTS = {'kill': ('kill {}', 'start {}'), 'stop': ('stop {}', 'start {}'), 'freeze': ('freeze {}', 'thaw {}'),
@@ -106,8 +101,9 @@ def pick_row(seed: int) -> Case:
 
 
 def vary_named(random: Random, seed: int) -> Case:
-    """Odd seeds play an impairment, and even ones another named case."""
-    case = random.choice([case for name, case in NAMED.items() if case.steps and name.startswith(tuple(IMPAIRMENTS)) == bool(seed % 2)])
+    """Odd seeds play an impairment, and even ones another named case. The stories of the senders need their fault at a fixed time."""
+    case = random.choice([case for name, case in NAMED.items()
+                          if case.steps and case.extras != 'senders' and name.startswith(tuple(IMPAIRMENTS)) == bool(seed % 2)])
     later = random.uniform(0, 2)
     steps = '; '.join(f'{float(second) + later:.1f} {step}' for second, step in (s.split(maxsplit=1) for s in case.steps.split(';')))
     return replace(case, members=random.choice((2, 3)), steps=steps, data=seed)

@@ -22,15 +22,15 @@ WRITTEN_AGAIN = Allowance('points written again', DETAILS, 'a change of the memb
 LACKS_DATA = Allowance('messages of a side that lacks data', GUIDE, 'a side of a partition lacks data')
 REFUSED = Allowance('alerts about refused points', GUIDE, 'a `deadman` may report their hosts')
 ANTICIPATED = Allowance('changes that the other side had made', PROTOCOL, 'a change to the level that the source already has')
-UNAWARE = Allowance('messages of a side that lacks a response', 'guides/oncall.md', 'During a partition both sides escalate')
+UNAWARE = Allowance('messages of a side that lacks a response', GUIDE, 'wakes the next person')
 OLD_SCRIPT = Allowance('messages of the former script', DETAILS, 'reaches the others within a moment, or when they return')
 UNCOLLECTED = Allowance('events that `aggregate` lost', 'internals/alerts.md', 'those of the losing side are lost')
 ALL_DOWN = Allowance('delays while all members were down', GUIDE, 'all members are down')
 CLIENT_WAITS = Allowance('delays of a client', GUIDE, 'a client waits for a member that hangs')
 BUFFERED = Allowance('delays of points in a partition', DETAILS, 'a minority buffers its points for InfluxDB')
-UNPINGED = Allowance('heartbeats of a side without pings', 'guides/heartbeats.md', 'a partition that gets no pings')
+UNPINGED = Allowance('heartbeats of a side without pings', GUIDE, 'It reports the heartbeat as overdue')
 AFTER_MERGE = Allowance('delays until the sides met', GUIDE, 'When the sides meet again')
-LATE_EXPIRY = Allowance('late expiries', 'internals/alerts.md', 'its sender can repeat it')
+LATE_EXPIRY = Allowance('late expiries', GUIDE, 'Its expiry waits')
 ALLOWANCES = [value for value in list(globals().values()) if isinstance(value, Allowance)]
 
 
@@ -104,12 +104,13 @@ class Limits:
     # --- False and lost messages ---
 
     def is_unaware(self, stream: Stream, message: Message) -> bool:
-        """Returns whether the message is true, and the acknowledgement or silence that mutes it was made on another side of a partition."""
+        """Returns whether the message was true at its time, and its acknowledgement or silence was changed on only one side of a partition.
+        The other side may still be without the mute. Or the side that has deleted it may lack the points that have ended the alert."""
         if stream not in MUTED_BY:
             return False
-        muting_tick, measurement = MUTED_BY[stream]
+        ticks, measurement = MUTED_BY[stream]
         begin, end = EPISODES[measurement, stream[1]]
-        spreads = [(asked, accepted, self.find_spread(accepted, message.sender)) for asked, accepted, tick in self.facts['acted'] if tick == muting_tick]
+        spreads = [(asked, accepted, self.find_spread(accepted, message.sender)) for asked, accepted, tick in self.facts['acted'] if tick in ticks]
         return (message.level == 'CRITICAL') == (begin <= message.time / self.interval < end) and \
             any(known > accepted and asked < message.came < known + PAUSE for asked, accepted, known in spreads)
 

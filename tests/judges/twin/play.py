@@ -23,7 +23,7 @@ from verdict import Verdict
 from wire import Wire
 
 from . import extras, workload
-from .cases import KINDS, NAMED, TABLE, WITH_SENDERS, TRAITS, Case, pick_row, random_case
+from .cases import KINDS, NAMED, TABLE, TRAITS, Case, pick_row, random_case
 from .findings import Findings
 from .impairments import ImpairingStage
 from .judge import judge
@@ -423,7 +423,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
     verdict.is_timed = not options.untimed
     given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
-    named = NAMED.get(name) or WITH_SENDERS.get(name) or TABLE.get(name)
+    named = NAMED.get(name) or TABLE.get(name)
     case = replace(named or (pick_row(int(name)) if options.table else random_case(int(name), without)), **given)
     verdict.notes.append(f'plain {case}')
     Both(case, options.build, folder, verdict).run()

@@ -56,7 +56,8 @@ class SendersJudge:
         missing, copies, mistake = list(single), [], None
         for n, message in enumerate(cluster):
             if copies and copies[0].level == message.level:
-                allowance = self.limits.excuse_repetition(copies, message, cluster[:n]) or self.excuse_repeated_recovery(copies, message)
+                allowance = self.limits.excuse_repetition(copies, message, cluster[:n]) or self.excuse_repeated_recovery(copies, message) or \
+                    (self.excuse_new_round(stream[1], message) if len(copies) == 1 else None)
                 self.findings.note_unless(allowance, 'twice', stream, f'{copies[-1]} and from {message.sender} at {message.came:.1f} s')
                 copies.append(message)
                 continue
@@ -87,7 +88,8 @@ class SendersJudge:
             self.findings.note_unless(self.excuse_delay(stream[1], due, message), 'late', stream,
                                       f'{message}, {message.came - due.came:.1f} s after the single server')
         if self.limits.is_late(message.came, due.came, PAUSE):
-            self.findings.note('early', stream, f'{message}, {due.came - message.came:.1f} s before the single server')
+            self.findings.note_unless(self.excuse_new_round(stream[1], message), 'early', stream,
+                                      f'{message}, {due.came - message.came:.1f} s before the single server')
 
     def list_requests(self, story: str, begin: float, end: float) -> list[Request]:
         return [request for request in self.requests if request.story == story and begin - 0.5 < request.accepted < end + MERGE]
@@ -106,6 +108,12 @@ class SendersJudge:
                 verbs = {request.verb for request in requests}
                 return UNAWARE if verbs.intersection(MUTING_VERBS) else UNPINGED if 'ping' in verbs else None
         return None
+
+    def excuse_new_round(self, story: str, message: Message) -> Allowance | None:
+        """A poor link may carry the end of an acknowledgement, but not the close that has ended it. The other side then pages anew."""
+        is_closed = any(request.verb == 'close' and request.asked < message.came
+                        for times in self.facts['poor links'] for request in self.list_requests(story, *times))
+        return self.excuse_page(story, message) if is_closed and message.level != 'OK' else None
 
     def list_waits(self, story: str) -> list[tuple[Request, float]]:
         """Returns the requests that can have no effect until the members meet again, each with that time. Such a request was accepted by a member

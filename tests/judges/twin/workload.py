@@ -6,7 +6,7 @@ from random import Random
 from typing import Iterator
 
 TICKS, STEADY = 84, 66      # data come for so many ticks; from STEADY on no value changes
-ACKNOWLEDGE, MUTE = 15, 17  # after these ticks an alert is acknowledged, and a silence is added
+ACKNOWLEDGE, MUTE, UNMUTE = 15, 17, 54      # after these ticks an alert is acknowledged, and a silence is added and deleted
 CHANGE = 35                 # after this tick the task `redefined` is changed
 DEADMAN = 10                # ticks in an interval of the task `deadman`
 COLLECT = 4                 # seconds for which the handler `aggregate` collects events
@@ -91,8 +91,9 @@ HANDLERS = [        # topic, ID, kind, options, more. Each `post` sends to the p
 SILENT = {'loop', 'stats', 'fleetout'}      # tasks that send nothing to a path of their own
 # The paths whose messages depend on a server's clock, each with the ticks by which two servers that are well may differ.
 BY_CLOCK = {'deadman': DEADMAN, 'stats': 4, 'unaligned': 4, 'inhibited': 0, 'silenced': 0, 'service': 0, 'scraped': 3, 'up': 3, 'norows': 12}
-# The streams that people mute, each with the tick of that action and the measurement of its episode.
-MUTED_BY = {('taken', 'h0'): (ACKNOWLEDGE, 'raid')} | {(path, host): (MUTE, 'service') for path in ('silenced', 'service') for host in HOSTS[:3]}
+# The streams that people mute, each with the ticks of their actions and the measurement of its episode.
+MUTED_BY = {('taken', 'h0'): ((ACKNOWLEDGE,), 'raid')}
+MUTED_BY |= {(path, host): ((MUTE, UNMUTE), 'service') for path in ('silenced', 'service') for host in HOSTS[:3]}
 SILENCE = {'id': 'work', 'topic': 'services', 'tags': {'host': 'h[012]'}, 'duration': '1h', 'comment': 'maintenance'}
 
 
@@ -107,4 +108,4 @@ def actions(url: str, interval: int) -> list[tuple[int, str, str, dict | None]]:
     return [(ACKNOWLEDGE, 'POST', '/alerts/take', {'alerts': [{'topic': 'raid', 'id': 'h0'}], 'by': 'ann'}),
             (MUTE, 'POST', '/alerts/silences', SILENCE),
             (CHANGE, 'PATCH', '/tasks/redefined', {'script': changed, 'reload': True}),
-            (54, 'DELETE', '/alerts/silences/work', None)]
+            (UNMUTE, 'DELETE', '/alerts/silences/work', None)]
