@@ -3553,7 +3553,7 @@ paths:
     patch:
       operationId: extendToken
       tags: [server]
-      summary: Make a token last longer, even if it has expired. Its secret stays the same.
+      summary: Make a token last longer, even if it has expired, or give it to another user. Its secret stays the same.
       parameters:
       - {name: user, in: query, description: Admins may name another user., schema: {type: string}}
       requestBody:
@@ -3564,6 +3564,7 @@ paths:
               type: object
               properties:
                 duration: {type: string, description: 'From now; 90d by default. A later expiry stays.'}
+                owner: {type: string, description: 'For admins: the user who gets the token. It is then extended only if there is a duration.'}
       responses:
         '200':
           description: The token.
@@ -6155,6 +6156,7 @@ components:
         created: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         expired: {type: boolean}
+        last-used: {type: string, format: date-time, description: The latest request with it that this member has received since its start.}
         token: {type: string, description: The secret. Only a new token has it.}
     Me:
       type: object

@@ -186,6 +186,8 @@ static const struct kap_syntax administration[] = {
     { "token add", "Create a token, and print it.", "NAME", "ci -for 30d -permission api" },
     { "token extend", "Make a token last longer, with the same secret.", "NAME", "telegraf -for 365d", NULL,
       "for user json", "<tokens>" },
+    { "token give", "Give a token to another user, with the same secret.", "NAME USER", "telegraf robots -user ann",
+      NULL, "user json", "<tokens> <users>" },
     { "token delete", "Revoke tokens.", "NAME...", "ci", "token revoke", "user", "<tokens>" },
     { "audit", "List who has changed what." },
     { "audit list", "List the changes of definitions, users and settings.", "", "-kind task -last 24h", "audit" },

@@ -757,8 +757,8 @@ case('CertificateExpires')(lambda scene: renew_a_certificate(scene, 2))
 case('CertificateExpired')(lambda scene: renew_a_certificate(scene, -1))
 
 
-def use_a_token(scene, duration):
-    """A program keeps writing with a token, until an admin extends that."""
+def require_logins(scene):
+    """Returns the function that sends requests to the first member without the admin's token."""
     first = scene.first
     scene.start()
     first.post('/users', {'name': 'root', 'password': 'password', 'type': 'admin'})
@@ -768,6 +768,12 @@ def use_a_token(scene, duration):
     request = first.request
     first.request = lambda method, path, body=None, **options: request(method, path, body, {'Authorization': f'Bearer {admin}'})
     scene.enter_context(unittest.mock.patch.dict(os.environ, KAPACITOR_TOKEN=admin))
+    return request
+
+
+def use_a_token(scene, duration):
+    """A program keeps writing with a token, until an admin extends that."""
+    first, request = scene.first, require_logins(scene)
     token = first.post('/tokens', {'name': 'agents', 'duration': duration})['token']
     first.write = lambda lines, **options: request('POST', '/write?db=machine', lines, {'Authorization': f'Bearer {token}'})
     scene.feed('m v=0')
@@ -777,6 +783,17 @@ def use_a_token(scene, duration):
 
 case('TokenExpires')(lambda scene: use_a_token(scene, '30s'))
 case('TokenRefused')(lambda scene: use_a_token(scene, '1s'))
+
+
+@case('PasswordRefused')
+def change_the_password_of_a_writer(scene):
+    first, request = scene.first, require_logins(scene)
+    first.write = lambda lines, **options: request('POST', '/write?db=machine&u=root&p=password', lines)
+    first.write('m v=0')
+    scene.feed('m v=0')
+    first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'another'})
+    yield {'user': 'root'}
+    first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
 
 
 @case('APIIsOpen', is_quick=True)

@@ -1,6 +1,6 @@
-/* The command `kapacitor token`, which lists, adds, extends and revokes API tokens. A token is a named, expiring
- * credential of a user, which programs use instead of a password. It is valid on all members of a cluster. Each
- * subcommand calls the API below /tokens, and its function returns the exit code. */
+/* The command `kapacitor token`, which lists, adds, extends, hands over and revokes API tokens. A token is a named,
+ * expiring credential of a user, which programs use instead of a password. It is valid on all members of a cluster.
+ * Each subcommand calls the API below /tokens, and its function returns the exit code. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "client/output/table.h"
@@ -59,19 +59,25 @@ static void write_path(const char *name, struct kap_buf *path)
     }
 }
 
-static int extend_token(struct kap_client *c, const char *name)
+/* Extends the token, or gives it to `owner` unless that is NULL. */
+static int change_token(struct kap_client *c, const char *name, const char *owner)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, out = { 0 };
     json_auto_t *body = json_object(), *token = NULL;
     struct kap_error err;
     if (options.duration)
         json_object_set_new(body, "duration", kap_json_tree_str(kap_str(options.duration)));
+    if (owner)
+        json_object_set_new(body, "owner", kap_json_tree_str(kap_str(owner)));
     write_path(name, &path);
     if (kap_client_call_json(c, "PATCH", path.p, body, &token, &err) != KAP_OK)
         return kap_program_report_error(&err);
     if (kap_command_json)
         return kap_command_print_json(json_incref(token));
-    kap_buf_addf(&out, "The token %s expires at %s.\n", name, kap_json_get_cstr(token, "expires"));
+    if (owner)
+        kap_buf_addf(&out, "The token %s belongs to %s.\n", name, kap_json_get_cstr(token, "user"));
+    else
+        kap_buf_addf(&out, "The token %s expires at %s.\n", name, kap_json_get_cstr(token, "expires"));
     return kap_command_print(&out);
 }
 
@@ -137,7 +143,9 @@ static int run_command(struct kap_client *c, const struct kap_command *self, cha
     if (n == 2 && strcmp(args[0], "add") == 0)
         return add_token(c, args[1]);
     if (n == 2 && strcmp(args[0], "extend") == 0)
-        return extend_token(c, args[1]);
+        return change_token(c, args[1], NULL);
+    if (n == 3 && strcmp(args[0], "give") == 0)
+        return change_token(c, args[1], args[2]);
     if (n > 1 && strcmp(args[0], "revoke") == 0)
         return revoke_tokens(c, args + 1, n - 1);
     return kap_command_report_mismatch();

@@ -18,6 +18,7 @@ sources += files(
     'validation.c',
     'write.c',
     'accounts/access.c',
+    'accounts/broken_tokens.c',
     'accounts/tokens.c',
     'accounts/users.c',
     'cluster/cluster.c',

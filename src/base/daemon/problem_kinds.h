@@ -321,8 +321,15 @@ KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, P
      "[Extend the token](users.md#tokens) with `kapacitor token extend`, or delete it if it is no longer needed.")
 KIND(TOKEN_REFUSED, "TokenRefused", "user/token", CLUSTER, CRITICAL, 0, VARIES, POLLED,
      "The token {subject} [is/was] refused",
-     "In the last 5 minutes, a program has sent an expired token. Its points or alerts do not arrive.",
-     "[Extend the token](users.md#tokens) with `kapacitor token extend`. The program needs no new secret.")
+     "A program keeps sending a token that has expired, has been deleted or lacks a permission. Its points or alerts do "
+     "not arrive. The alert waits until the refusals have lasted for 30 s.",
+     "[Extend an expired token](users.md#tokens) with `kapacitor token extend`, which keeps its secret. Otherwise give "
+     "its user the permission back, or give the program a new token.")
+KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, POLLED,
+     "The password of {subject} [is/was] refused",
+     "A program keeps sending points, alerts or pings with a password that no longer works. The alert waits until the "
+     "refusals have lasted for 30 s.",
+     "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
      "{host} [is/was] open to other machines",
      "Other machines can take the server over without credentials, through the API or the RPC port.",

@@ -9,6 +9,7 @@ sources += files(
     'overrides.c',
     'retirements.c',
     'references.c',
+    'sender_logins.c',
     'sessions.c',
     'silence_files.c',
     'silences.c',

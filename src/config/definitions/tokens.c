@@ -8,16 +8,21 @@
 #include "base/time/duration.h"
 #include "config/definitions/users_impl.h"
 
-static char *make_id(struct kap_str secret)
+char *users_make_token_id(struct kap_str secret)
 {
     char digest[USERS_HEX_DIGITS + 1];
     users_hash_text(secret, digest);
     return kap_asprintf("_tok:%s", digest);
 }
 
-static const char *make_extension_id(const char *token_id, struct kap_arena *arena)
+/* The prefixes of the entries that have a token's later expiry and its new owner. */
+#define EXTENSION_PREFIX "_ext:"
+#define OWNER_PREFIX "_own:"
+
+/* Returns the ID of the entry with this prefix that belongs to a token. */
+static struct kap_str make_related_id(const char *prefix, const char *token_id, struct kap_arena *arena)
 {
-    return kap_arena_printf(arena, "_ext:%s", token_id + strnlen(token_id, strlen("_tok:")));
+    return kap_str(kap_arena_printf(arena, "%s%s", prefix, token_id + strnlen(token_id, strlen("_tok:"))));
 }
 
 static struct kap_token read_token(const json_t *json, struct kap_arena *arena)
@@ -61,37 +66,46 @@ bool kap_token_decode(struct kap_str json, struct kap_arena *arena, struct kap_t
 
 /* --- Verifying and listing --- */
 
-/* Returns the token of an entry with its current expiry. The caller holds `lock`. */
+/* Returns the token of an entry with its current expiry and owner. The caller holds `lock`. */
 static struct kap_token copy_token(const struct kap_users *u, const struct entry *e, struct kap_arena *arena)
 {
-    const struct entry *extension = kap_map_get(u->entries, kap_str(make_extension_id(e->name, arena)));
+    const struct entry *extension = kap_map_get(u->entries, make_related_id(EXTENSION_PREFIX, e->name, arena));
+    const struct entry *gift = kap_map_get(u->entries, make_related_id(OWNER_PREFIX, e->name, arena));
     struct kap_token token = read_token(e->token, arena);
     if (extension && extension->until_s > token.expires_ns / KAP_S)
         token.expires_ns = KAP_MIN(extension->until_s, INT64_MAX / KAP_S) * KAP_S;
-    token.use = e->token_use;
+    if (gift && gift->owner) {
+        token.user.name = kap_arena_str(arena, kap_str(gift->owner));
+        token.is_sso = false;
+    }
+    token.last_used_ns = e->last_used_ns;
     return token;
 }
 
-static void record_use(struct kap_token_use *use, bool has_expired, int64_t now_ns)
+bool users_copy_token(const struct kap_users *u, struct kap_str id, struct kap_arena *arena, struct kap_token *ret)
 {
-    if (!has_expired)
-        use->refused_since_ns = 0;
-    else if (!use->refused_since_ns || now_ns - use->last_ns >= KAP_TOKEN_REFUSAL_GAP_NS)
-        use->refused_since_ns = now_ns;
-    use->last_ns = now_ns;
+    const struct entry *e = kap_map_get(u->entries, id);
+    if (e && e->token)
+        *ret = copy_token(u, e, arena);
+    return e && e->token;
+}
+
+bool kap_token_is_in_use(const struct kap_token *t, int64_t now_ns)
+{
+    return t->last_used_ns && now_ns - t->last_used_ns < KAP_MAX((t->expires_ns - t->created_ns) / 10, KAP_MINUTE);
 }
 
 enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
                                   struct kap_token *ret, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *id = make_id(secret);
+    KAP_AUTO_FREE char *id = users_make_token_id(secret);
     struct kap_user owner;
     kap_lock(&u->lock);
     struct entry *e = kap_map_get(u->entries, kap_str(id));
     const bool is_known = e && e->token;
     if (is_known) {
         *ret = copy_token(u, e, arena);
-        record_use(&e->token_use, ret->expires_ns <= now_ns, now_ns);
+        e->last_used_ns = now_ns;
     }
     kap_unlock(&u->lock);
     if (!is_known)
@@ -108,11 +122,10 @@ enum kap_status kap_tokens_verify(struct kap_users *u, struct kap_str secret, in
     return KAP_OK;
 }
 
-static bool matches_filter(const json_t *token, const struct kap_token_filter *f)
+static bool matches_filter(const struct kap_token *t, const struct kap_token_filter *f)
 {
-    return token && (!f->user.n || kap_str_eq(f->user, kap_json_get_str(token, "user"))) &&
-           (!f->name.n || kap_str_eq(f->name, kap_json_get_str(token, "name"))) &&
-           (!f->is_sso || *f->is_sso == json_is_true(json_object_get(token, "sso")));
+    return (!f->user.n || kap_str_eq(f->user, t->user.name)) && (!f->name.n || kap_str_eq(f->name, t->name)) &&
+           (!f->is_sso || *f->is_sso == t->is_sso);
 }
 
 /* The tokens that match a filter, and in a parallel array the IDs of their entries. */
@@ -132,10 +145,11 @@ static struct selection select_tokens(struct kap_users *u, const struct kap_toke
                            0 };
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
         const struct entry *e = p;
-        if (!matches_filter(e->token, f))
+        if (!e->token)
             continue;
-        s.ids[s.n] = kap_arena_str(arena, kap_str(e->name));
-        s.tokens[s.n++] = copy_token(u, e, arena);
+        s.tokens[s.n] = copy_token(u, e, arena);
+        if (matches_filter(&s.tokens[s.n], f))
+            s.ids[s.n++] = kap_arena_str(arena, kap_str(e->name));
     }
     kap_unlock(&u->lock);
     return s;
@@ -157,7 +171,19 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
     return s.n;
 }
 
-/* --- Creating, extending and revoking --- */
+/* --- Creating, changing and revoking --- */
+
+/* Deletes the token whose entry has this ID. Its new owner goes last, or the token would return to the first one. */
+static enum kap_status drop_token(struct kap_users *u, struct kap_str id, struct kap_arena *arena,
+                                  struct kap_error *err)
+{
+    const struct kap_str owner_id = make_related_id(OWNER_PREFIX, id.p, arena);
+    KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err));
+    kap_lock(&u->lock);
+    const bool was_given = kap_map_get(u->entries, owner_id) != NULL;
+    kap_unlock(&u->lock);
+    return was_given ? kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, owner_id, err) : KAP_OK;
+}
 
 /* Prepares for the new token `t`: deletes its user's expired tokens, and checks that its name is free and the limit not
  * reached. The caller holds `change_lock`. */
@@ -169,7 +195,7 @@ static enum kap_status prepare_new_token(struct kap_users *u, const struct kap_t
     size_t valid = 0;
     for (size_t i = 0; i < s.n; i++) {
         if (s.tokens[i].expires_ns <= t->created_ns)
-            KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, s.ids[i], err));
+            KAP_TRY(drop_token(u, s.ids[i], arena, err));
         else if (kap_str_eq(s.tokens[i].name, t->name))
             return kap_fail(err, KAP_EEXIST, "%.*s already has a token \"%.*s\"", KAP_STR_ARG(t->user.name),
                             KAP_STR_ARG(t->name));
@@ -194,7 +220,7 @@ enum kap_status kap_tokens_create(struct kap_users *u, const struct kap_token *t
                         "the name of a token has 1 to %d letters, digits, '-', '_' and '.', and no '.' first",
                         KAP_TOKEN_NAME_BYTES);
     users_make_secret(secret + strlen(KAP_TOKEN_PREFIX));
-    KAP_AUTO_FREE char *id = make_id(kap_str(secret));
+    KAP_AUTO_FREE char *id = users_make_token_id(kap_str(secret));
     encode_token(token, &json);
     kap_lock(&u->change_lock);
     enum kap_status st = prepare_new_token(u, token, err);
@@ -217,11 +243,42 @@ enum kap_status kap_tokens_extend(struct kap_users *u, const struct kap_token *t
     enum kap_status st = s.n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
     for (size_t i = 0; i < s.n && st == KAP_OK; i++) {
         struct entry *e = KAP_NEW(struct entry);
-        e->name = kap_strdup(make_extension_id(s.ids[i].p, arena));
+        e->name = kap_strdup(make_related_id(EXTENSION_PREFIX, s.ids[i].p, arena).p);
         e->db = kap_strdup("");
         e->until_s = token->expires_ns / KAP_S;
         st = users_put(u, e, err);
     }
+    kap_unlock(&u->change_lock);
+    return st;
+}
+
+/* Does the work of kap_tokens_give(). The caller holds `change_lock`. */
+static enum kap_status give_token(struct kap_users *u, const struct kap_token *token, struct kap_str owner,
+                                  int64_t now_ns, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_token_filter filter = { token->user.name, token->name, &token->is_sso };
+    struct kap_token given = { .name = token->name, .created_ns = now_ns };
+    if (kap_users_get(u, owner, arena, &given.user, NULL) != KAP_OK)
+        return kap_fail(err, KAP_ENOTFOUND, "there is no user \"%.*s\"", KAP_STR_ARG(owner));
+    if (!token->is_sso && kap_str_eq(token->user.name, owner))
+        return KAP_OK;
+    const struct selection s = select_tokens(u, &filter, arena);
+    if (s.n == 0)
+        return kap_fail(err, KAP_ENOTFOUND, "the token has been revoked");
+    KAP_TRY(prepare_new_token(u, &given, err));
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = kap_strdup(make_related_id(OWNER_PREFIX, s.ids[0].p, arena).p);
+    e->db = kap_strdup("");
+    e->owner = kap_strdup(given.user.name.p);
+    return users_put(u, e, err);
+}
+
+enum kap_status kap_tokens_give(struct kap_users *u, const struct kap_token *token, struct kap_str owner,
+                                int64_t now_ns, struct kap_error *err)
+{
+    kap_lock(&u->change_lock);
+    const enum kap_status st = give_token(u, token, owner, now_ns, err);
     kap_unlock(&u->change_lock);
     return st;
 }
@@ -233,7 +290,7 @@ static enum kap_status drop_tokens(struct kap_users *u, const struct kap_token_f
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct selection s = select_tokens(u, filter, arena);
     for (size_t i = 0; i < s.n; i++)
-        KAP_TRY(kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, s.ids[i], err));
+        KAP_TRY(drop_token(u, s.ids[i], arena, err));
     return s.n ? KAP_OK : KAP_ENOTFOUND;
 }
 

@@ -3,8 +3,8 @@
  * has.
  *
  * The entry is written once and never modified. In the cluster's store the last write wins, so an update by another
- * member could otherwise bring back a revoked token. For this reason a later expiry is an entry of its own, and
- * each member keeps the time of a token's last use only in memory.
+ * member could otherwise bring back a revoked token. For this reason a later expiry and a new owner are entries of
+ * their own, and each member keeps the time of a token's last use only in memory.
  *
  * Results are copied into the caller's arena. All functions are thread-safe, and changes block until they are
  * stored. */
@@ -19,16 +19,6 @@ enum { KAP_TOKEN_SECRET_BYTES = 68 };
 /* Limits of the unexpired tokens of one user, and of the length of a token's name. */
 enum { KAP_TOKENS_PER_USER = 100, KAP_TOKEN_NAME_BYTES = 64 };
 
-/* Requests with an expired token belong to one series of refusals while they are less than this far apart. */
-#define KAP_TOKEN_REFUSAL_GAP_NS INT64_C(300000000000)
-
-/* The requests that this member has received with a token since its start, as wall-clock times or 0. */
-struct kap_token_use {
-    int64_t last_ns;
-    /* The beginning of the current series of refusals. It is 0 if the latest request came before the expiry. */
-    int64_t refused_since_ns;
-};
-
 struct kap_token {
     struct kap_str name;
     /* The token's owner, with the permissions that the token grants at most. */
@@ -37,8 +27,13 @@ struct kap_token {
     bool is_sso;
     /* Wall-clock times of the token's creation and expiry. `expires_ns` is required; 0 does not mean never. */
     int64_t created_ns, expires_ns;
-    struct kap_token_use use;
+    /* The time of the latest request with the token that this member has received since its start, or 0. */
+    int64_t last_used_ns;
 };
+
+/* Returns whether the token was used within a tenth of its lifetime. For the default of 90 days, that includes the
+ * token of a weekly job. */
+bool kap_token_is_in_use(const struct kap_token *t, int64_t now_ns);
 
 /* Selects tokens. An empty `user` or `name` matches all. */
 struct kap_token_filter {
@@ -61,6 +56,11 @@ size_t kap_tokens_list(struct kap_users *u, const struct kap_token_filter *filte
 /* Moves the expiry of a listed token to `token->expires_ns`, in whole seconds, even if it has expired. Its secret stays
  * the same. Returns KAP_ENOTFOUND if the token has been revoked. */
 enum kap_status kap_tokens_extend(struct kap_users *u, const struct kap_token *token, struct kap_error *err);
+/* Gives a listed token to the stored user `owner`. Its secret and its limits stay the same. Returns KAP_ENOTFOUND if
+ * the token has been revoked or the user does not exist, KAP_EEXIST if that user has a token of this name, and
+ * KAP_ELIMIT if that user has too many. */
+enum kap_status kap_tokens_give(struct kap_users *u, const struct kap_token *token, struct kap_str owner,
+                                int64_t now_ns, struct kap_error *err);
 /* Deletes the matching tokens. Returns KAP_ENOTFOUND if there are none. */
 enum kap_status kap_tokens_revoke(struct kap_users *u, const struct kap_token_filter *filter, struct kap_error *err);
 /* Decodes the JSON of a stored definition of the kind KAP_DEFINITION_USER. Returns false if it is not a named token. */

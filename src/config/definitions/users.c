@@ -112,6 +112,7 @@ void users_entry_free(struct entry *e)
     kap_free(e->hash);
     kap_free(e->db);
     kap_free(e->user);
+    kap_free(e->owner);
     kap_free(e->password_digest);
     json_decref(e->token);
     OPENSSL_cleanse(e, sizeof *e);
@@ -134,6 +135,7 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->hash = copy_string_member(json, "hash");
     e->db = copy_string_member(json, "db");
     e->user = copy_string_member(json, "user");
+    e->owner = copy_string_member(json, "owner");
     e->password_digest = copy_string_member(json, "made-with");
     e->link_key = copy_string_member(json, "key");
     e->token = json_incref(json_object_get(json, "token"));
@@ -184,6 +186,9 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
     if (e->user) {
         kap_json_member_cstr(&j, "user", e->user);
         kap_json_member_cstr(&j, "made-with", e->password_digest);
+    }
+    if (e->owner) {
+        kap_json_member_cstr(&j, "owner", e->owner);
     }
     if (e->is_renewable) {
         kap_json_member_bool(&j, "renewable", true);
@@ -245,6 +250,8 @@ enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_co
     u->definitions = definitions;
     u->cost = KAP_MIN(KAP_MAX(bcrypt_cost, 4), 31);
     u->entries = kap_map_new();
+    u->sender_logins = kap_map_new();
+    users_make_secret(u->sender_salt);
     kap_mutex_init(&u->change_lock, "definitions/users:change");
     kap_mutex_init(&u->lock, "definitions/users");
     const enum kap_status st = kap_definitions_register(definitions, KAP_DEFINITION_USER, &type, u, err);
@@ -265,6 +272,7 @@ void kap_users_free(struct kap_users *u)
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &e);)
         users_entry_free(e);
     kap_map_free(u->entries);
+    users_free_sender_logins(u);
     kap_mutex_destroy(&u->change_lock);
     kap_mutex_destroy(&u->lock);
     kap_free(u);

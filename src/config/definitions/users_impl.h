@@ -6,8 +6,9 @@
  * never collide.
  *   NAME         a user                      hash, admin, permissions
  *   _sub:TOKEN   a subscription token        db
- *   _tok:DIGEST  a named API token           token, token_use
+ *   _tok:DIGEST  a named API token           token, last_used_ns
  *   _ext:DIGEST  the extension of a token    until_s
+ *   _own:DIGEST  the new owner of a token    owner
  *   _ses:DIGEST  a login session             user, password_digest, until_s, is_renewable
  *   _key:NUMBER  a key for action links      link_key, until_s
  *   _ans:ALERT   use counts of action links  acknowledged, silenced, until_s
@@ -33,7 +34,9 @@ struct entry {
     char *link_key;
     /* The attributes of a named token (tokens.c). */
     json_t *token;
-    struct kap_token_use token_use;
+    int64_t last_used_ns;
+    /* The stored user to whom a token was given. */
+    char *owner;
     /* How often action links have changed the acknowledgement of an alert, and how often they have silenced it. */
     uint32_t acknowledged, silenced;
     /* Unix time at which a session, key, use count or extension expires; 0 for other entries. */
@@ -51,6 +54,8 @@ struct entry {
     unsigned char salt[32], digest[SHA256_DIGEST_LENGTH];
 };
 
+enum { USERS_HEX_DIGITS = 2 * SHA256_DIGEST_LENGTH };
+
 struct kap_users {
     struct kap_definitions *definitions;
     /* The bcrypt cost for new passwords. */
@@ -59,10 +64,13 @@ struct kap_users {
     bool protects_last_admin;
     /* Serialises the changes of this member. It is held while waiting for the store, and is taken before `lock`. */
     kap_mutex change_lock;
-    /* Protects `entries` and their fields. */
+    /* Protects `entries`, `sender_logins` and their fields. */
     kap_mutex lock;
     /* Maps IDs to struct entry, and owns the entries. */
     struct kap_map *entries;
+    /* The records of sender_logins.c, and the random salt of their keys. */
+    struct kap_map *sender_logins;
+    char sender_salt[USERS_HEX_DIGITS + 1];
 };
 
 void users_entry_free(struct entry *e); /* Wipes and frees an entry. Accepts NULL. */
@@ -79,12 +87,16 @@ void users_set_in_memory(struct kap_users *u, struct kap_str id, struct entry *e
 /* Deletes an entry from the store and the map. Takes `change_lock`, so the caller must not hold it. */
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err);
 
-enum { USERS_HEX_DIGITS = 2 * SHA256_DIGEST_LENGTH };
-
 /* Writes 32 random bytes as a hexadecimal string. */
 void users_make_secret(char ret[USERS_HEX_DIGITS + 1]);
 /* Writes the SHA-256 of `text` as a hexadecimal string. */
 void users_hash_text(struct kap_str text, char ret[USERS_HEX_DIGITS + 1]);
+/* Returns the ID of the entry of the token with this secret. The caller frees it. */
+char *users_make_token_id(struct kap_str secret);
+/* Copies the token whose entry has this ID into the arena. Returns false if there is none. The caller holds `lock`. */
+bool users_copy_token(const struct kap_users *u, struct kap_str id, struct kap_arena *arena, struct kap_token *ret);
+/* Frees `sender_logins` with its records. */
+void users_free_sender_logins(struct kap_users *u);
 /* Revokes all named tokens of a stored user, but not those of a single sign-on user with the same name. The caller
  * holds `change_lock`. */
 enum kap_status users_revoke_tokens(struct kap_users *u, struct kap_str name, struct kap_error *err);

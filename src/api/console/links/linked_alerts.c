@@ -11,6 +11,7 @@
 #include "config/config.h"
 #include "config/definitions/action_links.h"
 #include "config/definitions/silences.h"
+#include "oncall/oncall.h"
 
 /* Appends a copy of the alert, which outlives the selection. */
 static void add_alert(struct linked_alerts *all, const struct alert_selection *s, const struct kap_listed_alert *a,
@@ -142,6 +143,9 @@ static void load_named_alert(struct linked_alerts *all, struct alert_selection *
         found.alert->timestamps.began_ns / KAP_S > all->link.expires_s - KAP_ACTION_LINK_VALID_S + KAP_LISTED_ENDED_S)
         return;
     all->receiver = find_receiver(s, found.alert, all->link.receiver);
+    /* An alert that has come back no longer knows a receiver who has left, and that link must not revive. */
+    if (all->receiver.n == 0 && found.alert->timestamps.began_ns >= all->made_ns + KAP_S)
+        return;
     add_alert(all, s, found.alert, kap_sym_str(found.topic));
     if (all->link.scope == KAP_LINK_INCIDENT && all->receiver.n)
         add_incident(all, s, &found);
@@ -211,6 +215,9 @@ bool linked_alerts_load(const struct kap_api *api, struct kap_str token, bool is
     if (all.n == 0)
         return false;
     summarize(&all);
+    json_auto_t *person = all.person.n ? kap_oncall_get(api->oncall, KAP_ONCALL_PERSON, all.person) : NULL;
+    if (all.person.n && !person) /* Somebody who has left must not act on alerts any more. */
+        return false;
     *ret = all;
     return true;
 }

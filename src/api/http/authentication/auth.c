@@ -6,6 +6,7 @@
 #include "api/http/authentication/sso.h"
 #include "base/encoding/base64.h"
 #include "base/memory/mem.h"
+#include "config/definitions/sender_logins.h"
 #include "config/definitions/users.h"
 #include "config/section_sso.h"
 #include "api/http/authentication/cookie.h"
@@ -233,9 +234,9 @@ static enum kap_access verify_credentials(struct kap_auth *a, struct kap_request
  * of its own, so two things take precedence over them:
  * - A session cookie, unless the credentials are found to be right. This lets a stored user work behind such a proxy.
  * - Without a session, the user whom the proxy names by single sign-on. */
-static enum kap_access identify_caller(struct kap_auth *a, struct kap_request *rq, bool may_wait, struct caller *ret)
+static enum kap_access identify_caller(struct kap_auth *a, struct kap_request *rq, struct credentials c, bool may_wait,
+                                       struct caller *ret)
 {
-    const struct credentials c = read_credentials(rq);
     struct kap_str name;
     struct kap_error err;
     if (c.method == NAMED_TOKEN)
@@ -360,6 +361,28 @@ static enum kap_access refuse_credentials(struct kap_request *rq, const char *wh
     return KAP_ACCESS_GRANTED;
 }
 
+/* Records the result of a request with a token or a password, by which the server notices a sender that is locked out.
+ * The credentials of a caller whom a session or a proxy has identified were not used. */
+static void record_attempt(struct kap_auth *a, const struct kap_request *rq, const struct credentials *credentials,
+                           const struct caller *c, enum kap_login_result result)
+{
+    const unsigned route = kap_request_flags(rq), write = KAP_FOR_WRITERS | KAP_ROUTE_LARGE;
+    const bool is_token = credentials->method == NAMED_TOKEN;
+    if (!is_token && !(credentials->method == PASSWORD && c->login.kind == KAP_LOGIN_PASSWORD))
+        return;
+    const struct kap_login_attempt attempt = {
+        .user = is_token && c->name.n ? c->name : credentials->name,
+        .secret = is_token ? kap_str_trim(credentials->secret) : credentials->secret,
+        .is_token = is_token,
+        .purpose = route & KAP_FOR_SENDERS    ? KAP_PERMIT_POST
+                   : (route & write) == write ? KAP_PERMIT_WRITE
+                                              : KAP_PERMIT_NONE,
+        .result = result,
+        .wall_ns = kap_clock_wall(a->clock),
+    };
+    kap_sender_logins_record(a->users, &attempt);
+}
+
 static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_wait)
 {
     struct kap_auth *a = ctx;
@@ -374,15 +397,21 @@ static enum kap_access check_access(void *ctx, struct kap_request *rq, bool may_
                             "kapacitor user add NAME -type admin")
                    : KAP_ACCESS_GRANTED;
     }
-    const enum kap_access access = identify_caller(a, rq, may_wait, &c);
-    if (c.refusal)
+    const struct credentials credentials = read_credentials(rq);
+    enum kap_access access = identify_caller(a, rq, credentials, may_wait, &c);
+    if (c.refusal) {
+        record_attempt(a, rq, &credentials, &c, KAP_LOGIN_RESULT_UNAUTHENTICATED);
         return refuse_credentials(rq, c.refusal);
+    }
     /* The check is deferred, or the route needs no login. */
     if (access != KAP_ACCESS_GRANTED || c.login.kind == KAP_LOGIN_NONE)
         return access;
     c.login.permissions = c.user.permissions;
     kap_request_set_user(rq, c.name, c.user.admin, &c.login);
-    return authorize(rq, &c);
+    access = authorize(rq, &c);
+    record_attempt(a, rq, &credentials, &c,
+                   access == KAP_ACCESS_GRANTED ? KAP_LOGIN_RESULT_ACCEPTED : KAP_LOGIN_RESULT_FORBIDDEN);
+    return access;
 }
 
 struct kap_auth *kap_auth_new(struct kap_users *users, const struct kap_str *shared_secret,

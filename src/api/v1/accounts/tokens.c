@@ -1,6 +1,6 @@
-/* /tokens: creates, lists, extends and revokes named tokens. A token is a secret with which a program logs in as a
- * user, for a limited time and with some or all of that user's permissions. Users manage their own tokens, and admins
- * those of all users. config/definitions/tokens.h stores them.
+/* /tokens: creates, lists, extends, hands over and revokes named tokens. A token is a secret with which a program logs
+ * in as a user, for a limited time and with some or all of that user's permissions. Users manage their own tokens, and
+ * admins those of all users. config/definitions/tokens.h stores them.
  *
  * The check_, read_ and limit_ functions return false after they have responded with an error. */
 #include "config/definitions/tokens.h"
@@ -11,11 +11,14 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
+#include "cluster/membership/cluster.h"
 #include "config/section_sso.h"
 
 /* The default and the maximum lifetime of a token. */
 #define DEFAULT_LIFETIME_NS (90 * 24 * KAP_HOUR)
 #define MAX_LIFETIME_NS (3650 * 24 * KAP_HOUR)
+/* The first protocol whose members know that a token can have a new owner. */
+enum { OWNERS_PROTOCOL = 9 };
 
 /* Writes the fields of a token, without its secret, into the open JSON object. */
 static void write_token_fields(struct kap_json *j, const struct kap_token *t, int64_t now_ns)
@@ -28,6 +31,8 @@ static void write_token_fields(struct kap_json *j, const struct kap_token *t, in
     kap_json_member_time(j, "created", t->created_ns);
     kap_json_member_time(j, "expires", t->expires_ns);
     kap_json_member_bool(j, "expired", t->expires_ns <= now_ns);
+    if (t->last_used_ns)
+        kap_json_member_time(j, "last-used", t->last_used_ns);
 }
 
 static bool is_other_user(const struct kap_request *rq, struct kap_str user)
@@ -109,7 +114,7 @@ static void revoke_token(void *ctx, struct kap_request *rq)
  * or a longer lifetime, than was meant. */
 static bool check_types(struct kap_request *rq, json_t *body)
 {
-    static const char *const names[] = { "name", "user", "permissions", "duration" };
+    static const char *const names[] = { "name", "user", "permissions", "duration", "owner" };
     kap_json_name_members(body, names, KAP_COUNT(names));
     for (size_t i = 0; i < KAP_COUNT(names); i++) {
         const json_t *v = json_object_get(body, names[i]);
@@ -216,7 +221,7 @@ static void create_token(void *ctx, struct kap_request *rq)
     }
 }
 
-/* --- Extending a token --- */
+/* --- Changing a token --- */
 
 /* Sets the token's expiry to "duration" from now. The lifetime of a token of single sign-on always counts from its
  * creation, because it has the permissions that the user's groups gave at that time. */
@@ -234,13 +239,64 @@ static bool read_extension(const struct kap_api *api, struct kap_request *rq, co
     return true;
 }
 
-static void extend_token(void *ctx, struct kap_request *rq)
+static bool extend_token(const struct kap_api *api, struct kap_request *rq, const json_t *body, struct kap_token *t)
+{
+    struct kap_error err;
+    if (!read_extension(api, rq, body, t))
+        return false;
+    if (kap_tokens_extend(api->users, t, &err) == KAP_OK)
+        return true;
+    kap_reply_failure(rq, err.status, &err);
+    return false;
+}
+
+/* Adds a warning to the response if the token's user lacks one of the token's permissions. */
+static void warn_of_lacking_permission(const struct kap_api *api, struct kap_request *rq, const struct kap_token *t)
+{
+    const char *lacking[KAP_PERMISSIONS];
+    struct kap_user user;
+    if (kap_users_get(api->users, t->user.name, kap_request_arena(rq), &user, NULL) != KAP_OK)
+        return;
+    const unsigned bits = kap_user_expand_permissions(&t->user) & ~kap_user_expand_permissions(&user);
+    const size_t n = kap_permission_names(kap_permissions_reduce(bits), lacking);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_addf(&text, "the token loses the permissions that %s lacks: ", user.name.p);
+    for (size_t i = 0; i < n; i++)
+        kap_buf_addf(&text, "%s%s", i ? ", " : "", lacking[i]);
+    if (n)
+        kap_reply_header(rq, "X-Kapacitor-Warning", text.p);
+}
+
+/* Gives the token to the stored user `owner`. A member of release 0.6.0 would still delete it with its first user. */
+static bool give_token(const struct kap_api *api, struct kap_request *rq, struct kap_str owner, struct kap_token *t)
+{
+    struct kap_error err;
+    if (!kap_request_is_admin(rq)) {
+        kap_reply_error(rq, 403, "only an admin can give a token to another user");
+        return false;
+    }
+    if (api->cluster && kap_cluster_has_older_member(api->cluster, OWNERS_PROTOCOL)) {
+        kap_reply_error(rq, 503, "this works once all members are upgraded");
+        return false;
+    }
+    const enum kap_status st = kap_tokens_give(api->users, t, owner, kap_clock_wall(api->clock), &err);
+    if (st != KAP_OK) {
+        kap_reply_error(rq, st == KAP_EEXIST || st == KAP_ELIMIT ? 409 : kap_api_http_status(st), "%s", err.msg);
+        return false;
+    }
+    t->user.name = owner;
+    t->is_sso = false;
+    warn_of_lacking_permission(api, rq, t);
+    return true;
+}
+
+/* Handles PATCH. It gives the token to the body's "owner", and extends it if there is a "duration" or no owner. */
+static void change_token(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     json_auto_t *body = kap_body_object(rq);
     struct kap_token_filter filter;
     struct kap_token *token;
-    struct kap_error err;
     struct kap_json j;
     if (!body || !check_types(rq, body) || !read_single_filter(rq, &filter))
         return;
@@ -248,12 +304,11 @@ static void extend_token(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 404, "%.*s has no token \"%.*s\"", KAP_STR_ARG(filter.user), KAP_STR_ARG(filter.name));
         return;
     }
-    if (!read_extension(api, rq, body, token))
+    const json_t *owner = json_object_get(body, "owner");
+    if (owner && !give_token(api, rq, kap_json_text(owner), token))
         return;
-    if (kap_tokens_extend(api->users, token, &err) != KAP_OK) {
-        kap_reply_failure(rq, err.status, &err);
+    if ((!owner || json_object_get(body, "duration")) && !extend_token(api, rq, body, token))
         return;
-    }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     write_token_fields(&j, token, kap_clock_wall(api->clock));
@@ -265,8 +320,8 @@ const struct kap_route kap_routes_tokens[] = {
     { "GET", "/tokens", list_tokens, KAP_FOR_ACCOUNTS, 0, "user" },
     { "POST", "/tokens", create_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, NULL,
       "name user permissions duration" },
-    { "PATCH", "/tokens/", extend_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, "user", "duration",
-      .audit = "duration" },
+    { "PATCH", "/tokens/", change_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 65536, "user", "duration owner",
+      .audit = "duration owner" },
     { "DELETE", "/tokens/", revoke_token, KAP_FOR_ACCOUNTS | KAP_ROUTE_STRICT, 0, "user" },
     { 0 },
 };

@@ -2,6 +2,7 @@
  * stores them. The routes are for admins, except that the first admin can be created while there is none. */
 #include "api/v1/accounts/users.h"
 
+#include "api/v1/accounts/broken_tokens.h"
 #include "api/v1/offline/recording.h"
 #include "base/memory/mem.h"
 #include "config/definitions/users.h"
@@ -196,14 +197,18 @@ static void update_from_body(const struct kap_api *api, struct kap_request *rq, 
     if (!read_admin(rq, body, &u.admin, &change.admin) ||
         !kap_body_read_permissions(rq, body, &u.permissions, &change.permissions))
         return;
+    const struct kap_user_tokens before = change.admin || change.permissions ? kap_api_collect_tokens(api, rq, name)
+                                                                             : (struct kap_user_tokens){ .n = 0 };
     enum kap_status st = kap_users_update(api->users, name, &change, &err);
     if (st == KAP_OK)
         st = kap_users_get(api->users, name, kap_request_arena(rq), &u, &err);
-    if (st == KAP_OK)
-        reply_with_user(rq, &u);
-    else
+    if (st != KAP_OK) {
         kap_reply_error(rq, st == KAP_ENOTFOUND || st == KAP_EINVAL || st == KAP_ESTATE ? kap_api_http_status(st) : 500,
                         "failed to update user: %s", err.msg);
+        return;
+    }
+    kap_reply_broken_tokens(api, rq, &before, &u);
+    reply_with_user(rq, &u);
 }
 
 static void update_user(void *ctx, struct kap_request *rq)
@@ -221,17 +226,20 @@ static void delete_user(void *ctx, struct kap_request *rq)
     struct kap_error err;
     if (!require_name(rq))
         return;
-    if (kap_users_drop(api->users, kap_request_tail(rq), &err) == KAP_OK)
-        kap_reply(rq, 204);
-    else
+    const struct kap_user_tokens before = kap_api_collect_tokens(api, rq, kap_request_tail(rq));
+    if (kap_users_drop(api->users, kap_request_tail(rq), &err) != KAP_OK) {
         kap_reply_error(rq, err.status == KAP_ESTATE ? 409 : 500, "failed to delete user: %s", err.msg);
+        return;
+    }
+    kap_reply_broken_tokens(api, rq, &before, NULL);
+    kap_reply(rq, 204);
 }
 
 const struct kap_route kap_routes_users[] = {
     { "GET", "/users", list_users, 0, 0, "pattern fields offset limit" },
     { "POST", "/users", create_user, KAP_ROUTE_STRICT, 65536, NULL, "name password type permissions" },
     { "GET", "/users/", show_user, 0, 0 },
-    { "PATCH", "/users/", update_user, KAP_ROUTE_STRICT, 65536, NULL, "password type permissions" },
-    { "DELETE", "/users/", delete_user, 0, 0 },
+    { "PATCH", "/users/", update_user, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL, "password type permissions" },
+    { "DELETE", "/users/", delete_user, KAP_ROUTE_WAITS, 0 },
     { NULL, NULL, NULL, 0, 0 },
 };

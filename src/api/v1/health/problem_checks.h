@@ -34,7 +34,8 @@ void kap_problems_check_responders(const struct kap_api *api);
 /* Raises problems for silences that match nothing or everything. Part of kap_problems_run_checks(). */
 void kap_problems_check_silences(const struct kap_api *api);
 
-/* Raises problems for tokens that are in use, and expire soon or have expired. Part of kap_problems_run_checks(). */
+/* Raises problems for senders that are locked out, and for tokens in use that expire. Part of
+ * kap_problems_run_checks(). */
 void kap_problems_check_tokens(const struct kap_api *api);
 
 /* Raises problems for this member's tasks that do not run, get no data or fail. Part of kap_problems_run_checks(). */
