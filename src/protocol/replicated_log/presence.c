@@ -9,9 +9,9 @@
 
 /* Where a peer is, as far as this member knows. */
 enum whereabouts {
-    PEER_WITH_US, /* It is in our view, and responds. */
-    PEER_OUTSIDE, /* It responds, and is in no view. */
-    PEER_STOPPED, /* It is down or leaving. */
+    PEER_WITH_US, /* The peer is in our view, and responds. */
+    PEER_OUTSIDE, /* The peer responds, and is in no view. */
+    PEER_STOPPED, /* The peer is down or leaving. */
     PEER_ABSENT,
 };
 
