@@ -103,7 +103,7 @@ class Volumes(Site):
 
     def check_return_behind_change_detect(self, write_backlog):
         """Three hours of data arrive at once, so no timer finds a volume silent. The alerts of mnt and cleaned end, and only mnt returns
-        full. brief returns full before its alert would end, which notifies again too. steady is never away, and notifies once."""
+        full. brief returns full after an hour, just before its alert would end, which notifies again too. steady is never away, and notifies once."""
         self.begin(1, '  end-vanished-alerts = true\n')
         self.define('disk', DISK.replace('|alert()', "|changeDetect('v')|alert()"))
         start = int(time.time()) - 3 * 3600
@@ -111,7 +111,7 @@ class Volumes(Site):
         for volume in 'steady', 'brief', 'mnt', 'cleaned':
             self.wait_levels(f'a:{volume}', 'CRITICAL')
         wait_settled(self.members)
-        gap = make_disk_lines(start, range(5, 45), 'db', steady=99) + make_disk_lines(start, range(45, 170), 'db', steady=99, brief=99)
+        gap = make_disk_lines(start, range(5, 64), 'db', steady=99) + make_disk_lines(start, range(64, 170), 'db', steady=99, brief=99)
         write_backlog(gap, make_disk_lines(start, range(170, 180), 'db', steady=99, brief=99, mnt=99, cleaned=1))
         self.member.write(make_disk_lines(start, [180], 'db', marker=99), precision='s')
         self.wait_levels('a:marker', 'CRITICAL')

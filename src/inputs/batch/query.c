@@ -12,6 +12,7 @@
 #include "base/time/gotime.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/runtime/instance.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 #define QUERY_NS KAP_MINUTE /* If a response takes longer than this, another replica sends the query too. */
 /* Limits on the blocks and rows that are collected for one call to the worker. */
@@ -57,6 +58,7 @@ static void report_failure(struct kap_instance *s, void *ctx)
     const bool was_silent = s->hides_errors,
                is_store_at_fault = d->query->outcome == KAP_STORE_FAILED && !d->query->is_at_fault;
     end_response(s, d);
+    kap_tracker_note_query_result(find_node(s, d->scheduled), false);
     s->hides_errors |= is_store_at_fault;
     kap_node_error(find_node(s, d->scheduled), NULL, "error executing query: %s", d->query->err.msg);
     s->hides_errors = was_silent;
@@ -94,7 +96,9 @@ static void complete_response(struct kap_instance *s, struct response *d)
     struct kap_node *node = find_node(s, a);
     s->tick_ns = d->tick_ns;
     s->incomplete_until_ns = KAP_MAX(s->incomplete_until_ns, d->query->reliability.incomplete_until_ns);
-    if (!d->query->reliability.is_in_outage)
+    if (d->query->reliability.is_in_outage)
+        kap_tracker_note_query_result(node, false);
+    else
         kap_instance_end_response(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_instance_progress(s, node, &p);
     s->tick_ns = 0;

@@ -20,6 +20,7 @@
 #define KAP_INFLUXQL_MAX_OPERATORS 4000
 
 struct kap_influxql;
+struct kap_tags; /* base/data/tags.h */
 
 /* Parses and validates a text with exactly one SELECT statement. The caller frees the result with kap_influxql_free().
  * Exceeding one of the limits above fails with KAP_ELIMIT. Typical errors are:
@@ -65,6 +66,8 @@ bool kap_influxql_is_grouped_by_time(const struct kap_influxql *q);
 bool kap_influxql_has_into(const struct kap_influxql *q);
 /* Returns true if every selected column is a count(). */
 bool kap_influxql_has_only_counts(const struct kap_influxql *q);
+/* Returns true if the WHERE clause is false for all points with these tags, whatever their other tags and fields. */
+bool kap_influxql_excludes_tags(const struct kap_influxql *q, const struct kap_tags *tags);
 /* Returns the time zone in the query's tz() clause, or an empty string. It is borrowed from `q`. */
 struct kap_str kap_influxql_get_zone(const struct kap_influxql *q);
 /* Sets `*ret` to the name of the queried measurement, borrowed from `q`. Returns false if the query reads several

@@ -1,5 +1,6 @@
 sources += files(
     'check.c',
+    'condition.c',
     'expr.c',
     'lex.c',
     'parse.c',

@@ -42,6 +42,7 @@ sources += files(
     'alert/alert_outline.c',
     'alert/alert_run.c',
     'alert/alert_save.c',
+    'alert/alert_silence.c',
     'alert/alert_succession.c',
     'alert/alert_texts.c',
     'alert/alert_warmup.c',

@@ -163,6 +163,14 @@ struct kap_node {
     kap_counter *counters;
 };
 
+/* Says what becomes of the alerts of a group that the life cycle of groups deletes (group_lifecycle.h). */
+struct kap_group_deletion {
+    /* The alerts stay open. */
+    bool keeps_alerts;
+    /* The text with which they end, or NULL for the default. */
+    const char *reason;
+};
+
 /* One running task. */
 struct kap_instance {
     /* Counts the messages that entered, the timers that fired and the wake-ups with an effect. As long as it stays the
@@ -278,12 +286,14 @@ struct kap_instance {
     void *engine_task;
     /* The time of the next check for groups that are gone (group_lifecycle.h), or 0 if none is scheduled. */
     int64_t next_check_ns;
+    /* The time from which a check has to visit all groups, or 0 if none has to. */
+    int64_t next_scan_ns;
     /* No group is forgotten before this time, because the task could not receive data for a while. */
     int64_t forget_from_ns;
     /* When the task resumed after it could receive no data for over a minute, or 0. */
     int64_t resumed_ns;
-    /* Why the group that is being deleted is gone. Is NULL if a node deletes it, and empty if its alerts stay open. */
-    const char *gone_reason;
+    /* Describes the deletion of a group that is in progress. It is zeroed if a node deletes the group. */
+    struct kap_group_deletion deletion;
     /* Until this time a node may have failing hosts to report (failing_hosts.h). */
     kap_counter hosts_fail_until_ns;
     /* Number of groups when silent groups were first counted. */

@@ -231,8 +231,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
         n->group_order[n->norder++] = g->index + 1;
         n->by_index[g->index] = gs;
         n->arrivals_s[g->index] = 0;
-        if (n->norder - n->holes == 1)
-            kap_lifecycle_schedule_check(n->instance);
+        kap_lifecycle_note_new_state(n, g);
         kap_counter_add(&n->cardinality, 1);
         kap_node_charge(n, (int64_t)group_state_bytes(n));
         if (n->run->group_open)

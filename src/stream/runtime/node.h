@@ -141,15 +141,17 @@ struct kap_lost_past {
     int64_t first_ns, last_ns;
 };
 
-/* Says that a group has fallen silent, or has returned (group_lifecycle.h). */
-struct kap_group_silence {
-    /* When its data last arrived, by the task's clock. It is 0 if the group has returned. */
-    int64_t since_ns;
-    /* The timestamp of the point with which it has returned, or 0 if that is unknown. */
+/* A gap in the data of a group that has just ended (group_lifecycle.h). */
+struct kap_group_gap {
+    /* The timestamp from which messages of the group have its new data. It is 0 if the gap was no outage of the group.
+     */
     int64_t returned_ns;
-    /* The time of the latest event among its open alerts in the alert table, or INT64_MIN if there is none. */
-    int64_t last_event_ns;
+    /* The length of a gap that was no outage of the group, as when the server or its queries have paused. */
+    int64_t excused_ns;
 };
+
+/* Whether a condition passes the points of a series. The lowest of two values is the result of AND. */
+enum kap_selection { KAP_EXCLUDED, KAP_MAYBE_SELECTED, KAP_SELECTED };
 
 /* The past points that a query reads: those of a period which ends `offset_ns` before the query is made. */
 struct kap_query_range {
@@ -254,10 +256,18 @@ struct kap_node_run {
     /* Lets `successor` continue the open alert of `former` if it has the same event ID, and evaluates the message that
      * was waiting for this decision. `former` is NULL if the succession has failed (group_succession.c). */
     void (*settle_succession)(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor);
-    /* Is called when a group has fallen silent or has returned. An alert node marks its open alerts. */
-    void (*note_silence)(struct kap_node *n, void *state, struct kap_group *g, const struct kap_group_silence *silence);
+    /* Marks the group's alerts if it has no usable data, and unmarks them if it has. The task last had data of the
+     * group at `arrival_ns`, and `is_silent` says that more are overdue. Returns the arrival time from which the result
+     * may differ, or INT64_MAX. */
+    int64_t (*check_silence)(struct kap_node *n, void *state, struct kap_group *g, int64_t arrival_ns, bool is_silent);
     /* Continues the alerts that an equal deadman has left open, and adds their groups to its node `stats`. */
     void (*adopt_alerts)(struct kap_node *n, void *state, struct kap_node *stats);
+    /* Is called when a long gap in a group's data ends, before the node gets the new data. */
+    void (*note_gap)(struct kap_node *n, void *state, struct kap_group *g, struct kap_group_gap gap);
+    /* Evaluates the node's condition for a series of which only these tags are known. Only filters have it. */
+    enum kap_selection (*select_tags)(const struct kap_graph_node *node, const struct kap_tags *tags);
+    /* Returns whether the node adds tags, or changes their values. If the callback is NULL, it does not. */
+    bool (*sets_tags)(const struct kap_graph_node *node);
     /* Returns the tags by which the node groups its output. It is NULL if the node keeps the groups of its input. */
     const struct kap_group_by *(*grouping)(const struct kap_graph_node *node);
     /* Returns the range that a query node reads. It is NULL in other nodes. */
@@ -344,6 +354,8 @@ struct kap_node_run {
     bool moves_times;
     /* The node's timers emit messages for groups that get no data. These do not count as data (group_lifecycle.h). */
     bool emits_without_data;
+    /* The node drops points that only repeat the previous one, so these still count as data for the alerts below. */
+    bool drops_repetitions;
     /* The node fails for a point that lacks a certain field. That is also assumed of nodes with expressions(). */
     bool needs_field;
     /* What the node does with past points. In a crash recovery the next three flags make exceptions. */

@@ -33,10 +33,11 @@
  *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
  *   of groups the time at which data last arrived.
  * - The supplement of a group (supplements.h), which directly follows the group's record. In place of an index it has
- *   SUPPLEMENT_BITS and the node's number. Release 0.5.0 skips it as the annex of an unknown node. */
+ *   SUPPLEMENT_BITS and the node's number. Release 0.5.0 skips it as the annex of an unknown node. With LATER_BIT,
+ *   release 0.6.0 skips it too, as the supplement of an unknown node. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
-enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29 };
+enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29, LATER_BIT = 1 << 28 };
 
 static void put_str(struct kap_buf *b, struct kap_str s)
 {
@@ -115,8 +116,8 @@ struct kap_saving {
     struct kap_buf node_records;
     /* At least one node has saved node-wide state. */
     bool has_node_state;
-    /* Reusable buffers for the blob of one node or group, and for the supplement of that group. */
-    struct kap_buf blob, supplement;
+    /* Reusable buffers for the blob of one node or group, and for the supplements of that group. */
+    struct kap_buf blob, supplements[KAP_SUPPLEMENT_KINDS];
     /* The index of the node at which saving continues. */
     size_t node;
     /* The index in that node's `group_order` at which saving continues. */
@@ -130,9 +131,9 @@ static int64_t read_clock_ns(void)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
-struct kap_buf *kap_saving_get_supplement(struct kap_node *n)
+struct kap_buf *kap_saving_get_supplement(struct kap_node *n, enum kap_supplement_kind kind)
 {
-    return &n->instance->saving->supplement;
+    return &n->instance->saving->supplements[kind];
 }
 
 static void put_group_record(struct kap_buf *out, uint32_t number, uint32_t order, const struct kap_group *g,
@@ -151,14 +152,19 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
 {
     gs->last_save = n->instance->save_count;
     kap_buf_reset(&sv->blob);
-    kap_buf_reset(&sv->supplement);
+    for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
+        kap_buf_reset(&sv->supplements[i]);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
-    if (sv->blob.n == 0 && sv->supplement.n == 0)
+    if (sv->blob.n == 0 && sv->supplements[KAP_SUPPLEMENT_SINCE_0_6].n == 0 &&
+        sv->supplements[KAP_SUPPLEMENT_SINCE_0_7].n == 0)
         return;
     const uint32_t number = (uint32_t)n->gn->index;
     put_group_record(&sv->out, number, gs->order_index, gs->group, kap_buf_str(&sv->blob));
-    if (sv->supplement.n)
-        put_group_record(&sv->out, ROOT_NUMBER, SUPPLEMENT_BITS | number, gs->group, kap_buf_str(&sv->supplement));
+    for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
+        if (sv->supplements[i].n)
+            put_group_record(&sv->out, ROOT_NUMBER,
+                             SUPPLEMENT_BITS | (i == KAP_SUPPLEMENT_SINCE_0_7 ? LATER_BIT : 0) | number, gs->group,
+                             kap_buf_str(&sv->supplements[i]));
     if (sv->out.n < PIECE_BYTES)
         return;
     KAP_GROW(sv->full_pieces, sv->cap, sv->n + 1);
@@ -328,7 +334,8 @@ void kap_instance_save_end(struct kap_instance *s)
     kap_buf_done(&s->saving->out);
     kap_buf_done(&s->saving->node_records);
     kap_buf_done(&s->saving->blob);
-    kap_buf_done(&s->saving->supplement);
+    for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
+        kap_buf_done(&s->saving->supplements[i]);
     kap_free(s->saving);
     s->saving = NULL;
 }
@@ -520,7 +527,7 @@ static bool is_supplement(uint32_t order)
  * record was skipped. */
 static void assign_supplement(const struct loading *l, struct group_record *r)
 {
-    const uint32_t number = r->order ^ SUPPLEMENT_BITS;
+    const uint32_t number = r->order & ~(uint32_t)(SUPPLEMENT_BITS | LATER_BIT);
     if (l->n == 0 || number >= l->numbers || l->by_number[number] != l->v[l->n - 1].node)
         return;
     r->node = l->v[l->n - 1].node;
@@ -655,7 +662,7 @@ static bool next_record(struct kap_reader *d, struct record *ret)
         ret->blob = skip_group(d);
         ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT && !is_supplement(order);
         if (ret->number == ROOT_NUMBER && is_supplement(order))
-            ret->number = order ^ SUPPLEMENT_BITS;
+            ret->number = order & ~(uint32_t)(SUPPLEMENT_BITS | LATER_BIT);
         else if (ret->number == ROOT_NUMBER)
             ret->number = ret->is_annex ? order ^ ANNEX_BIT : TRACKER_NUMBER;
     }

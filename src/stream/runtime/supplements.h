@@ -9,8 +9,11 @@
 struct kap_buf;
 struct kap_node;
 
-/* Returns the empty buffer for the supplement of the group that the node's save() is writing. The node's load() gets
+/* The kinds of supplements, by the first release that reads them. A group may have one of each. */
+enum kap_supplement_kind { KAP_SUPPLEMENT_SINCE_0_6, KAP_SUPPLEMENT_SINCE_0_7, KAP_SUPPLEMENT_KINDS };
+
+/* Returns the empty buffer for a supplement of the group that the node's save() is writing. The node's load() gets
  * these data in a further call for that group, and also has to accept a group whose usual data are empty. */
-struct kap_buf *kap_saving_get_supplement(struct kap_node *n);
+struct kap_buf *kap_saving_get_supplement(struct kap_node *n, enum kap_supplement_kind kind);
 
 #endif

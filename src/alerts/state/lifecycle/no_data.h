@@ -1,8 +1,8 @@
 /* Records in the alert table (table.h) which open alerts have no data, and keeps them from hiding new problems.
  *
- * A task reports when a group with an open alert falls silent, and when it returns
- * (stream/runtime/group_lifecycle/group_lifecycle.h). The alert stays open. It is *renewed* if the group returns in a
- * bad state, or if another group fails while only silent ones have kept the row open. A renewal ends the
+ * An alert node reports when its open alert falls silent, and when it has data again
+ * (stream/nodes/alert/alert_silence.c). The alert stays open. It is *renewed* if the node begins it anew after an
+ * outage, or if another group fails while only silent ones have kept the row open. A renewal ends the
  * acknowledgement, and sends the alert again without a recovery. A silent group also stops inhibiting other alerts
  * an hour after its last data.
  *
@@ -25,7 +25,8 @@ enum kap_source_status {
     KAP_SOURCE_JOINED,
     /* The source has had no data since `status_s`. */
     KAP_SOURCE_SILENT,
-    /* The source was silent since `status_s`. It has data again, which its alert node has not evaluated yet. */
+    /* The source was silent since `status_s`. It has data again, which its alert node has not evaluated yet. Only
+     * the nodes of release 0.6.0 report this. */
     KAP_SOURCE_RETURNED,
 };
 
@@ -39,10 +40,16 @@ struct kap_group_alerts {
 
 /* Describes the open alerts of a group. Any thread may call it, without the lock. */
 struct kap_group_alerts kap_topics_find_group_alerts(struct kap_topics *ts, struct kap_str task, struct kap_str group);
-/* Appends the command which says that the group has had no data since the second `since_s`, or has returned if that is
- * 0. It does not affect alerts with a later event than `last_ns`. Needs no lock. */
+/* Appends the command which says that the group has had no data since the second `since_s`. It does not affect alerts
+ * with a later event than `last_ns`. An empty event ID in `who` stands for all. Needs no lock. */
 void kap_command_no_data(const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s, struct kap_buf *out);
-/* Executes that command on the leader. */
+/* Appends the command which says that the group's alerts had data at the second `data_s`, and continue. It does not
+ * affect a silence that began at that second or later. Needs no lock. */
+void kap_command_has_data(const struct kap_alert_lookup *who, uint32_t data_s, struct kap_buf *out);
+/* Executes the second command on the leader. */
+void kap_no_data_unmark(struct kap_topics *ts, const struct kap_alert_lookup *who, uint32_t data_s,
+                        struct kap_effects *effects);
+/* Executes the first one. A node of release 0.6.0 reports a return with a `since_s` of 0. */
 void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s,
                       struct kap_effects *effects);
 /* Renews the row if the event, which was just applied to its sources, reports a new problem. */

@@ -94,9 +94,28 @@ void kap_sources_take_over(struct kap_topics *ts, const struct kap_alert_lookup 
 
 /* --- Finding alerts to take over --- */
 
+/* Returns whether an earlier run of the task has raised the source, and not with a deadman. */
+static bool is_of_earlier_run(const struct kap_alert_source *s, const struct kap_alert_lookup *who)
+{
+    const struct kap_alert_rule was = kap_rule_read(s->rule);
+    int64_t was_ns, is_ns;
+    return kap_str_eq(was.task, who->task) && !was.watched && was.hashes.naming && kap_str_to_i64(was.run, &was_ns) &&
+           kap_str_to_i64(who->run, &is_ns) && was_ns < is_ns;
+}
+
+/* Returns whether the task may have open alerts of earlier runs, which saves most tasks a visit of all rows. */
+static bool may_have_earlier_alerts(const struct kap_topics *ts, const struct kap_alert_lookup *who)
+{
+    const struct kap_task_rules *t = kap_map_get(ts->table.tasks, who->task);
+    int64_t run_ns;
+    return t && kap_str_to_i64(who->run, &run_ns) && t->oldest_run_ns < run_ns;
+}
+
 static bool is_inheritable(const struct kap_topics *ts, const struct kap_active_alert *o,
                            const struct kap_alert_source *s, const struct kap_alert_lookup *who)
 {
+    if (!who->rule)
+        return is_of_earlier_run(s, who);
     const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(who->rule);
     const bool is_same_task = kap_str_eq(was.task, is.task);
     if (who->id.n)
@@ -149,8 +168,9 @@ void kap_topics_each_inheritable(struct kap_topics *ts, const struct kap_alert_l
     kap_lock(&ts->lock);
     if (who->id.n)
         collect_inheritable(ts, kap_row_find(ts, topic, who->id), who, &list);
-    for (size_t i = 0; who->id.n == 0 && ts->table.nopen && (o = kap_table_next(&ts->table.by_alert, &i));)
-        if (kap_str_eq(kap_sym_str(o->topic->name), topic) ||
+    const bool visits_all = who->id.n == 0 && ts->table.nopen && (who->rule || may_have_earlier_alerts(ts, who));
+    for (size_t i = 0; visits_all && (o = kap_table_next(&ts->table.by_alert, &i));)
+        if (!who->rule || kap_str_eq(kap_sym_str(o->topic->name), topic) ||
             (who->named.n == 0 && kap_row_is_in_renamed_topic(o, who)))
             collect_inheritable(ts, o, who, &list);
     kap_unlock(&ts->lock);

@@ -31,7 +31,8 @@ void kap_sources_take_over(struct kap_topics *ts, const struct kap_alert_lookup 
 /* Calls `fn`, without the lock, with the latest event of each open alert that the node of `who` may take over. Any
  * thread may call it.
  * - With an event ID, these are alerts with that ID of other groups, from before the task's selection was edited.
- * - Without one, they are the alerts that an equal deadman raised before this run, in this task or a deleted one. */
+ * - Without one, they are the alerts that an equal deadman raised before this run, in this task or a deleted one.
+ * - Without a rule, they are all alerts of earlier runs of the task, except those of a deadman. */
 void kap_topics_each_inheritable(struct kap_topics *ts, const struct kap_alert_lookup *who,
                                  void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
 /* Returns whether the task's anonymous topics have open alerts that a renamed deadman may take over. The caller must

@@ -85,7 +85,9 @@ static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
     t->nnodes = 0;
     t->max_gap_ns = 0;
     t->has_nodes = true;
+    t->reviews_former_alerts = g->defaults.follow_hosts;
     for (size_t i = 0; i < g->n; i++) {
+        t->reviews_former_alerts &= !g->nodes[i]->type->survives_edits;
         if (!g->nodes[i]->type->has_handlers)
             continue;
         t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name),
@@ -227,14 +229,21 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 /* --- Ending orphaned alerts --- */
 
 /* Returns why the present run ends an alert of an earlier run whose group has not returned, or NULL if the alert stays
- * open. It stays if a node with the same hashes exists, unless a barrier deletes that node's groups. A barrier that has
- * lost its state would never delete a group that was already silent. */
+ * open. It stays if a node with the same hashes exists. With [task] follow-hosts it stays if any alert node does, and
+ * the task ends it if the new script excludes its tags. But it ends if a barrier deletes that node's groups, because a
+ * barrier that has lost its state would never delete a group that was already silent. */
 static const char *get_orphan_reason(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
 {
-    const char *reason = "no longer has this alert";
-    for (size_t i = 0; i < t->nnodes && reason; i++)
-        if (memcmp(&t->nodes[i].hashes, &rule->hashes, sizeof rule->hashes) == 0)
-            reason = t->nodes[i].deletes_groups ? "no longer has its group" : NULL;
+    const bool is_left_to_task = t->reviews_former_alerts && t->nnodes > 0 && !rule->watched;
+    const char *reason = is_left_to_task ? NULL : "no longer has this alert";
+    for (const struct kap_task_node *node = t->nodes; node < t->nodes + t->nnodes; node++) {
+        if (node->hashes.naming != rule->hashes.naming ||
+            (!is_left_to_task && node->hashes.selection != rule->hashes.selection))
+            continue;
+        if (!node->deletes_groups)
+            return NULL;
+        reason = "no longer has its group";
+    }
     return reason;
 }
 

@@ -311,7 +311,10 @@ static void execute_no_data(struct kap_topics *ts, struct kap_reader *r, struct 
     const struct kap_alert_lookup who = get_group(r);
     const int64_t last_ns = (int64_t)kap_get_le64(r, "number");
     const uint32_t since_s = (uint32_t)kap_get_u64(r, "time");
-    if (!r->bad)
+    const uint32_t data_s = r->in.n ? (uint32_t)kap_get_u64(r, "time") : 0; /* kap_command_has_data() adds this. */
+    if (!r->bad && data_s)
+        kap_no_data_unmark(ts, &who, data_s, effects);
+    else if (!r->bad)
         kap_no_data_mark(ts, &who, last_ns, since_s, effects);
 }
 

@@ -339,6 +339,8 @@ struct kap_task_rules {
     bool is_stopped;
     /* `nodes` has the alert nodes of the present run. */
     bool has_nodes;
+    /* The task itself decides about the alerts that an edit has left without data (former_alerts.c). */
+    bool reviews_former_alerts;
     struct kap_task_node *nodes;
     size_t nnodes;
     /* Longest time for which one of the nodes may get no data of a live group (kap_rule_get_max_gap()). */

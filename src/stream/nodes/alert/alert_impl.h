@@ -11,6 +11,7 @@
  *   alert_emit.c     passing data to the children
  *   alert_fields.c   the fields that the node reads
  *   alert_save.c     snapshots
+ *   alert_silence.c  open alerts whose data stop and return
  *   alert_succession.c  continuing the alerts of other groups and tasks
  *
  * Terms:
@@ -225,6 +226,24 @@ struct state {
     int64_t updated_ns;
 };
 
+/* How the usable messages of an open alert arrive (see alert_silence.c). */
+struct usable_data {
+    /* The newest data time, or 0 if the node has not seen a message of the alert itself. */
+    int64_t time_ns;
+    /* A message needs no decision if it is less than this much newer. It is 0 while each message needs one. */
+    uint64_t routine_gap_ns;
+    /* The longest recent gap that was no outage, or 0 if none is known. */
+    int64_t interval_ns;
+    /* The latest gap if that was an outage, and otherwise 0. */
+    int64_t outage_ns;
+    /* The group has had an outage above the node, and the messages from this data time on follow it. Otherwise 0. */
+    int64_t returned_ns;
+    /* When the latest message arrived, and the time that the alert shows as "no data since", or 0. */
+    uint32_t arrival_s, silent_since_s;
+    /* An outage has ended, so the next event that is not OK reports a new problem. */
+    bool is_renewal_due;
+};
+
 /* The extra state of an event ID that is not OK, or whose node detects flapping. */
 struct alerted {
     /* Hash of the event ID, or 0 if it is unknown. */
@@ -244,10 +263,7 @@ struct alerted {
     int64_t first_ns, last_ns;
     /* The data time of the latest message. */
     int64_t seen_ns;
-    /* If `silent_since_s` is not 0, the group was silent. The alert then begins anew with the first message that has
-     * arrived after that second, and whose data time is at least `returned_ns`. */
-    int64_t returned_ns;
-    uint32_t silent_since_s;
+    struct usable_data data;
     /* The value of the counter `table_ends` when the level was last compared with the topic. */
     uint32_t seen_ends;
     /* The alert table has ended the alert, and the node has raised no event since. */
@@ -379,18 +395,36 @@ void alert_note_level(const struct state *s, struct alerted *a, enum kap_level l
 bool alert_stays_silent(const struct kap_node *n, const struct state *s, const struct group *g, int64_t time_ns);
 /* Records the level of a verdict whose `level` and `time_ns` are set. Returns true if an event has to be sent, and then
  * fills in the rest of *v. */
-bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, struct kap_alert_verdict *v,
-                        bool is_batch);
+bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                        struct kap_alert_verdict *v, bool is_batch);
 /* Sets the ID to OK if the alert table has ended its alert, as it does at a user's request. Call it before a message is
  * evaluated. */
 void alert_follow_table_end(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                             int64_t time_ns);
 /* Returns true if any event ID of the group has an open alert. */
 bool alert_has_open(void *state, void *gs, struct kap_group *kg);
-/* Implements kap_node_run.note_silence. */
-void alert_note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence);
 /* Handles the deletion of a group. Asks the alert table to end the group's alerts, since no message will. */
 bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
+
+/* --- alert_silence.c --- */
+/* These two implement the callbacks `check_silence` and `note_gap` of struct kap_node_run. */
+int64_t alert_check_silence(struct kap_node *n, void *state, struct kap_group *kg, int64_t arrival_ns, bool is_silent);
+void alert_note_gap(struct kap_node *n, void *state, struct kap_group *kg, struct kap_group_gap gap);
+/* Returns true if a usable message with this data time needs only alert_note_routine_data(). */
+static inline bool alert_is_routine_data(const struct usable_data *d, int64_t time_ns)
+{
+    return (uint64_t)time_ns - (uint64_t)d->time_ns < d->routine_gap_ns;
+}
+static inline void alert_note_routine_data(struct usable_data *d, int64_t time_ns, uint32_t arrival_s)
+{
+    d->time_ns = time_ns;
+    d->arrival_s = arrival_s;
+}
+/* Records a usable message of an ID that is ALERTED. It ends the alert's silence, or makes a renewal due. */
+void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, int64_t time_ns,
+                     enum kap_level level);
+/* Prepares the alert table for the event that renews the alert. Call it before the state records that event. */
+void alert_announce_renewal(struct kap_node *n, struct state *s, struct alerted *a, const struct kap_group *kg);
 
 /* --- alert_succession.c --- */
 

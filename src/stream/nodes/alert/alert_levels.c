@@ -163,6 +163,7 @@ struct alerted *alert_ensure_alerted(struct kap_node *n, const struct state *s, 
     if (g->kind != ALERTED) {
         g->alerted = alert_new_alerted(s, g);
         g->kind = ALERTED;
+        g->alerted->data.arrival_s = n->instance->arrival_s;
         kap_node_charge(n, (int64_t)alerted_bytes(s));
     }
     return g->alerted;
@@ -444,6 +445,8 @@ static void adopt_event(const struct state *s, struct group *g, const struct lat
 {
     struct alerted *a = g->alerted;
     a->seen_ns = known->time_ns;
+    if (a->data.time_ns)
+        a->data.time_ns = KAP_MAX(a->data.time_ns, known->time_ns);
     add_level(s, a, known->level);
     note_event_time(s, a, known->time_ns);
     /* The alert continues, and so does its duration. If that is 0, the alert has ended and begun again since the
@@ -468,8 +471,11 @@ bool alert_sync_with_topic(struct kap_node *n, const struct state *s, struct gro
                            struct kap_str id, int64_t time_ns)
 {
     const struct latest_event known = find_latest_event(n, s, kg, id);
-    if (known.silent_since_s && n->instance->tracker)
-        alert_ensure_alerted(n, s, g)->silent_since_s = known.silent_since_s;
+    if (known.silent_since_s && n->instance->tracker) {
+        struct usable_data *data = &alert_ensure_alerted(n, s, g)->data;
+        data->silent_since_s = known.silent_since_s;
+        data->routine_gap_ns = 0;
+    }
     if (g->is_ahead_of_topic)
         return true;
     if (alert_is_replaying(n) && (time_ns <= known.time_ns || (g->is_restored && n->instance->is_overtaken)))
@@ -509,13 +515,13 @@ bool alert_stays_silent(const struct kap_node *n, const struct state *s, const s
     const bool may_be_ended = s->table_ends && a->seen_ends != *s->table_ends;
     return s->changes_only && !s->cfg->use_flapping && !s->period_warmup.span_ns && !g->has_other_ids &&
            g->event_level == alert_current_level(g) && g->event_level != KAP_LEVEL_OK && !may_be_ended &&
-           !a->silent_since_s && !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
+           alert_is_routine_data(&a->data, time_ns) && !is_repeat_due(n, s, a, time_ns) && !kap_node_is_recovering(n);
 }
 
 /* The level is compared with that of the latest event, and not of the previous point. They may differ, as there are no
  * events during flapping. */
-bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, struct kap_alert_verdict *v,
-                        bool is_batch)
+bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                        struct kap_alert_verdict *v, bool is_batch)
 {
     if (g->kind != ALERTED && v->level == KAP_LEVEL_OK)
         return false;
@@ -523,8 +529,12 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
     v->previous = (enum kap_level)g->event_level;
     alert_note_level(s, a, v->level, v->time_ns);
     const bool is_changed = v->level != g->event_level, is_ok = v->level == KAP_LEVEL_OK;
-    const bool has_returned = a->silent_since_s && n->instance->arrival_s > a->silent_since_s &&
-                              v->time_ns >= a->returned_ns;
+    const int64_t data_ns = is_batch ? s->batch.begin.time_ns : v->time_ns;
+    if (!is_changed && n->instance->arrival_s && alert_is_routine_data(&a->data, data_ns))
+        alert_note_routine_data(&a->data, data_ns, n->instance->arrival_s);
+    else if (!is_ok)
+        alert_note_data(n, s, g, kg, data_ns, v->level);
+    const bool has_returned = a->data.is_renewal_due && !is_ok;
     if (!is_changed && (is_ok || (s->changes_only && !has_returned && !is_repeat_due(n, s, a, v->time_ns))))
         return false;
     /* Flapping suppresses the event, except for the recovery of a batch, which is always sent. */
@@ -532,11 +542,11 @@ bool alert_decide_event(struct kap_node *n, struct state *s, struct group *g, st
         return false;
     v->after_ns = a->has_event && !a->is_adopted ? a->last_ns : 0;
     a->is_adopted = false;
+    if (has_returned)
+        alert_announce_renewal(n, s, a, kg);
     note_event_time(s, a, v->time_ns);
-    if (has_returned && !is_ok) /* The alert table recognizes a renewal by the duration of 0. */
+    if (has_returned) /* The alert table recognizes a renewal by the duration of 0. */
         a->first_ns = a->last_ns;
-    if (has_returned || is_ok)
-        a->silent_since_s = 0;
     v->duration_ns = a->last_ns - a->first_ns;
     g->event_level = v->level & 3U;
     return true;
@@ -606,47 +616,6 @@ bool alert_has_ended_in_topic(struct kap_node *n, struct state *s, const struct 
     return known.level == KAP_LEVEL_OK && known.time_ns > g->alerted->last_ns;
 }
 
-/* Records the struct kap_group_silence at `ctx` in the state of an open alert. */
-static void note_silence_of_id(void *ctx, const struct group *state)
-{
-    const struct kap_group_silence *silence = ctx;
-    if (state->kind != ALERTED || state->event_level == KAP_LEVEL_OK)
-        return;
-    struct alerted *a = state->alerted;
-    a->returned_ns = silence->returned_ns;
-    if (silence->since_ns)
-        a->silent_since_s = kap_lifecycle_to_seconds(silence->since_ns);
-    else if (a->silent_since_s) /* In a backlog, the group may return within the same second. */
-        a->silent_since_s = 1;
-}
-
-void alert_note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence)
-{
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    struct state *s = state;
-    struct group *g = kap_node_find_state(n, kg);
-    const struct kap_services *sv = kap_node_services(n);
-    if (g) {
-        struct kap_group_silence noted = *silence;
-        if (n->gn->graph->type == KAP_TASK_BATCH) /* The rows of a response are older than their batch. */
-            noted.returned_ns = 0;
-        alert_release_held(n, s, g, kg);
-        note_silence_of_id(&noted, g);
-        alert_ids_each(s, g, kg, note_silence_of_id, &noted);
-    }
-    /* After an edit or a restart, the table may have an event that the node does not know. */
-    const int64_t own_ns = g ? alert_find_last_open(s, g, kg) : INT64_MIN;
-    const int64_t last_ns = g && g->subject_hash && silence->since_ns ? own_ns
-                                                                      : KAP_MAX(own_ns, silence->last_event_ns);
-    if (last_ns == INT64_MIN || !sv->alert_command)
-        return;
-    if (!s->compiled)
-        alert_compile(n, s);
-    const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));
-    kap_command_no_data(&who, last_ns, (uint32_t)(silence->since_ns / KAP_S), &command);
-    sv->alert_command(sv->ctx, kap_buf_str(&command));
-}
-
 /* The context of forget_sent_event(). */
 struct gone_group {
     struct latest_event *cache;
@@ -675,20 +644,20 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
 {
     struct state *s = state;
     const struct kap_services *sv = kap_node_services(n);
-    const bool keeps_alerts = n->instance->gone_reason && !*n->instance->gone_reason;
+    const struct kap_group_deletion deletion = n->instance->deletion;
     if (gs)
         alert_release_held(n, s, gs, kg);
     const int64_t last_ns = gs ? alert_find_last_open(s, gs, kg) : INT64_MIN;
     /* A rule node ends its alerts itself, by emitting points. */
-    if (sv->alert_end_group && !s->cfg->from_labels && !keeps_alerts) {
+    if (sv->alert_end_group && !s->cfg->from_labels && !deletion.keeps_alerts) {
         if (!s->compiled)
             alert_compile(n, s);
         const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, KAP_STR(""));
-        sv->alert_end_group(sv->ctx, &who, last_ns, n->instance->gone_reason);
+        sv->alert_end_group(sv->ctx, &who, last_ns, deletion.reason);
         s->ending_until_ns = KAP_MAX(s->ending_until_ns, last_ns);
     }
     /* Without a stored topic, as in a backtest, nothing else would show that the alert has ended. */
-    if (gs && (n->instance->gone_reason || (sv->alert_end_group && sv->is_fast_forward)))
+    if (gs && (deletion.reason || deletion.keeps_alerts || (sv->alert_end_group && sv->is_fast_forward)))
         alert_forget_latest(s, gs, kg);
     kap_emit_delete_group(n, kg);
     return true;

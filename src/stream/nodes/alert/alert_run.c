@@ -67,13 +67,17 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
 
 /* Returns true if the verdict must be ignored because a window above the node is not full yet, or because its group is
  * retired. */
-static bool is_verdict_ignored(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                const struct kap_alert_verdict *v, int64_t end_ns)
 {
-    return (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
-           (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
-           (v->level < alert_current_level(g) && kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns)) ||
-           (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
+    const bool is_ignored = (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
+                            (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
+                            (v->level < alert_current_level(g) &&
+                             kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns)) ||
+                            (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
+    if (is_ignored && g->kind == ALERTED) /* The alert still has data. */
+        alert_note_data(n, s, g, kg, end_ns, g->event_level);
+    return is_ignored;
 }
 
 /* Returns true for a resubmitted message that is older than the latest event. After a partition, the losing side
@@ -98,8 +102,10 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
         v.level = alert_current_level(g);
     else if (is_verdict_ignored(n, s, g, sub->group, &v, p->time_ns))
         return;
-    else if (g->kind == ALERTED && g->alerted->is_inherited && alert_is_level_uncertain(n, s, g, p, v.level))
+    else if (g->kind == ALERTED && g->alerted->is_inherited && alert_is_level_uncertain(n, s, g, p, v.level)) {
+        alert_note_data(n, s, g, sub->group, p->time_ns, g->event_level);
         return;
+    }
     if (kap_eval_samples_is_due(&s->samples, p))
         take_sample(n, s, p, v.level);
     if (is_ignored || alert_hold_message(n, s, g, sub, p, v.level))
@@ -107,7 +113,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     if (g->has_other_ids)
         alert_ids_note(s, p->group, p->time_ns, v.level);
     struct kap_str id;
-    if (!alert_decide_event(n, s, g, &v, false) || !alert_event_id(n, s, sub, &id))
+    if (!alert_decide_event(n, s, g, sub->group, &v, false) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
     send_event(n, s, g, sub->group, &v, ev);
@@ -124,7 +130,7 @@ static void end_superseded_alerts(struct kap_node *n, struct state *s, struct gr
     struct group superseded;
     while (alert_ids_take_superseded(n, s, p->group, p->time_ns, &superseded)) {
         struct kap_alert_verdict v = { .time_ns = p->time_ns, .level = KAP_LEVEL_OK };
-        if (alert_decide_event(n, s, &superseded, &v, false)) {
+        if (alert_decide_event(n, s, &superseded, sub->group, &v, false)) {
             const struct kap_str id = kap_str(superseded.alerted->id_text);
             struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
             send_event(n, s, &superseded, sub->group, &v, ev);
@@ -205,8 +211,10 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         routine.n = kap_eval_samples_add_rows(&s->samples, &routine, levels);
     for (k = 0; has_alerted && k < routine.n; k++) {
         const struct group *g = gs[k];
-        if (g->kind == ALERTED)
-            alert_note_level(s, g->alerted, levels[r->at[k]], r->points->time_ns[r->at[k]]);
+        if (g->kind != ALERTED)
+            continue;
+        alert_note_level(s, g->alerted, levels[r->at[k]], r->points->time_ns[r->at[k]]);
+        alert_note_routine_data(&g->alerted->data, r->points->time_ns[r->at[k]], n->instance->arrival_s);
     }
     return routine.n;
 }
@@ -271,7 +279,7 @@ static void evaluate_batch(struct kap_node *n, struct state *s, struct group *g)
     if (kap_eval_samples_is_due(&s->samples, &sample))
         take_sample(n, s, &sample, v.level);
     struct kap_str id;
-    if (alert_hold_message(n, s, g, &sub, NULL, v.level) || !alert_decide_event(n, s, g, &v, true) ||
+    if (alert_hold_message(n, s, g, &sub, NULL, v.level) || !alert_decide_event(n, s, g, sub.group, &v, true) ||
         !alert_event_id(n, s, &sub, &id))
         return;
     sub.fields = chosen->fields;
@@ -358,7 +366,8 @@ const struct kap_node_run alert_run = {
     .has_open_alert = alert_has_open,
     .hash_event_id = alert_hash_event_id,
     .settle_succession = alert_settle_succession,
-    .note_silence = alert_note_silence,
+    .check_silence = alert_check_silence,
+    .note_gap = alert_note_gap,
     .adopt_alerts = alert_adopt_alerts,
     .point = on_point,
     .rows = on_rows,

@@ -4,6 +4,7 @@
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
+#include "stream/runtime/group_lifecycle/time_limits.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/snapshot.h"
@@ -16,6 +17,8 @@
 #define PLAIN_VERSION 1
 /* The supplement of a group with a held message: that message and its level. The usual data may follow them. */
 #define HELD_VERSION 3
+/* The supplement of a group with open alerts in a task that follows hosts: the struct usable_data of each. */
+#define DATA_VERSION 4
 
 /* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
 static void save_state(struct kap_snap *w, const struct state *s, const struct group *g)
@@ -86,9 +89,60 @@ static void save_held(struct kap_node *n, const struct held_message *held)
 {
     if (!held)
         return;
-    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n), HELD_VERSION);
+    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SINCE_0_6), HELD_VERSION);
     kap_snap_batch(&w, &held->batch);
     kap_snap_byte(&w, (uint8_t)held->level);
+}
+
+/* Writes the struct usable_data of an open alert to the struct kap_snap at `ctx`. */
+static void save_data_of_id(void *ctx, const struct group *state)
+{
+    if (state->kind != ALERTED || state->event_level == KAP_LEVEL_OK)
+        return;
+    const struct usable_data *d = &state->alerted->data;
+    const int64_t times[] = { d->time_ns, d->interval_ns, d->outage_ns, d->returned_ns, d->arrival_s };
+    kap_snap_u64(ctx, state->alerted->id);
+    kap_snap_words(ctx, times, KAP_COUNT(times));
+    kap_snap_byte(ctx, d->is_renewal_due);
+}
+
+static void save_data(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+{
+    if (!n->instance->tracker || !alert_has_open(s, g, kg))
+        return;
+    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SINCE_0_7), DATA_VERSION);
+    save_data_of_id(&w, g);
+    alert_ids_each(s, g, kg, save_data_of_id, &w);
+}
+
+/* Adds an ALERTED state to the struct kap_table at `ctx`, under the hash of its event ID. */
+static void index_state(void *ctx, const struct group *state)
+{
+    if (state->kind == ALERTED)
+        kap_table_add(ctx, state->alerted->id, state->alerted);
+}
+
+/* Reads what save_data() wrote, after the states of the group were loaded. */
+static void load_data(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_snap *r)
+{
+    struct kap_table others = { 0 };
+    alert_ids_each(s, g, kg, index_state, &others);
+    for (bool is_current = g->kind == ALERTED && g->event_level != KAP_LEVEL_OK; r->in.n && !r->bad;
+         is_current = false) {
+        const uint64_t id = kap_snap_get_u64(r);
+        struct usable_data d = { .time_ns = clamp_time(kap_snap_get_i64(r), TIME_MAX_NS) };
+        d.interval_ns = clamp_time(kap_snap_get_i64(r), GAP_MAX_NS);
+        d.outage_ns = clamp_time(kap_snap_get_i64(r), GAP_MAX_NS);
+        d.returned_ns = clamp_time(kap_snap_get_i64(r), TIME_MAX_NS);
+        d.arrival_s = (uint32_t)kap_snap_get_u64(r);
+        d.is_renewal_due = kap_snap_get_byte(r) != 0;
+        struct alerted *a = is_current ? g->alerted : NULL;
+        for (size_t at = 0; !is_current && (a = kap_table_match(&others, id, &at)) && a->id != id;)
+            continue;
+        if (a)
+            a->data = d;
+    }
+    kap_table_done(&others);
 }
 
 /* Reads what save_state() wrote into an empty state. */
@@ -167,7 +221,11 @@ static enum kap_status load_group(struct kap_node *n, struct state *s, struct gr
                                   struct kap_str data, struct kap_error *err)
 {
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, HELD_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, DATA_VERSION, err));
+    if (r.version == DATA_VERSION) {
+        load_data(s, g, kg, &r);
+        return kap_snap_end(&r, err);
+    }
     if (r.version == HELD_VERSION) {
         load_held(n, s, kg, &r);
         if (r.bad || r.in.n == 0)
@@ -182,11 +240,12 @@ static enum kap_status load_group(struct kap_node *n, struct state *s, struct gr
 
 void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
-    const struct state *s = state;
+    struct state *s = state;
     bool has_lambda_state = false;
     if (g) {
         save_group(s, gs, g, out);
         save_held(n, alert_find_held(s, g));
+        save_data(n, s, gs, g);
     }
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         has_lambda_state = has_lambda_state || s->compiled->level_states[l] || s->compiled->reset_states[l];

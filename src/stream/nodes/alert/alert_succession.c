@@ -123,7 +123,7 @@ bool alert_hold_message(struct kap_node *n, struct state *s, struct group *g, co
     for (size_t i = 0; i < (p ? 1 : s->batch.n); i++)
         kap_batch_add(&held->batch, p ? p : s->batch.points[i]);
     alert_set_held(n, s, sub->group, held);
-    kap_lifecycle_schedule_check_in(n->instance, KAP_MINUTE);
+    kap_lifecycle_check_group_in(n->instance, sub->group, KAP_MINUTE);
     return true;
 }
 
@@ -147,7 +147,7 @@ static void move_alert(struct kap_node *n, struct state *s, struct kap_group *fo
         /* The topic may still have an older event of the successor, so the state must not be compared with it. */
         to->is_restored = false;
         to->alerted->is_inherited = to->alerted->is_adopted = true;
-        to->alerted->silent_since_s = 0;
+        to->alerted->data = (struct usable_data){ .arrival_s = n->instance->arrival_s };
     }
     kap_node_forget_group(n, former);
 }
@@ -198,6 +198,14 @@ static void inherit_if_same_series(void *ctx, const struct kap_event *ev)
     if (h->state->event_level != KAP_LEVEL_OK || !claim_alert(s, ev))
         return;
     alert_inherit_event(h->node, s, h->state, ev);
+    /* If the series has had no data for long, its first message reports a new problem. */
+    const struct kap_services *sv = kap_node_services(h->node);
+    const struct kap_alert_lookup former = {
+        .named = ev->topic, .task = ev->task, .group = ev->group, .id = ev->id, .rule = ev->rule
+    };
+    struct kap_event_state known;
+    if (sv->alert_restore && sv->alert_restore(sv->ctx, &former, &known))
+        h->state->alerted->data.silent_since_s = known.silent_since_s;
     send_takeover(h->node, s, h->group, ev->id, (struct kap_former_group){ ev->task, ev->group, ev->time_ns });
 }
 

@@ -4,50 +4,10 @@
 #include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/selection.h"
 #include "stream/runtime/util.h"
 
 /* --- Comparing a group with the script --- */
-
-/* The evaluation of the script's conditions for the tags of a group. */
-struct selection {
-    struct kap_node *node;
-    const struct kap_tags *tags;
-    /* A condition is false; a condition needs more than these tags. */
-    bool is_excluded, is_unknown;
-};
-
-static bool reads_only_tags(const struct kap_lambda *lambda, const struct kap_tags *tags)
-{
-    const struct kap_sym *const *names;
-    const size_t count = kap_lambda_refs(lambda, &names);
-    for (size_t i = 0; i < count; i++) {
-        const struct kap_str *value = kap_tags_get(tags, names[i]);
-        if (!value || value->n == 0)
-            return false;
-    }
-    return kap_lambda_pure(lambda);
-}
-
-static void evaluate_condition(void *ctx, const struct kap_expr *e)
-{
-    struct selection *s = ctx;
-    if (e->kind == KAP_EXPR_BINARY && e->op == KAP_OP_AND) {
-        evaluate_condition(s, e->left);
-        evaluate_condition(s, e->right);
-        return;
-    }
-    const struct kap_point series = {
-        .db = kap_sym_empty, .rp = kap_sym_empty, .name = kap_sym_empty, .tags = s->tags
-    };
-    struct kap_lambda *lambda = NULL;
-    bool passes;
-    if (kap_lambda_borrow(e, NULL, &lambda, NULL) == KAP_OK && reads_only_tags(lambda, s->tags) &&
-        kap_node_predicate(s->node, lambda, NULL, &series, &passes, NULL) == KAP_OK)
-        s->is_excluded |= !passes;
-    else
-        s->is_unknown = true;
-    kap_lambda_free(lambda);
-}
 
 /* Returns whether the node changes no tags, and drops points only by its conditions. */
 static bool only_selects(const struct kap_graph_node *node)
@@ -62,21 +22,22 @@ enum kap_stats_status kap_stats_classify_group(struct kap_node *n, const struct 
     const struct kap_watch_hashes was = n->saved_watch, is = kap_watch_compute_hashes(n->gn);
     if (was.source == is.source)
         return saved;
-    struct selection s = { .node = n, .tags = g->tags };
+    enum kap_selection selection = KAP_SELECTED;
     const struct kap_graph_node *node = n->gn->watched;
     const struct kap_group_by *grouping = NULL;
     for (; only_selects(node); node = node->parents[0]) {
-        if (node->type->run->expressions)
-            node->type->run->expressions(node, evaluate_condition, &s);
+        const enum kap_selection own = node->type->run->select_tags ? node->type->run->select_tags(node, g->tags)
+                                                                    : KAP_SELECTED;
+        selection = KAP_MIN(selection, own);
         if (!grouping && node->type->run->grouping)
             grouping = node->type->run->grouping(node);
     }
-    if (s.is_excluded)
+    if (selection == KAP_EXCLUDED)
         return KAP_STATS_EXCLUDED;
     /* A snapshot of release 0.4.0 does not say what was counted, and may have groups from earlier edits. */
     if (!was.source)
         return grouping && !grouping->has_star ? KAP_STATS_FORMER : KAP_STATS_CURRENT;
-    const bool is_selected = !s.is_unknown && node->nparents == 0 && was.measurements == is.measurements &&
+    const bool is_selected = selection == KAP_SELECTED && node->nparents == 0 && was.measurements == is.measurements &&
                              saved != KAP_STATS_DOUBTFUL;
     return is_selected || was_silent ? KAP_STATS_FORMER : KAP_STATS_DOUBTFUL;
 }
@@ -150,7 +111,7 @@ static void drop_outranked(struct kap_node *n, const struct groupings *former, c
                 is_outranked |= rank < (uintptr_t)kap_map_get(ranks[!is_former], key);
             }
             if (pass == 1 && is_outranked)
-                kap_lifecycle_end_below(n, g, "its data arrive in another group since its rule was changed");
+                kap_lifecycle_end_below(n, g, KAP_REGROUPED_REASON);
         }
     kap_map_free(ranks[0]);
     kap_map_free(ranks[1]);
@@ -168,7 +129,7 @@ void kap_stats_drop_former_groups(struct kap_node *n, int64_t interval_ns)
         if (state->status == KAP_STATS_FORMER)
             add_grouping(&former, g->dims);
         else if (state->status != KAP_STATS_CURRENT)
-            kap_lifecycle_end_below(n, g, "its rule no longer selects it");
+            kap_lifecycle_end_below(n, g, KAP_EXCLUDED_REASON);
     }
     for (uint32_t at = 0; former.n && kap_node_next_group(n, &at, &g, &gs);)
         if (((const struct kap_stats_group *)gs)->status == KAP_STATS_CURRENT)

@@ -14,6 +14,7 @@
 #include "stream/runtime/rows.h"
 #include "stream/runtime/series_times.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
+#include "stream/runtime/selection.h"
 
 /* Node-wide state. */
 struct state {
@@ -162,7 +163,7 @@ static struct kap_group *find_group(struct kap_node *n, struct state *s, const s
     return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
 }
 
-/* Reports a point whose condition has failed to the group tracker, so that its group does not count as silent. */
+/* Reports a point whose condition has failed to the group tracker, because its group has not vanished. */
 static void note_failed_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     struct kap_group *g = find_group(n, s, p);
@@ -614,7 +615,13 @@ static bool has_rare_data(const struct kap_graph_node *node)
     return ((const struct kap_from *)node->config)->is_rare;
 }
 
+static enum kap_selection select_tags(const struct kap_graph_node *node, const struct kap_tags *tags)
+{
+    return kap_selection_evaluate(((const struct kap_from *)node->config)->where, tags);
+}
+
 static const struct kap_node_run run = {
+    .select_tags = select_tags,
     .grouping = get_grouping,
     .has_rare_data = has_rare_data,
     .progress = kap_stop_progress,

@@ -263,7 +263,18 @@ static struct kap_query_range get_range(const struct kap_graph_node *node)
     return (struct kap_query_range){ q->period_ns, q->offset_ns, .has_point_times = q->ntimes == 0 };
 }
 
+static enum kap_selection select_tags(const struct kap_graph_node *node, const struct kap_tags *tags)
+{
+    struct kap_influxql *influxql;
+    if (kap_query_parse(node->config, &influxql, NULL) != KAP_OK)
+        return KAP_MAYBE_SELECTED;
+    const bool is_excluded = kap_influxql_excludes_tags(influxql, tags);
+    kap_influxql_free(influxql);
+    return is_excluded ? KAP_EXCLUDED : KAP_MAYBE_SELECTED;
+}
+
 static const struct kap_node_run run = {
+    .select_tags = select_tags,
     .query_range = get_range,
     .open = open_query,
     .interval_ns = get_interval_ns,

@@ -4,6 +4,7 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/columns.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/query.h"
 #include "stream/runtime/snapshot.h"
@@ -166,13 +167,14 @@ static void on_batch_point(struct kap_node *n, void *state, void *gs, const stru
         kap_node_note_dropped(n, 1, kap_node_graph(n)->type->run->drop_reason);
 }
 
-/* Lets the next point pass if a group with an open alert falls silent. The alert node would otherwise never learn that
- * the group has returned in the same bad state. */
-static void note_silence(struct kap_node *n, void *state, struct kap_group *kg, const struct kap_group_silence *silence)
+/* Lets the next point pass after an outage of a group with an open alert. The alert node would otherwise never learn
+ * that the group has returned in the same bad state. */
+static void note_gap(struct kap_node *n, void *state, struct kap_group *kg, struct kap_group_gap gap)
 {
     const struct state *s = state;
     struct group *g = kap_node_find_state(n, kg);
-    if (!silence->since_ns || !g || !g->v || !kap_lifecycle_has_open_alert(n->instance, kg))
+    if (!gap.returned_ns || !g || !g->v ||
+        !(kap_lifecycle_has_open_alert(n->instance, kg) || kap_tracker_has_open_alert(n->instance->tracker, kg)))
         return;
     kap_node_prepare_change(n, kg);
     for (size_t i = 0; i < s->n; i++)
@@ -251,7 +253,8 @@ static const struct kap_node_run run = {
     .point = on_point,
     .begin = on_batch_begin,
     .batch_point = on_batch_point,
-    .note_silence = note_silence,
+    .note_gap = note_gap,
+    .drops_repetitions = true,
     .save = save_state,
     .load = load_state,
     .lookback = get_lookback,

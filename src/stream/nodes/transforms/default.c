@@ -150,7 +150,13 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
+static bool sets_tags(const struct kap_graph_node *node)
+{
+    return ((const struct config *)node->config)->tags.n > 0;
+}
+
 static const struct kap_node_run run = {
+    .sets_tags = sets_tags,
     .state_size = sizeof(struct state),
     .open = open_default,
     .close = close_default,

@@ -618,7 +618,13 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
     kap_emit_barrier(n, b);
 }
 
+static bool sets_tags(const struct kap_graph_node *node)
+{
+    return ((const struct config *)node->config)->tags.n > 0;
+}
+
 static const struct kap_node_run run = {
+    .sets_tags = sets_tags,
     .drop_reason = "an expression failed",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),

@@ -4,6 +4,7 @@
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/rows.h"
 #include "stream/runtime/util.h"
+#include "stream/runtime/selection.h"
 
 struct config {
     const struct kap_expr *expression;
@@ -137,7 +138,13 @@ static void add_needed_columns(const struct kap_graph_node *node, struct kap_col
     kap_columns_below(node, c);
 }
 
+static enum kap_selection select_tags(const struct kap_graph_node *node, const struct kap_tags *tags)
+{
+    return kap_selection_evaluate(((const struct config *)node->config)->expression, tags);
+}
+
 static const struct kap_node_run run = {
+    .select_tags = select_tags,
     .drop_reason = REASON_FALSE,
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),

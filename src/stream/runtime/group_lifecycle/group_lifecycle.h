@@ -3,11 +3,12 @@
  * is:
  * - *retired* (alerts/state/lifecycle/retirements.h), and has had no data since;
  * - *forgotten*, because it has had no data for [task] forget-groups-after;
- * - left over from an earlier version of the script (stream/nodes/deadman/stats_edits.h).
+ * - left over from an earlier version of the script (former_alerts.c, stream/nodes/deadman/stats_edits.h).
  *
  * The option [task] follow-hosts adds these rules:
- * - A group that misses three reports is *silent*. Its alerts stay open, show "no data since", and notify again if it
- *   returns in a bad state (group_tracker.c).
+ * - A group that misses three reports is *silent* (group_tracker.c). So is an alert whose node gets no usable point
+ *   (stream/nodes/alert/alert_silence.c). A silent alert stays open, and shows "no data since".
+ * - A gap of an hour and three intervals in the timestamps is an *outage*. A bad state after it is a new problem.
  * - A silent group without an alert or a deadman *expires* after eight days, or when the task no longer looks back to
  * it.
  * - A series that changes a tag takes its alerts to its new group (group_succession.c).
@@ -25,9 +26,6 @@
 
 /* The ID of the root node's timer that calls kap_lifecycle_check(). */
 #define KAP_LIFECYCLE_TIMER UINT64_MAX
-
-/* The reason for deleting a group without ending its alerts. */
-#define KAP_KEEP_ALERTS ""
 
 /* The groups of a task that have certain tags. */
 struct kap_found_groups {
@@ -51,6 +49,8 @@ int64_t kap_lifecycle_get_arrival(const struct kap_instance *s, const struct kap
 struct kap_found_groups kap_lifecycle_find_groups(struct kap_instance *s, const struct kap_tags *tags);
 /* Returns whether any alert node has an open alert of the group. */
 bool kap_lifecycle_has_open_alert(const struct kap_instance *s, struct kap_group *g);
+/* Returns whether the node gets its input from a `stats` node, as the alert node of a deadman does. */
+bool kap_lifecycle_is_below_stats(const struct kap_graph_node *node);
 /* Returns whether a retirement covers all data of the group so far. Such a group must raise no alert. */
 bool kap_lifecycle_is_retired(const struct kap_instance *s, const struct kap_group *g);
 /* Lets a batch that enters at `query` count as data from before its group's retirement, unless it must be newer. */
@@ -60,22 +60,20 @@ int64_t kap_lifecycle_find_longest_period(const struct kap_graph *g);
 
 /* Deletes a group that is gone in the node and below it. Its alerts end with the reason. */
 void kap_lifecycle_end_below(struct kap_node *n, struct kap_group *g, const char *reason);
-/* Does so in all nodes that serve only alerts. Others keep their state, as they may have data to write. */
-void kap_lifecycle_end_group(struct kap_instance *s, struct kap_group *g, const char *reason);
-/* Returns the reason "no data since TIME", which the caller frees. */
-char *kap_lifecycle_describe_silence(int64_t since_ns);
 
-/* Schedules a check if one may be needed. Call it when a node gets its first group, or a host is retired. */
+/* Records that the node has created a state for the group. */
+void kap_lifecycle_note_new_state(struct kap_node *n, const struct kap_group *g);
+/* Schedules a check of all groups if one may be needed. Call it when the task starts, or a host is retired. */
 void kap_lifecycle_schedule_check(struct kap_instance *s);
-/* Schedules a check for the first full minute after this delay, unless an earlier one is scheduled. */
-void kap_lifecycle_schedule_check_in(struct kap_instance *s, int64_t delay_ns);
+/* Applies the rules for silence to the group at the first full minute after this delay, or earlier. */
+void kap_lifecycle_check_group_in(struct kap_instance *s, const struct kap_group *g, int64_t delay_ns);
 /* Deletes the groups that are retired, forgotten or expired, marks the silent ones, and schedules the next check. */
 void kap_lifecycle_check(struct kap_instance *s, int64_t now_ns);
 /* Notes that the task could receive no data since this time. After a long pause, hosts get some time to report before
  * their groups count as silent. */
 void kap_lifecycle_note_pause(struct kap_instance *s, int64_t since_ns);
 
-/* Updates kap_task_stats.silent_groups from the groups that have had no data since this time. */
+/* Updates kap_task_stats.silent_groups from the groups that have had no data since this time, and will not expire. */
 void kap_lifecycle_count_silent(struct kap_instance *s, int64_t since_ns);
 /* Frees memory by deleting the groups that have had no data since this time and have a value for `tag`, or are grouped
  * by measurement if `tag` is NULL. Groups with an open alert or a deadman are kept. */

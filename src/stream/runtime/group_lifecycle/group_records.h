@@ -7,21 +7,16 @@
 #include "base/memory/mem.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
+#include "stream/runtime/group_lifecycle/time_limits.h"
 
 #include <sys/queue.h>
 
-/* Times and durations are limited to these, so that sums cannot overflow. */
-#define TIME_MAX_NS (INT64_MAX / 4 * 3)
-#define GAP_MAX_NS (KAP_HOUR * 24 * 365)
-/* A group is silent after it has missed MISSED_REPORTS, but not before this time. */
-#define SILENCE_MIN_NS (5 * KAP_MINUTE)
 /* A silent group keeps its state for at least this time, which covers weekly jobs. */
 #define KEPT_NS (KAP_HOUR * 24 * 8)
 /* Reports may be this much early or late. */
 #define JITTER_NS (2 * KAP_S)
 
 enum {
-    MISSED_REPORTS = 3,
     /* A group with this many similar gaps in a row reports regularly, whatever it did before. */
     REGULAR_STREAK = 10,
 };
@@ -50,15 +45,50 @@ struct record {
     struct kap_group *predecessor, *successor;
     /* The key in `by_identity`, or 0 if the record is not there. */
     uint32_t identity;
-    /* The index of the node that first emitted the group. It is 0 while the record is being created. */
+    /* The index of the node that first emitted the group. It is 0 while the record is being created or `is_former`. */
     uint32_t source : 24;
     /* The number of similar gaps in a row, up to REGULAR_STREAK. */
     uint32_t streak : 4;
     bool is_silent : 1;
+    /* The record stems from a source that an edit has changed, and the group has had no point since. */
+    bool is_former : 1;
+    /* The latest gap of an hour or more was an outage, so `interval_ns` may be far longer than the real interval. */
+    bool is_after_outage : 1;
     /* The succession with which the group began is confirmed. */
     bool is_confirmed : 1;
     /* Has one element with end-vanished-alerts, and none otherwise. */
     struct vanishing vanishing[];
+};
+
+/* References to groups of a task. */
+struct group_list {
+    struct kap_group **v;
+    size_t n;
+};
+
+/* The times of the groups' next checks (due_groups.c). */
+struct due_groups {
+    /* The minute at which each group is due, by its index, or 0 if it is not scheduled. */
+    uint32_t *minutes, nminutes;
+    /* The buckets, earliest first, and by their minute. The map may be NULL. */
+    struct kap_heap buckets;
+    struct kap_map *by_minute;
+};
+
+/* The progress of the decisions about the alerts of earlier runs (former_alerts.c). */
+struct review {
+    /* The groups have had their time to report, and the alerts of the others were ended or marked. */
+    bool is_done;
+    /* A group has reached an alert node for the first time since the latest review. */
+    bool has_new_groups;
+    /* No alert is left that a new group could end. */
+    bool has_no_edited_alerts;
+};
+
+/* The latest time during which the queries of a node have failed, by the task's clock. */
+struct query_failure {
+    /* Both are 0 if none has failed. The end is INT64_MAX while they fail. */
+    int64_t begin_ns, end_ns;
 };
 
 /* The node-wide state. */
@@ -78,13 +108,14 @@ struct tracker {
     struct kap_table by_identity;
     /* Each struct host, by the hash of its name. */
     struct kap_table hosts;
+    /* When this instance of the task started, by the task's clock. */
+    int64_t opened_ns;
+    struct due_groups due;
+    struct review review;
+    /* Has an element for each node. It is NULL until a query fails. */
+    struct query_failure *failures;
     struct kap_node_run run;
 };
-
-static inline int64_t clamp_time(int64_t ns, int64_t max_ns)
-{
-    return KAP_MIN(KAP_MAX(ns, 0), max_ns);
-}
 
 static inline int64_t round_up_to_minute(int64_t ns)
 {
@@ -127,13 +158,55 @@ static inline bool is_gap_of_pause(const struct kap_instance *s, int64_t arrival
     return arrival_ns + KAP_MINUTE <= s->resumed_ns && llabs(s->arrival_s * KAP_S - s->resumed_ns) < SILENCE_MIN_NS;
 }
 
+/* --- group_facts.c --- */
+/* Lists each group that has state in the task once, in an order that is the same on all replicas. */
+struct group_list kap_lifecycle_list_groups(struct kap_instance *s);
+void kap_lifecycle_free_list(struct kap_instance *s, struct group_list list);
+/* Returns whether the group has had no data since this time, and no node exists to report that, as a deadman or a
+ * barrier without delete() does. With `includes_watched`, a deadman keeps only a group without tags. */
+bool kap_lifecycle_is_abandoned(const struct kap_instance *s, const struct kap_group *g, int64_t since_ns,
+                                bool includes_watched);
+
+/* --- group_deletion.c --- */
+/* Returns whether the node serves only alerts. Others keep the state of a group that is gone, as they may have data to
+ * write. */
+bool kap_lifecycle_may_drop_state(const struct kap_node *n);
+/* Deletes the group in all nodes that serve only alerts. Its alerts end with the reason. */
+void kap_lifecycle_end_group(struct kap_instance *s, struct kap_group *g, const char *reason);
+/* These two delete the group like kap_lifecycle_end_group() and kap_lifecycle_end_below(), but leave its alerts open.
+ */
+void kap_lifecycle_drop_group(struct kap_instance *s, struct kap_group *g);
+void kap_lifecycle_drop_below(struct kap_node *n, struct kap_group *g);
+/* Deletes a silent group in all nodes, and ends its alerts. */
+void kap_lifecycle_forget_group(struct kap_instance *s, struct kap_group *g);
+/* Returns the reason "no data since TIME", which the caller frees. */
+char *kap_lifecycle_describe_silence(int64_t since_ns);
+
+/* --- group_retirement.c --- */
+/* Deletes the group and ends its alerts if a retirement that has started covers all its data. */
+void kap_lifecycle_end_if_retired(struct kap_instance *s, struct kap_group *g, int64_t now_ns);
+
+/* --- due_groups.c, whose times are full minutes of the task's clock --- */
+void kap_due_groups_init(struct due_groups *due);
+void kap_due_groups_done(struct due_groups *due);
+/* Makes the group due at this time, unless it is due earlier. */
+void kap_due_groups_add(struct due_groups *due, const struct kap_group *g, int64_t at_ns);
+/* Returns when the next group may be due, or INT64_MAX. */
+int64_t kap_due_groups_get_next_time(const struct due_groups *due);
+/* Removes and returns the groups that are due. The caller frees the list with kap_lifecycle_free_list(). */
+struct group_list kap_due_groups_take(struct due_groups *due, const struct kap_instance *s, int64_t now_ns);
+
+/* --- former_alerts.c --- */
+/* Returns when the groups have had their time to report in this run, or INT64_MAX if no such review is needed. */
+int64_t kap_former_alerts_get_review_time(const struct kap_instance *s);
+/* Ends or marks alerts of earlier runs, if that time has come or some of the `due` groups are new. */
+void kap_former_alerts_review(struct kap_instance *s, struct group_list due, int64_t now_ns);
+
 /* --- group_tracker.c --- */
-/* Marks the group's alerts if it is silent at `now_ns`, by the task's clock. Returns when to call it again. */
+/* Lets the alert nodes check the group's silence at `now_ns`, by the task's clock. Returns when to call it again. */
 int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64_t now_ns);
 /* Returns for how long the group keeps its state without data. */
 int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g);
-/* Returns whether the alert table has an open alert of the group. Without a table, the alert nodes decide. */
-bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g);
 
 /* --- group_succession.c --- */
 /* These two add a record to the candidates for successions, and remove it from them and from its successions. */

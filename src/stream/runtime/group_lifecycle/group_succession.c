@@ -213,7 +213,7 @@ void kap_succession_propose(struct kap_node *n, struct record *r, int64_t time_n
     r->gap_ns = former->gap_ns;
     r->streak = REGULAR_STREAK;
     r->is_confirmed = false;
-    kap_lifecycle_schedule_check_in(n->instance, MISSED_REPORTS * r->gap_ns);
+    kap_lifecycle_check_group_in(n->instance, get_group(r), MISSED_REPORTS * r->gap_ns);
 }
 
 /* --- Moving watches --- */
@@ -277,7 +277,7 @@ static bool move_watches(struct kap_instance *s, struct kap_group *former)
         if (!(n->run->emits_without_data || n->run->end_response) || !kap_node_has_group(n, former))
             continue;
         if (kap_succession_has_moved_watch(n, former))
-            kap_lifecycle_end_below(n, former, KAP_KEEP_ALERTS);
+            kap_lifecycle_drop_below(n, former);
         else
             are_all_moved = false;
     }

@@ -8,9 +8,6 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/util.h"
 
-/* Points that are closer than this belong to one report, like those for the processors of a host. */
-#define REPORT_NS (100 * KAP_MS)
-
 /* --- Silence --- */
 
 /* Returns for how long the group may pause according to its interval. `r` is NULL for a group that a node below the
@@ -38,7 +35,26 @@ int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_gro
     return KAP_MAX(KEPT_NS, KAP_MIN(t->lookback_ns, INT64_MAX / 4) + pause_ns);
 }
 
-static struct kap_group_alerts find_alerts(const struct kap_instance *s, const struct kap_group *g)
+int64_t kap_tracker_get_usual_pause(const struct kap_node *n, const struct kap_group *g)
+{
+    const struct record *r = find_record(n, g);
+    return r && r->is_after_outage ? SILENCE_MIN_NS : get_silence_limit(n->state, r);
+}
+
+int64_t kap_tracker_get_counting_time(const struct kap_node *n, const struct kap_group *g)
+{
+    const struct record *r = find_record(n, g);
+    struct kap_graph *graph = n->instance->graph;
+    return clamp_time(kap_graph_lookback_all(graph, r ? r->gap_ns : 0).ns - kap_graph_lookback_all(graph, 0).ns,
+                      GAP_MAX_NS);
+}
+
+int64_t kap_tracker_get_start(const struct kap_node *n)
+{
+    return ((const struct tracker *)n->state)->opened_ns;
+}
+
+struct kap_group_alerts kap_tracker_find_alerts(const struct kap_instance *s, const struct kap_group *g)
 {
     const struct kap_services *sv = s->services;
     return sv->alert_find_group ? sv->alert_find_group(sv->ctx, s->task, kap_group_id(g))
@@ -48,15 +64,8 @@ static struct kap_group_alerts find_alerts(const struct kap_instance *s, const s
 bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g)
 {
     const struct kap_instance *s = n->instance;
-    return s->services->alert_find_group ? find_alerts(s, g).last_ns != INT64_MIN : kap_lifecycle_has_open_alert(s, g);
-}
-
-static void notify_nodes(struct kap_instance *s, struct kap_group *g, struct kap_group_silence silence)
-{
-    silence.last_event_ns = find_alerts(s, g).last_ns;
-    for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
-        if (n->run->note_silence)
-            n->run->note_silence(n, n->state, g, &silence);
+    return s->services->alert_find_group ? kap_tracker_find_alerts(s, g).last_ns != INT64_MIN
+                                         : kap_lifecycle_has_open_alert(s, g);
 }
 
 int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64_t now_ns)
@@ -66,38 +75,96 @@ int64_t kap_tracker_check_silence(struct kap_node *n, struct kap_group *g, int64
     const int64_t arrival_ns = r ? get_arrival(n, r) : kap_lifecycle_get_arrival(s, g);
     if (!arrival_ns)
         return INT64_MAX;
-    const int64_t silent_ns = arrival_ns + get_silence_limit(n->state, r);
-    const bool is_silent = silent_ns <= now_ns;
-    bool has_changed = r && is_silent && !r->is_silent;
-    if (has_changed) {
+    int64_t next_ns = arrival_ns + get_silence_limit(n->state, r);
+    const bool is_silent = next_ns <= now_ns;
+    if (r && is_silent && !r->is_silent) {
         kap_node_prepare_change(n, g);
         r->is_silent = true;
-    } else if (is_silent) { /* The table may have missed a change, as in a crash or a partition. */
-        has_changed = find_alerts(s, g).has_reporting;
-    } else {
-        has_changed = kap_lifecycle_has_open_alert(s, g) && find_alerts(s, g).has_silent;
     }
-    if (has_changed)
-        notify_nodes(s, g, (struct kap_group_silence){ .since_ns = is_silent ? arrival_ns : 0 });
+    for (struct kap_node *alert = s->nodes; alert < s->nodes + s->n; alert++)
+        if (alert->run->check_silence) {
+            const int64_t due_ns = alert->run->check_silence(alert, alert->state, g, arrival_ns, is_silent);
+            next_ns = KAP_MIN(next_ns, due_ns);
+        }
     if (r && r->predecessor)
         kap_succession_expire(n, r, now_ns);
     if (is_silent) /* The checks become rarer, so that a task without data is mostly idle. */
         return now_ns + KAP_MIN(now_ns - arrival_ns, GAP_MAX_NS);
-    return KAP_MIN(silent_ns, now_ns + (r && r->predecessor ? KAP_MINUTE : SILENCE_MIN_NS));
+    return KAP_MIN(next_ns, now_ns + (r && r->predecessor ? KAP_MINUTE : SILENCE_MIN_NS));
 }
 
-/* Reports the return of a silent group. A backlog is processed too quickly for the task's clock to show a silence. So a
- * gap in the timestamps counts too, if other groups have gone on meanwhile. */
-static void report_if_returned(struct kap_node *n, struct record *r, int64_t time_ns, int64_t arrival_ns)
+/* --- Gaps --- */
+
+void kap_tracker_note_query_result(struct kap_node *query, bool has_succeeded)
+{
+    const struct kap_instance *s = query->instance;
+    struct tracker *t = s->tracker ? s->tracker->state : NULL;
+    if (!t || (has_succeeded && !t->failures))
+        return;
+    if (!t->failures)
+        t->failures = KAP_ARRAY(struct query_failure, s->n);
+    struct query_failure *failure = &t->failures[query->gn->index];
+    const int64_t now_ns = clamp_time(kap_node_input_time(query), TIME_MAX_NS);
+    if (has_succeeded && failure->end_ns == INT64_MAX)
+        failure->end_ns = now_ns;
+    else if (!has_succeeded && failure->end_ns != INT64_MAX)
+        *failure = (struct query_failure){ now_ns, INT64_MAX };
+}
+
+/* Returns for how long the queries that feed the group have failed since its previous data arrived. */
+static int64_t get_failing_time(const struct kap_node *n, const struct record *r, int64_t arrival_ns)
 {
     const struct tracker *t = n->state;
-    if (!r->is_silent && KAP_MIN(time_ns - r->last_ns, t->elapsed_ns - r->seen_ns) < get_silence_limit(t, r))
-        return;
-    if (!r->is_silent)
-        notify_nodes(n->instance, get_group(r), (struct kap_group_silence){ .since_ns = arrival_ns });
-    notify_nodes(n->instance, get_group(r), (struct kap_group_silence){ .returned_ns = time_ns });
-    r->is_silent = false;
-    kap_lifecycle_schedule_check_in(n->instance, SILENCE_MIN_NS);
+    const struct kap_graph_node *query = n->instance->nodes[r->source].gn;
+    while (!query->type->run->query_range && query->nparents > 0)
+        query = query->parents[0];
+    if (!t->failures)
+        return 0;
+    const struct query_failure *failure = &t->failures[query->index];
+    const int64_t end_ns = KAP_MIN(failure->end_ns, n->instance->arrival_s * KAP_S);
+    return KAP_MAX(end_ns - KAP_MAX(failure->begin_ns, arrival_ns), 0);
+}
+
+static int64_t get_outage_limit(const struct tracker *t, const struct record *r)
+{
+    return KAP_MAX(OUTAGE_MIN_NS, get_silence_limit(t, r));
+}
+
+/* Returns whether the task could not get the group's data for so much of the gap that the rest is no outage. */
+static bool is_gap_excused(const struct kap_node *n, const struct record *r, int64_t time_ns, int64_t arrival_ns)
+{
+    const int64_t failing_ns = get_failing_time(n, r, arrival_ns);
+    return (!r->is_silent && is_gap_of_pause(n->instance, arrival_ns)) ||
+           (failing_ns && time_ns - r->last_ns - failing_ns < get_outage_limit(n->state, r));
+}
+
+void kap_tracker_report_gap(struct kap_instance *s, struct kap_group *g, struct kap_group_gap gap)
+{
+    for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
+        if (n->run->note_gap)
+            n->run->note_gap(n, n->state, g, gap);
+}
+
+/* Decides whether the gap before a point was an outage of its group. The timestamps decide, because an agent may
+ * deliver its points late. But a sender's clock may jump, so as much time must also have passed for the task: while it
+ * waited for this point or a recent one, or in the timestamps of the other groups of a backlog. */
+static void judge_gap(struct kap_node *n, struct record *r, int64_t time_ns, int64_t waited_ns)
+{
+    const struct tracker *t = n->state;
+    const int64_t gap_ns = llabs(time_ns - r->last_ns), limit_ns = get_outage_limit(t, r);
+    const bool is_forward = time_ns > r->last_ns;
+    const int64_t passed_ns = is_forward ? KAP_MAX(KAP_MAX(waited_ns, r->interval_ns), t->elapsed_ns - r->seen_ns)
+                                         : waited_ns;
+    const bool is_outage = KAP_MIN(gap_ns, passed_ns) >= limit_ns;
+    if (is_outage) {
+        /* The rows of a response are older than their batch. */
+        const int64_t returned_ns = n->instance->graph->type == KAP_TASK_BATCH ? 1 : KAP_MAX(time_ns, 1);
+        kap_tracker_report_gap(n->instance, get_group(r), (struct kap_group_gap){ .returned_ns = returned_ns });
+    } else if (is_forward && gap_ns >= limit_ns) {
+        kap_tracker_report_gap(n->instance, get_group(r), (struct kap_group_gap){ .excused_ns = gap_ns });
+    }
+    if (is_outage || (is_forward && gap_ns >= OUTAGE_MIN_NS))
+        r->is_after_outage = is_outage;
 }
 
 /* --- Points --- */
@@ -117,9 +184,8 @@ static inline void note_time(const struct kap_node *n, struct record *r, int64_t
         r->first_ns = r->last_ns = time_ns;
     }
     r->seen_ns = t->elapsed_ns;
-    /* The interval shrinks with time and not with points, so the retries of a nightly job hardly change it. */
     const int64_t passed_ns = KAP_MAX(gap_ns, waited_ns > JITTER_NS ? KAP_MIN(waited_ns, GAP_MAX_NS) : 0);
-    r->interval_ns = KAP_MAX(passed_ns, r->interval_ns - passed_ns / 2);
+    r->interval_ns = learn_interval(r->interval_ns, passed_ns);
     if (t->ends_vanished_alerts)
         kap_vanishing_note(t, r, gap_ns);
 }
@@ -129,7 +195,7 @@ static inline bool note_routine_point(struct kap_node *n, const struct kap_group
 {
     const struct tracker *t = n->state;
     struct record *r = kap_node_find_state(n, g);
-    if (!r || r->predecessor || r->successor || r->is_silent)
+    if (!r || r->predecessor || r->successor || r->is_silent || r->is_former)
         return false;
     const int64_t gap_ns = time_ns - r->last_ns;
     const int64_t waited_ns = ((int64_t)n->instance->arrival_s - n->arrivals_s[g->index]) * KAP_S;
@@ -158,19 +224,23 @@ static void note_first_point(struct kap_node *n, const struct kap_node *source, 
     r->first_ns = r->last_ns = time_ns;
     index_record(n, r);
     kap_succession_propose(n, r, time_ns);
-    kap_lifecycle_schedule_check_in(n->instance, SILENCE_MIN_NS);
 }
 
 static void note_later_point(struct kap_node *n, struct record *r, int64_t time_ns)
 {
-    const struct kap_instance *s = n->instance;
+    struct kap_instance *s = n->instance;
     const struct tracker *t = n->state;
     const int64_t arrival_ns = get_arrival(n, r);
     const bool has_skipped = has_skipped_report(r, time_ns);
-    const bool is_excused = has_skipped && !r->is_silent && is_gap_of_pause(s, arrival_ns);
+    const bool is_excused = has_skipped && is_gap_excused(n, r, time_ns, arrival_ns);
     (void)kap_node_group_state(n, get_group(r));
-    if (!is_excused)
-        report_if_returned(n, r, time_ns, arrival_ns);
+    if (is_excused)
+        kap_tracker_report_gap(s, get_group(r), (struct kap_group_gap){ .excused_ns = time_ns - r->last_ns });
+    else
+        judge_gap(n, r, time_ns, s->arrival_s * KAP_S - arrival_ns);
+    if (r->is_silent)
+        kap_lifecycle_check_group_in(s, get_group(r), 0);
+    r->is_silent = false;
     if (r->successor)
         kap_succession_cancel_if_alive(n, r, time_ns);
     if (has_skipped && !r->predecessor && !r->successor)
@@ -193,6 +263,12 @@ void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time
     if (s->next_check_ns) /* After a pause, a point may come before the overdue timer. */
         kap_lifecycle_note_pause(s, s->next_check_ns);
     struct record *r = find_record(s->tracker, g);
+    if (r && r->is_former) {
+        kap_node_prepare_change(s->tracker, g);
+        r->is_former = false;
+        r->source = source->gn->index & 0xffffff;
+        index_record(s->tracker, r);
+    }
     if (r)
         note_later_point(s->tracker, r, time_ns);
     else
@@ -221,7 +297,7 @@ void kap_tracker_note_substitute(struct kap_instance *s, const struct kap_group 
  * then their own version. That release skips a record with an unknown lineage, so it can still load the snapshot. */
 enum { OUTER_VERSION = 1, RECORD_VERSION = 2 };
 /* The byte of flags has the streak in its lower half. */
-enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20 };
+enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20, IS_AFTER_OUTAGE = 0x40 };
 
 static void save_link(struct kap_snap *w, const struct kap_group *g)
 {
@@ -251,12 +327,13 @@ static void save_record(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_snap_byte(&w, RECORD_VERSION);
     kap_snap_u64(&w, n->instance->nodes[r->source].gn->lineage);
     kap_snap_words(&w, times, KAP_COUNT(times));
-    kap_snap_byte(&w, (uint8_t)(r->streak | (r->is_silent ? IS_SILENT : 0) | (r->is_confirmed ? IS_CONFIRMED : 0)));
+    kap_snap_byte(&w, (uint8_t)(r->streak | (r->is_silent ? IS_SILENT : 0) | (r->is_confirmed ? IS_CONFIRMED : 0) |
+                                (r->is_after_outage ? IS_AFTER_OUTAGE : 0)));
     save_link(&w, r->predecessor);
     save_link(&w, r->successor);
 }
 
-/* Reads all of a record but its links. The result has the source 0 if that node is no longer in the script. */
+/* Reads all of a record but its links. The result is former if its source is no longer in the script. */
 static void read_record(const struct kap_instance *s, struct kap_snap *in, struct record *r, struct vanishing *v)
 {
     uint64_t lineage = kap_snap_get_u64(in);
@@ -280,6 +357,8 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
     r->streak = is_old ? r->gap_ns != 0 : flags & 0xf;
     r->is_silent = flags & IS_SILENT;
     r->is_confirmed = flags & IS_CONFIRMED;
+    r->is_after_outage = flags & IS_AFTER_OUTAGE;
+    r->is_former = !r->source;
 }
 
 /* Loads a record. A merged snapshot may have a second one for the group, from the backfill after an edit. That adds its
@@ -295,11 +374,15 @@ static enum kap_status load_record(struct kap_node *n, void *state, void *gs, st
     if (status == KAP_OK)
         read_record(n->instance, &in, &saved, &vanishing);
     if (!saved.source) {
-        if (!r->source)
+        const bool is_valid = status == KAP_OK && !in.bad;
+        if (!r->source && is_valid) /* The group's alerts may stay open after the edit, and need its interval. */
+            *r = saved;
+        else if (!r->source)
             kap_node_forget_group(n, g);
         return status;
     }
     if (!r->source) {
+        saved.first_ns = r->is_former ? KAP_MIN(saved.first_ns, r->first_ns) : saved.first_ns;
         *r = saved;
         if (t->ends_vanished_alerts)
             *r->vanishing = vanishing;
@@ -322,6 +405,8 @@ static void close_record(struct kap_node *n, void *state, void *gs, struct kap_g
 static void close_tracker(struct kap_node *n, void *state)
 {
     struct tracker *t = state;
+    kap_due_groups_done(&t->due);
+    kap_free(t->failures);
     kap_table_done(&t->hosts);
     kap_table_done(&t->by_identity);
 }
@@ -351,6 +436,8 @@ void kap_tracker_open(struct kap_instance *s)
         t->has_rare_data |= run->has_rare_data && run->has_rare_data(n->gn);
         t->overlap_ns = KAP_MAX(t->overlap_ns, range_ns ? range_ns + JITTER_NS : 0);
     }
+    t->opened_ns = clamp_time(kap_clock_wall(s->services->clock), TIME_MAX_NS);
+    kap_due_groups_init(&t->due);
     t->ends_vanished_alerts = s->graph->defaults.end_vanished_alerts && !t->has_rare_data;
     t->run = (struct kap_node_run){
         .group_size = sizeof(struct record) + (t->ends_vanished_alerts ? sizeof(struct vanishing) : 0),

@@ -1,8 +1,8 @@
 /* The *group tracker* learns how regularly each group of a task reports, for the option [task] follow-hosts. It is the
  * part of the life cycle of groups (group_lifecycle.h) that nodes call for their messages.
  *
- * The tracker sees the points at their *source*, the node that gives them their group. So nodes that drop points or
- * fail do not make a group look silent. It is a node outside the graph, so that its records are stored and saved like
+ * The tracker sees the points at their *source*, the node that gives them their group. Whether they also reach an alert
+ * is judged by the alert node. The tracker is a node outside the graph, so that its records are stored and saved like
  * other states of groups.
  *
  * Threads: the worker of the task. */
@@ -21,6 +21,22 @@ void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time
 uint32_t kap_tracker_note_rows(struct kap_node *source, const struct kap_rows *rows);
 /* Records that the group's latest data were only a substitute for missing ones. */
 void kap_tracker_note_substitute(struct kap_instance *s, const struct kap_group *g);
+/* Records whether a query of the node has succeeded. While its queries fail, its groups have no outage. */
+void kap_tracker_note_query_result(struct kap_node *query, bool has_succeeded);
+
+/* The next four functions need a task with a tracker. Their parameter `n` is the tracker's node. */
+/* Returns for how long the group may pause at its source without being silent. A past outage does not prolong that. */
+int64_t kap_tracker_get_usual_pause(const struct kap_node *n, const struct kap_group *g);
+/* Returns for how long windows by count may need points of the group until they emit a result. */
+int64_t kap_tracker_get_counting_time(const struct kap_node *n, const struct kap_group *g);
+/* Returns when this instance of the task started. */
+int64_t kap_tracker_get_start(const struct kap_node *n);
+/* Returns whether the alert table has an open alert of the group. Without a table, the alert nodes decide. */
+bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g);
+/* Describes the open alerts of the group in the alert table. */
+struct kap_group_alerts kap_tracker_find_alerts(const struct kap_instance *s, const struct kap_group *g);
+/* Calls kap_node_run.note_gap of all nodes. */
+void kap_tracker_report_gap(struct kap_instance *s, struct kap_group *g, struct kap_group_gap gap);
 
 /* Returns the group that `g` may be about to replace, or NULL. */
 struct kap_group *kap_succession_get_predecessor(const struct kap_instance *s, const struct kap_group *g);

@@ -113,11 +113,8 @@ static void end_alerts(struct kap_node *n, const struct record *r)
     if (!kap_lifecycle_has_open_alert(s, g) && !kap_tracker_has_open_alert(n, g))
         return;
     KAP_AUTO_FREE char *reason = kap_lifecycle_describe_silence(r->last_ns);
-    /* In a backlog the group has not been found silent yet, which a node such as changeDetect has to know. */
-    const struct kap_group_silence silence = { .since_ns = get_arrival(n, r), .last_event_ns = INT64_MIN };
-    for (struct kap_node *node = s->nodes; node < s->nodes + s->n; node++)
-        if (node->run->note_silence && !node->gn->type->has_handlers)
-            node->run->note_silence(node, node->state, g, &silence);
+    /* A node such as changeDetect has to pass the group's next point, or the alert could not begin again. */
+    kap_tracker_report_gap(s, g, (struct kap_group_gap){ .returned_ns = 1 });
     /* A barrier would go on closing empty windows, which could raise the alert again. */
     for (struct kap_node *node = s->nodes; node < s->nodes + s->n; node++)
         if (node->gn->type->has_handlers || (node->run->emits_without_data && kap_serves_only_alerts(node->gn)))

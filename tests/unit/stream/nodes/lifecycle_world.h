@@ -7,7 +7,7 @@
 #include "alerts/state/lifecycle/retirements.h"
 #include "alerts/state/lifecycle/succession.h"
 #include "alerts/state/topics/topics.h"
-#include "stream/runtime/instance.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
 
 #define START_NS (INT64_C(1800000000) * KAP_S) /* 2027-01-15T08:00:00Z */
 #define FROM(by) "stream|from().measurement('m').groupBy(" by ")"
@@ -94,6 +94,7 @@ static void define(const char *script)
     if (state.n)
         assert_int_equal(kap_instance_load(kap_runner_instance(w.runner), kap_buf_str(&state), is_changed, NULL),
                          KAP_OK);
+    kap_lifecycle_schedule_check(kap_runner_instance(w.runner));
 }
 
 static void free_world(void)

@@ -4,6 +4,7 @@
 #include "alerts/state/listing/list.h"
 #include "stream/runtime/backfill_run.h"
 #include "stream/runtime/failing_hosts.h"
+#include "stream/runtime/group_lifecycle/group_tracker.h"
 
 #define DEADMAN "|deadman(0.0, 2m)" TAIL("{{ .Tags.host }}")
 #define DISK FROM("'team', 'host', 'path'") LIMIT TAIL("{{ .Tags.host }}{{ index .Tags \"path\" }}")
@@ -359,6 +360,7 @@ TEST(an_alert_has_no_data_after_its_limit_was_edited)
     define(FROM("'path'") "|alert().crit(lambda: \"v\" > 80)" TAIL("x"));
     EXPECT(ROOT, 6, "");
     assert_int_equal(get_no_data_minute("x"), 2);
+    EXPECT(ROOT, 60, "");
     EXPECT(FULL, 3, "CRITICAL x;");
 }
 
@@ -368,6 +370,9 @@ TEST(data_that_a_node_drops_are_data)
     EXPECT(FULL, 90, "CRITICAL x;");
     EXPECT("", 9, "");
     assert_int_equal(get_no_data_minute("x"), 89);
+    EXPECT(FULL, 1, "");
+    assert_int_equal(get_no_data_minute("x"), -1);
+    EXPECT("", 70, "");
     EXPECT(FULL, 1, "CRITICAL x;");
     assert_int_equal(get_no_data_minute("x"), -1);
 }
@@ -648,6 +653,296 @@ TEST(hosts_without_the_field_are_named)
         kap_failing_hosts_describe(kap_runner_instance(w.runner), &text);
         assert_int_equal(text.n, 0);
     }
+}
+
+/* --- Silence at the alert node --- */
+
+#define OTHERS "m,host=a,name=web v=1\n"
+#define BROKEN "m,host=a,name=db v=99\n"
+#define ONLY_DB "|where(lambda: \"name\" == 'db')"
+#define JOINED \
+    "var db = " FROM("'host'") ".where(lambda: \"name\" == 'db')\nvar web = " FROM( \
+        "'host'") ".where(lambda: \"name\" == 'web')\ndb|join(web).as('db', 'web')"
+
+/* In each of these rules, OTHERS keeps the group alive without giving the alert node a usable point. */
+static const struct {
+    const char *script, *others;
+} cut_off_rules[] = {
+    { FROM("'host'") ONLY_DB LIMIT TAIL("x"), OTHERS },
+    { FROM("'host'") ONLY_DB "|window().period(2m).every(1m)|mean('v').as('v')" LIMIT TAIL("x"), OTHERS },
+    { FROM("'host'") ONLY_DB "|changeDetect('v')" LIMIT TAIL("x"), OTHERS },
+    { JOINED "|alert().crit(lambda: \"db.v\" > 90)" TAIL("x"), OTHERS },
+    { FROM("'host'") LIMIT TAIL("x"), "m,host=a uptime=1\n" },
+};
+
+TEST(a_second_outage_notifies_although_other_points_of_the_group_went_on)
+{
+    for (size_t i = 0; i < KAP_COUNT(cut_off_rules); i++) {
+        KAP_AUTO_FREE char *both = kap_asprintf("%s" BROKEN, cut_off_rules[i].others);
+        begin(cut_off_rules[i].script);
+        EXPECT(both, 5, "CRITICAL x;");
+        for (int outage = 0; outage < 3; outage++) {
+            acknowledge("x");
+            EXPECT(cut_off_rules[i].others, 70, "");
+            assert_in_range(get_no_data_minute("x") - outage * 75, 4, 5); /* A window emits its last points later. */
+            EXPECT(both, 5, "CRITICAL x;");
+            assert_false(is_acknowledged("x"));
+            assert_int_equal(get_no_data_minute("x"), -1);
+        }
+    }
+}
+
+TEST(a_short_gap_at_the_alert_node_is_no_new_problem)
+{
+    for (size_t i = 0; i < KAP_COUNT(cut_off_rules); i++) {
+        KAP_AUTO_FREE char *both = kap_asprintf("%s" BROKEN, cut_off_rules[i].others);
+        begin(cut_off_rules[i].script);
+        EXPECT(both, 5, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT(cut_off_rules[i].others, 40, "");
+        EXPECT(both, 130, "");
+        assert_true(is_acknowledged("x"));
+        assert_int_equal(get_no_data_minute("x"), -1);
+    }
+}
+
+TEST(a_second_outage_notifies_after_the_limit_was_edited)
+{
+    begin(cut_off_rules[0].script);
+    EXPECT(OTHERS BROKEN, 5, "CRITICAL x;");
+    define(FROM("'host'") ONLY_DB "|alert().crit(lambda: \"v\" > 80)" TAIL("x"));
+    for (int minute = 0; minute < 70; minute++) { /* The node has no state of the alert, so it counts from its start. */
+        script_write(w.runner, OTHERS);
+        wait_minutes(1);
+    }
+    assert_int_equal(get_no_data_minute("x"), 5);
+    EXPECT(OTHERS BROKEN, 2, "CRITICAL x;");
+}
+
+TEST(slow_results_of_a_window_are_no_silence)
+{
+    static const char *const scripts[] = {
+        FROM("'host'") "|window().period(2h).every(2h)|mean('v').as('v')" LIMIT TAIL("x"),
+        FROM("'host'") "|window().periodCount(120).everyCount(120)|mean('v').as('v')" LIMIT TAIL("x"),
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        begin(scripts[i]);
+        EXPECT(BROKEN, 230, "CRITICAL x;");
+        assert_int_equal(get_no_data_minute("x"), -1);
+        EXPECT(BROKEN, 300, "");
+    }
+}
+
+/* --- Returns --- */
+
+/* Writes the line at once for each of these past minutes, and returns the events. */
+static const char *deliver_late(const char *line, int oldest_minutes, int newest_minutes)
+{
+    kap_buf_reset(&w.events);
+    for (int age = oldest_minutes; age >= newest_minutes; age--) {
+        KAP_AUTO_FREE char *dated = kap_asprintf("%s %lld", line, (long long)read_clock(NULL) - age * KAP_MINUTE);
+        script_write(w.runner, dated);
+    }
+    return w.events.n ? w.events.p : "";
+}
+
+TEST(a_complete_backlog_is_no_gap_but_a_hole_in_it_is)
+{
+    for (size_t i = 0; i < 6; i++) {
+        const bool has_hole = i % 2;
+        begin(cut_off_rules[i / 2].script);
+        EXPECT(BROKEN, 15, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT("", 180, "");
+        assert_int_equal(get_no_data_minute("x"), 14);
+        assert_string_equal(deliver_late("m,host=a,name=db v=99", 180, has_hole ? 170 : 11), "");
+        assert_string_equal(deliver_late("m,host=a,name=db v=99", 10, 1), has_hole ? "CRITICAL x;" : "");
+        EXPECT(BROKEN, 3, "");
+        assert_int_equal(is_acknowledged("x"), !has_hole);
+        assert_int_equal(get_no_data_minute("x"), -1);
+    }
+}
+
+TEST(a_series_that_returns_with_a_reset_clock_notifies_again)
+{
+    begin(DISK);
+    EXPECT(FULL, 15, "CRITICAL a/mnt;");
+    EXPECT("", 90, "");
+    assert_string_equal(deliver_late("m,host=a,path=/mnt v=99", 9000, 8998), "CRITICAL a/mnt;");
+}
+
+TEST(an_irregular_series_notifies_once)
+{
+    static const int gaps[] = { 1, 2, 1, 14, 3, 1, 1, 1, 45, 2, 9, 1, 1, 30, 1 };
+    for (size_t i = 0; i < 2; i++) {
+        begin(i ? cut_off_rules[0].script : FROM("'host'") LIMIT TAIL("x"));
+        EXPECT(BROKEN, 1, "CRITICAL x;");
+        acknowledge("x");
+        for (size_t k = 0; k < KAP_COUNT(gaps); k++) {
+            EXPECT(i ? OTHERS : "", gaps[k] - 1, "");
+            EXPECT(BROKEN, 1, "");
+        }
+        assert_true(is_acknowledged("x"));
+    }
+}
+
+TEST(a_nightly_series_below_a_filter_shows_its_interval_after_one_gap)
+{
+    begin(cut_off_rules[0].script);
+    for (int night = 0; night < 4; night++) {
+        EXPECT(OTHERS BROKEN, 1, night < 2 ? "CRITICAL x;" : "");
+        EXPECT(OTHERS, 1439, "");
+    }
+    assert_int_equal(get_no_data_minute("x"), -1);
+}
+
+TEST(a_return_at_a_higher_level_ends_the_acknowledgement_after_any_silence)
+{
+    begin(FROM("'host'") LIMIT ".warn(lambda: \"v\" > 50)" TAIL("x"));
+    EXPECT(BROKEN, 3, "CRITICAL x;");
+    acknowledge("x");
+    EXPECT("m,host=a v=60", 3, "WARNING x;");
+    EXPECT("", 9, "");
+    EXPECT(BROKEN, 1, "CRITICAL x;");
+    assert_false(is_acknowledged("x"));
+}
+
+#define QUERY(where) \
+    "batch|query('''SELECT v FROM db.rp.m" where " ''').period(2m).every(1m).groupBy('host')" LIMIT TAIL("a")
+
+TEST(the_time_of_failed_queries_is_no_gap)
+{
+    for (int empty_minutes = 0; empty_minutes <= 70 && !restarts_often; empty_minutes += 35) {
+        begin(QUERY(""));
+        assert_string_equal(respond(true, 0, 5), "CRITICAL a;");
+        acknowledge("a");
+        for (int minute = 0; minute < 200; minute++) {
+            kap_tracker_note_query_result(kap_instance_find_node(kap_runner_instance(w.runner), "query1"), false);
+            wait_minutes(1);
+        }
+        assert_string_equal(respond(false, 0, empty_minutes), "");
+        assert_string_equal(respond(true, 0, 3), empty_minutes > 60 ? "CRITICAL a;" : "");
+        assert_int_equal(is_acknowledged("a"), empty_minutes < 60);
+        assert_int_equal(get_no_data_minute("a"), -1);
+    }
+}
+
+/* --- Edits --- */
+
+#define BY_HOST LIMIT TAIL("{{ .Tags.host }}")
+#define UPS "m,host=ups,env=prod v=99\n"
+#define TEST_HOST "m,host=test,env=test v=99\n"
+
+TEST(an_edit_ends_only_the_alerts_whose_tags_it_excludes)
+{
+    static const char *const edits[] = {
+        FROM("'host'") ".where(lambda: \"host\" != 'test')" BY_HOST,
+        FROM("'host'") ".where(lambda: \"env\" == 'prod' AND \"v\" > 0)" BY_HOST,
+        FROM("'host'") "|where(lambda: \"host\" =~ /^u/ OR \"host\" == 'a')|eval(lambda: \"v\").as('v')" BY_HOST,
+        FROM("'host', 'env'") ".where(lambda: \"env\" != 'test')" BY_HOST,
+    };
+    for (size_t i = 0; i < 2 * KAP_COUNT(edits); i++) {
+        const bool has_outage = i % 2;
+        begin(FROM("'host'") BY_HOST);
+        EXPECT(UPS TEST_HOST, 3, "CRITICAL ups;CRITICAL test;");
+        acknowledge("ups");
+        define(edits[i / 2]);
+        EXPECT(HOST_A TEST_HOST, has_outage ? 90 : 20, "OK test: its rule no longer selects it;");
+        assert_int_equal(get_no_data_minute("ups"), 2);
+        if (i / 2 == 3) /* The series returns in a new group, which continues the alert. */
+            continue;
+        EXPECT(UPS, 2, has_outage ? "CRITICAL ups;" : "");
+        assert_int_equal(is_acknowledged("ups"), !has_outage);
+        assert_int_equal(get_no_data_minute("ups"), -1);
+    }
+}
+
+TEST(a_series_that_returns_in_a_new_group_after_an_outage_notifies_again)
+{
+    for (int minutes = 20; minutes < 100; minutes += 70) {
+        begin(FROM("'host'") BY_HOST);
+        EXPECT(UPS, 3, "CRITICAL ups;");
+        acknowledge("ups");
+        define(FROM("'host', 'env'") BY_HOST);
+        EXPECT(HOST_A, minutes, "");
+        EXPECT(UPS, 3, minutes > 60 ? "CRITICAL ups;" : "");
+        assert_int_equal(is_acknowledged("ups"), minutes < 60);
+        assert_int_equal(get_no_data_minute("ups"), -1);
+    }
+}
+
+TEST(a_condition_that_tags_cannot_decide_ends_no_alert)
+{
+    static const char *const edits[] = {
+        FROM("'host'") ".where(lambda: \"v\" < 0)" BY_HOST,
+        FROM("'host'") ".where(lambda: \"dc\" == 'east' OR \"host\" == 'a')" BY_HOST,
+        FROM("'host'") ".where(lambda: \"host\" == 'a')|eval(lambda: 'ups').as('host').tags('host').keep()" BY_HOST,
+    };
+    for (size_t i = 0; i < KAP_COUNT(edits); i++) {
+        begin(FROM("'host'") BY_HOST);
+        EXPECT(UPS, 3, "CRITICAL ups;");
+        define(edits[i]);
+        EXPECT("", 90, "");
+    }
+}
+
+TEST(an_edit_of_a_query_ends_only_the_alerts_whose_tags_it_excludes)
+{
+    static const struct {
+        const char *script;
+        bool ends;
+    } edits[] = {
+        { QUERY(" WHERE host != 'a'"), true },
+        { QUERY(" WHERE v > 0 AND (host =~ /^web/ OR host = 'b')"), true },
+        { QUERY(" WHERE host != 'test'"), false },
+        { QUERY(" WHERE host !~ /^web/"), false },
+        { QUERY(" WHERE host = 'b' OR v > 0"), false },
+    };
+    for (size_t i = 0; i < KAP_COUNT(edits); i++) {
+        begin(QUERY(""));
+        assert_string_equal(respond(true, 0, 3), "CRITICAL a;");
+        define(edits[i].script);
+        assert_string_equal(respond(false, 0, 20), edits[i].ends ? "OK a: its rule no longer selects it;" : "");
+    }
+}
+
+TEST(a_nightly_series_keeps_its_alert_and_its_interval_over_an_edit)
+{
+    begin(FROM("'host'") BY_HOST);
+    for (int night = 0; night < 5; night++) {
+        EXPECT(night < 2 ? "m,host=ups v=1" : UPS, 1, night == 2 ? "CRITICAL ups;" : "");
+        if (night == 2)
+            define(FROM("'host'") ".where(lambda: \"host\" != 'test')" BY_HOST);
+        wait_minutes(1439);
+    }
+    assert_int_equal(get_no_data_minute("ups"), -1);
+}
+
+TEST(a_series_that_continues_under_a_new_id_ends_its_former_alert_when_it_reports)
+{
+#define BY_GROUP(window) window LIMIT TAIL("{{ .Group }}")
+#define MEAN "|window().period(1m).every(1m)|mean('v').as('v')"
+    static const char *const scripts[][2] = {
+        { FROM("'host'") BY_GROUP(""), FROM("'host', 'env'") BY_GROUP("") },
+        { FROM("'host'") BY_GROUP(""), FROM("*") LIMIT TAIL("{{ .Group }}{{ index .Tags \"dc\" }}") },
+        { FROM("'host'") BY_GROUP(MEAN), FROM("*") BY_GROUP(MEAN) },
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        begin(scripts[i][0]);
+        EXPECT(UPS, 3, "CRITICAL host=ups;");
+        define(scripts[i][1]);
+        EXPECT(HOST_A, 90, "");
+        EXPECT(UPS, 4,
+               "CRITICAL env=prod,host=ups;OK host=ups: its data arrive in another group since its rule was changed;");
+    }
+}
+
+TEST(a_series_with_further_tags_does_not_continue_a_silent_one)
+{
+    begin(FROM("*") BY_GROUP(""));
+    EXPECT("m,host=a v=99\n" HOST_A, 3, "CRITICAL host=a;");
+    define(FROM("*") ".where(lambda: \"v\" > 0)" BY_GROUP(""));
+    EXPECT(HOST_A, 20, "");
 }
 
 int main(void)
