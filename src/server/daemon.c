@@ -367,6 +367,9 @@ static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
     kap_daemon_register_part(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
+    /* A script that has waited for /ready logs in next, so the setup has to create the first admin before that. */
+    if (auth->first_admin.n && !kap_users_has_admin(d->users))
+        d->is_setting_up = true;
     kap_alerts_set_link_store(d->alerts, d->users);
     kap_daemon_register_part(d, KAP_PART_ON_CALL);
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &d->time.clock,
