@@ -64,8 +64,9 @@ static int64_t run_setup(void *ctx)
         .dir = load->dir.p,
         .manifest_path = state_file,
         /* A start leaves disabled tasks disabled. Members are routinely restarted and replaced, and that must not undo
-         * what an operator has done. */
-        .keeps_disabled = is_start && kap_cluster_is_initialized(d->cluster),
+         * what an operator has done. The tasks of a removed server run in its former cluster. */
+        .keeps_disabled = kap_cluster_is_removed(d->cluster) ||
+                          (is_start && (d->has_set_up || kap_cluster_is_initialized(d->cluster))),
     };
     kap_tasks_await_changes(d->tasks);
     if (is_start)

@@ -115,7 +115,11 @@ static void on_detached(void *ctx)
 {
     struct kap_daemon *d = ctx;
     kap_alerts_detach(d->alerts);
-    kap_transfer_on_removed(d->state_transfer);
+}
+
+static void on_reused(void *ctx)
+{
+    kap_alerts_forget_all(((struct kap_daemon *)ctx)->alerts);
 }
 
 /* A request to the control loop to drain deliveries. `done` is posted when that has finished. */
@@ -198,7 +202,7 @@ static void disable_all_tasks(void *arg)
 {
     struct kap_daemon *d = arg;
     kap_tasks_disable_all(d->tasks);
-    kap_alerts_tasks_ended(d->alerts);
+    kap_alerts_await_submitted(d->alerts); /* This drops their last events. */
     kap_cluster_note_tasks_disabled(d->cluster);
 }
 
@@ -347,6 +351,7 @@ struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d)
                                     .before_removal = before_removal,
                                     .detached = on_detached,
                                     .removed = on_removed,
+                                    .reused = on_reused,
                                     .has_admin = has_admin,
                                     .began_work = kap_daemon_on_ready,
                                     .replaced = on_duplicate_identity,

@@ -134,7 +134,7 @@ class Forwarding(unittest.TestCase):
         wait_for('it is alone', lambda: 'member is not listed any more' in old.log.read_text())
         statuses = {old.request('POST', '/kapacitor/v1/write?db=d&rp=r', f'm v={n}')[0] for n in range(200)}
         self.assertEqual(statuses, {503})
-        old.write('m v=1', 'other', 'r')
+        self.assertEqual(old.request('POST', '/kapacitor/v1/write?db=other&rp=r', 'm v=1')[0], 503)
 
     @soak_only
     def test_a_subscription_does_not_wait_for_other_members(self):

@@ -25,6 +25,11 @@
 #include <assert.h>
 #include <pthread.h>
 
+bool alerts_is_removed(const struct kap_alerts *a)
+{
+    return a->cluster && kap_cluster_is_removed(a->cluster);
+}
+
 void kap_alerts_schedule_work(struct kap_alerts *a)
 {
     kap_replog_driver_schedule_run(a->opts.replog_driver);
@@ -382,22 +387,12 @@ void kap_alerts_detach(struct kap_alerts *a)
 {
     kap_replog_detach(a->replog);
     kap_topics_drop_collected(a->topics);
-    a->mode = ALERTS_REMOVED;
     kap_alerts_resume(a);
 }
 
-/* Drops the last events of a removed member's tasks, and then accepts events again. */
-static void become_idle(void *arg)
+void kap_alerts_forget_all(struct kap_alerts *a)
 {
-    struct kap_alerts *a = arg;
-    alerts_read_all(a);
-    if (a->mode == ALERTS_REMOVED)
-        a->mode = ALERTS_IDLE;
-}
-
-void kap_alerts_tasks_ended(struct kap_alerts *a)
-{
-    (void)kap_loop_call(a->opts.loop, become_idle, a);
+    kap_topics_delete_all(a->topics);
 }
 
 void kap_alerts_resume(struct kap_alerts *a)

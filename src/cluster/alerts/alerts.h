@@ -125,9 +125,8 @@ void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t l
 /* Reports that this member was removed from its cluster. The other members deliver its pending events, and new ones are
  * dropped. */
 void kap_alerts_detach(struct kap_alerts *a);
-/* Reports that the tasks of the removed member have been disabled, so new events count again. Any thread but the
- * control loop. */
-void kap_alerts_tasks_ended(struct kap_alerts *a);
+/* Deletes all alerts and pings without a notification, because they belong to this server's former cluster. */
+void kap_alerts_forget_all(struct kap_alerts *a);
 /* Reports that the list of members or their liveness has changed. `nmembers` includes this member. */
 void kap_alerts_note_members_changed(struct kap_alerts *a, size_t nmembers);
 

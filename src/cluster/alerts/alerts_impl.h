@@ -42,12 +42,6 @@ struct kap_alerts {
     kap_mutex stored_lock;
     /* The stored definitions of silences. While it is NULL, the history thread does not change them. */
     struct kap_stored_silences *stored_silences;
-    /* After this member is removed from its cluster, its alerts belong to the other members.
-     * - ALERTS_ACTIVE: the normal state.
-     * - ALERTS_REMOVED: events are dropped until the tasks are disabled.
-     * - ALERTS_IDLE: nothing is sent for the rows of the alert table until there are new alerts, or the rows were
-     * merged with those of other members. */
-    enum { ALERTS_ACTIVE, ALERTS_REMOVED, ALERTS_IDLE } mode;
     /* This member leads and may act on the table. It is a copy of kap_replog_may_decide() for other threads. */
     _Atomic bool is_deciding;
     /* This member is on the larger side of any partition. It is a copy of kap_replog_get_side() for other threads. */
@@ -151,6 +145,9 @@ struct kap_alerts {
 };
 
 /* --- alerts.c --- */
+/* Returns whether this server was removed from its cluster, to which its alerts belong. It then drops all events and
+ * commands, and sends nothing for its rows. */
+bool alerts_is_removed(const struct kap_alerts *a);
 /* Schedules a run of the replicated log. alerts_run_due_work() is called after it. */
 void kap_alerts_schedule_work(struct kap_alerts *a);
 /* Does all work that is due in the alert table at the monotonic time `now`. Returns when more is due, or INT64_MAX. */

@@ -48,9 +48,9 @@ struct kap_replog_event alerts_replog_make_event(struct kap_event *ev)
 
 void alerts_replog_submit(struct kap_alerts *a, struct kap_event *ev)
 {
-    if (a->mode == ALERTS_REMOVED)
+    /* The state may end while the tasks of the former cluster still process their backlog. */
+    if (alerts_is_removed(a) || (a->cluster && kap_cluster_is_disabling_tasks(a->cluster)))
         return;
-    a->mode = ALERTS_ACTIVE;
     const struct kap_replog_event e = alerts_replog_make_event(kap_event_ref(ev));
     struct kap_error err;
     if (kap_replog_submit(a->replog, &e, &err) != KAP_OK)

@@ -49,8 +49,7 @@ static void raise_event(void *ctx, struct kap_event *ev)
     kap_replog_accept(a->replog, &e);
 }
 
-/* Has the leader execute a command that the table has made. If this member leads, it executes the command directly: a
- * queued command would switch a member that was removed from its cluster from ALERTS_IDLE back to ALERTS_ACTIVE. */
+/* Has the leader execute a command that the table has made. If this member leads, it executes the command directly. */
 static void pass_command(void *ctx, struct kap_str command)
 {
     struct kap_alerts *a = ctx;
@@ -212,9 +211,8 @@ void alerts_execute_commands(struct kap_alerts *a)
     struct kap_str command;
     update_absence(a);
     while (kap_replog_next_command(a->replog, &command)) {
-        kap_topics_execute(a->topics, command);
-        if (a->mode == ALERTS_IDLE)
-            a->mode = ALERTS_ACTIVE;
+        if (!alerts_is_removed(a))
+            kap_topics_execute(a->topics, command);
         kap_replog_command_done(a->replog);
     }
 }
@@ -230,10 +228,10 @@ int64_t alerts_reconcile(struct kap_alerts *a, int64_t now_ns)
     if (!decides && !kap_replog_stats(a->replog).leads)
         kap_topics_stop_leading(a->topics);
     struct kap_str view[2];
-    if (a->mode == ALERTS_IDLE && a->nmembers > 1 && kap_replog_view(a->replog, view, KAP_COUNT(view)) > 1)
-        a->mode = ALERTS_ACTIVE;
+    if (a->nmembers > 1 && kap_replog_view(a->replog, view, KAP_COUNT(view)) > 1)
+        kap_cluster_note_joined(a->cluster);
     alerts_execute_commands(a);
-    const int64_t wait_ns = kap_topics_run(a->topics, decides && a->mode == ALERTS_ACTIVE);
+    const int64_t wait_ns = kap_topics_run(a->topics, decides && !alerts_is_removed(a));
     return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
 }
 

@@ -132,6 +132,7 @@ static void on_removed(void *ctx, struct kap_str by)
             kap_kv_n("by", by));
     c->is_leaving = false;
     c->is_disabling_tasks = true;
+    kap_cluster_begin_removal(c);
     c->io.detached(c->io.ctx);
     c->removed_dirty = true;
     kap_cluster_schedule_update(c);
@@ -699,6 +700,7 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     open_members(c);
     c->grace_until_ns = kap_clock_mono(opts->clock) + KAP_START_ABSENT_NS;
     c->has_lost_identity = opts->has_lost_identity;
+    kap_cluster_load_removal(c);
     kap_cluster_init_readiness(c);
     publish_initial_list(c);
     return KAP_OK;

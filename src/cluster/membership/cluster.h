@@ -48,6 +48,9 @@ struct kap_cluster_io {
     /* This member was removed from its cluster. The server must disable its tasks, and then call
      * kap_cluster_note_tasks_disabled(). */
     void (*removed)(void *ctx);
+    /* An operator has put this removed server to work. It must forget the alerts of its former cluster. Called before
+     * `definition_changed`. */
+    void (*reused)(void *ctx);
     /* Returns true if this server has an admin. Another cluster then needs a join token, the admin's permission, to add
      * it. */
     bool (*has_admin)(void *ctx);
@@ -90,10 +93,9 @@ enum kap_cluster_readiness {
     KAP_CLUSTER_WORKS,      /* The server works, as a member or alone. */
     KAP_CLUSTER_JOINS,      /* The server has [cluster] join, and waits for the others or for their definitions. */
     KAP_CLUSTER_INCOMPLETE, /* The server has lost definitions, and waits for them from the other members. */
-    /* The server must not work alone, and runs no tasks: the cluster of [cluster] join refuses it or has removed it, or
-     * it has lost its key or ID, or its ID is a copy of another server's, or it is empty and a cluster calls it as its
-     * member. Without [cluster] join, a removed member
-     * works alone instead. */
+    /* The server must not work alone, and runs no tasks: it was removed, or the cluster of [cluster] join refuses it,
+     * or it has lost its key or ID, or its ID is a copy of another server's, or it is empty and a cluster calls it as
+     * its member. */
     KAP_CLUSTER_EXCLUDED,
 };
 /* Returns the readiness. Unless that is KAP_CLUSTER_WORKS, it appends the reason to `why`, which may be NULL. Any
@@ -109,6 +111,12 @@ void kap_cluster_start(struct kap_cluster *c);
 /* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. Does
  * nothing if tls-ca is not set. */
 enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err);
+/* Returns true if this server was removed from its cluster, and has neither joined one nor been put to work since
+ * (cluster_removal.c). It must send nothing then. Any thread. */
+bool kap_cluster_is_removed(const struct kap_cluster *c);
+/* Reports that this member shares a view with another one, and so has the alerts of its cluster. That ends the state
+ * "removed". */
+void kap_cluster_note_joined(struct kap_cluster *c);
 /* Reports after `io.removed` that the tasks from the former cluster are disabled. Tasks that are enabled from then on
  * run again. Any thread. */
 void kap_cluster_note_tasks_disabled(struct kap_cluster *c);

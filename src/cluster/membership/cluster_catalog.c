@@ -88,17 +88,19 @@ static void catalog_set_watermark(void *ctx, uint64_t watermark)
 static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
 {
     struct kap_cluster *c = ctx;
-    if (e->kind == KAP_CATALOG_MEMBER)
+    if (e->kind == KAP_CATALOG_MEMBER) {
         kap_members_handle_change(c->members, e);
-    else if (e->kind == KAP_CATALOG_KEYRING)
+    } else if (e->kind == KAP_CATALOG_KEYRING) {
         c->list_dirty = true;
-    else
+    } else {
+        if (local)
+            kap_cluster_note_own_definition(c, e);
         c->io.definition_changed(c->io.ctx, e, local);
+    }
     kap_cluster_schedule_update(c);
 }
 
-/* Returns true if the JSON definition of a task has the status "enabled". */
-static bool is_task_enabled(struct kap_str task)
+bool kap_cluster_is_task_enabled(struct kap_str task)
 {
     json_auto_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
     const char *status = json_string_value(json_object_get(json, "status"));
@@ -112,8 +114,8 @@ static bool should_keep_own_task(void *ctx, const struct kap_catalog_entry *mine
                                  const struct kap_catalog_entry *theirs)
 {
     (void)ctx;
-    return mine->kind == KAP_CATALOG_TASK && is_task_enabled(mine->blob) &&
-           !(is_task_enabled(theirs->blob) && !theirs->deleted);
+    return mine->kind == KAP_CATALOG_TASK && kap_cluster_is_task_enabled(mine->blob) &&
+           !(kap_cluster_is_task_enabled(theirs->blob) && !theirs->deleted);
 }
 
 /* Returns true for changes of tasks while this member disables them after its removal. */

@@ -78,6 +78,10 @@ struct kap_observer_check {
     int rpc_port;
 };
 
+/* The stored state of a server after its removal, and the file in the data folder that has it (cluster_removal.c). */
+#define KAP_REMOVAL_FILE "removed"
+enum kap_cluster_removal { KAP_REMOVAL_NONE, KAP_REMOVAL_REMOVED, KAP_REMOVAL_REUSED };
+
 /* The definitions that this server had before it took a new identity (cluster_recovery.c). */
 struct kap_cluster_former {
     struct kap_arena *arena; /* Owns the strings of `entries`. NULL if there is no former catalog. */
@@ -126,6 +130,9 @@ struct kap_cluster {
     /* Time at which our entry in the member list is written again, because a clone has overwritten it. INT64_MAX if
      * that is not due. */
     int64_t check_entry_at_ns;
+    /* Whether this server was removed from its cluster, and whether an operator has put it to work since
+     * (cluster_removal.c). Any thread may read it. */
+    _Atomic enum kap_cluster_removal removal;
     /* This member was removed, and gets no tasks until those that it has are disabled. Any thread may read it. */
     _Atomic bool is_disabling_tasks;
     /* End of the grace period after this server's start. From then on, a member that has not been seen counts as gone.
@@ -216,6 +223,15 @@ void kap_cluster_await_definitions(struct kap_cluster *c);
 void kap_cluster_note_expected_as_member(void *cluster, const char *caller_ip);
 /* Returns true if the catalog has anything besides members and gossip keys. */
 bool kap_cluster_has_definitions(const struct kap_cluster *c);
+/* --- cluster_removal.c --- */
+/* Loads the stored state. Call it once the member list is loaded. */
+void kap_cluster_load_removal(struct kap_cluster *c);
+/* Enters and stores the state "removed". */
+void kap_cluster_begin_removal(struct kap_cluster *c);
+/* Does the same if a server of [cluster] join reports a removal of which this server has no record. */
+void kap_cluster_adopt_reported_removal(struct kap_cluster *c);
+/* Ends the state if this change, which was made on this server, puts it to work. */
+void kap_cluster_note_own_definition(struct kap_cluster *c, const struct kap_catalog_entry *e);
 /* --- cluster_recovery.c --- */
 /* Loads `former` from catalog.db.former, if that file exists. */
 enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err);
@@ -240,6 +256,8 @@ void kap_cluster_check_observers(struct kap_cluster *c, bool is_periodic,
 /* --- cluster_catalog.c --- */
 /* Opens catalog.db, and loads the catalog from it. */
 enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error *err);
+/* Returns true if the JSON definition of a task has the status "enabled". */
+bool kap_cluster_is_task_enabled(struct kap_str task);
 /* --- cluster_address.c --- */
 /* Returns which addresses the operator has set, as bits of enum kap_member_fixed. */
 unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c);

@@ -26,6 +26,10 @@
 #define WHY_LOST_IDENTITY \
     "this member has lost its member.key or its ID, so the other members refuse it: put the file back, or remove " \
     "this member there and add it again ('kapacitor-ctl member remove', 'member add')"
+#define WHY_REMOVED \
+    "this server was removed from its cluster: add it again there ('kapacitor-ctl member add %s'), or stop it; to " \
+    "use " \
+    "it alone, define or enable a task or handler on it"
 #define WHY_EXPECTED \
     "this server has no tasks or handlers, but %s calls it as a member of its cluster: if this machine was " \
     "installed again, run 'kapacitor-ctl member add %s' on one of that cluster's members"
@@ -111,13 +115,15 @@ static void publish_readiness(struct kap_cluster *c, enum kap_cluster_readiness 
 static void evaluate_readiness(struct kap_cluster *c, int64_t now_ns)
 {
     const bool is_alone = kap_members_count(c->members) == 1;
+    const bool is_removed = kap_cluster_is_removed(c);
     KAP_AUTO_FREE char *expected = check_expected_as_member(c, now_ns);
-    const char *exclusion = expected ? expected : kap_members_get_exclusion(c->members);
+    KAP_AUTO_FREE char *removed = is_removed && is_alone ? kap_asprintf(WHY_REMOVED, c->rpc_address.p) : NULL;
+    const char *exclusion = removed ? removed : expected ? expected : kap_members_get_exclusion(c->members);
     c->has_lost_identity = c->has_lost_identity && !is_alone;
     c->is_joining = exclusion || kap_members_is_joining(c->members, now_ns);
     if (exclusion || c->has_lost_identity)
         publish_readiness(c, KAP_CLUSTER_EXCLUDED, exclusion ? exclusion : WHY_LOST_IDENTITY);
-    else if (c->is_joining)
+    else if (c->is_joining || is_removed) /* A removed server that was added again has yet to merge its alerts. */
         publish_readiness(c, KAP_CLUSTER_JOINS, WHY_JOINING);
     else if (is_alone || c->readiness == KAP_CLUSTER_WORKS || is_up_to_date(c, now_ns))
         publish_readiness(c, KAP_CLUSTER_WORKS, "");
@@ -146,6 +152,7 @@ void kap_cluster_update_readiness(struct kap_cluster *c)
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     const bool was_joining = c->is_joining;
     kap_members_tick(c->members, now_ns);
+    kap_cluster_adopt_reported_removal(c);
     evaluate_readiness(c, now_ns);
     c->liveness_dirty = c->liveness_dirty || was_joining != c->is_joining;
     if (c->readiness != KAP_CLUSTER_WORKS) {

@@ -140,11 +140,13 @@ static enum kap_status start_with_new_identity(const struct kap_cluster_options 
 {
     KAP_AUTO_FREE char *catalog = make_path(opts->data_dir, "catalog.db"), *former = kap_asprintf("%s.former", catalog);
     KAP_AUTO_FREE char *list = make_path(opts->data_dir, KAP_MEMBER_FILE);
+    KAP_AUTO_FREE char *removal = make_path(opts->data_dir, KAP_REMOVAL_FILE);
     kap_log(KAP_LOG_WARN, "cluster", "this server takes a new identity, and joins its cluster like an empty one",
             kap_kv_s("why", why), kap_kv_s("former_server_id", opts->identity->server_id));
     if (rename(catalog, former) != 0)
         return kap_fail(err, KAP_EIO, "cannot rename %s: %s", catalog, strerror(errno));
     (void)unlink(list);
+    (void)unlink(removal);
     /* The other members have this server's history under its former ID, and would list its deliveries twice. The server
      * gets the history back from them. */
     KAP_AUTO_FREE char *history = make_path(opts->data_dir, "history");

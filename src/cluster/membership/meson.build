@@ -9,6 +9,7 @@ sources += files(
     'cluster_join.c',
     'cluster_readiness.c',
     'cluster_recovery.c',
+    'cluster_removal.c',
     'cluster_status.c',
     'definitions.c',
     'http_client.c',

@@ -244,9 +244,8 @@ static enum kap_status handle_leaving(void *ctx, struct kap_str from, const Kap_
 
 /* --- Removal of a member --- */
 
-/* Begins to refuse the clients that can use another member. What they write to a removed member reaches no task any
- * more, until tasks run here again. */
-void kap_transfer_on_removed(struct kap_transfer *transfer)
+/* Begins to refuse the clients that can use another member, because this one is about to be removed. */
+static void begin_client_refusal(struct kap_transfer *transfer)
 {
     kap_lock(&transfer->lock);
     transfer->refuses_until_ns = transfer_now(transfer) + LEAVE_AGAIN_NS;
@@ -254,35 +253,16 @@ void kap_transfer_on_removed(struct kap_transfer *transfer)
     transfer->opts.feed.set_refusing_clients(transfer->opts.feed.ctx, true);
 }
 
-/* Counts the running tasks that are placed here. A removed member disables its tasks; those that it has not disabled
- * yet still run, but are not placed here. */
-static void count_placed_here(void *ctx, const struct kap_task_input *in)
-{
-    struct task_count *c = ctx;
-    c->n += in->status == KAP_TASK_PRESENT && kap_cluster_is_placed_here(c->transfer->opts.cluster, in->id);
-}
-
-static bool runs_tasks(struct kap_transfer *transfer)
-{
-    struct task_count running = { .transfer = transfer };
-    kap_tasks_each_enabled(transfer->tasks, count_placed_here, &running);
-    return running.n > 0;
-}
-
-/* Ends the refusal of clients once this server runs tasks on its own, or has been added to a cluster again, or its
- * removal has not happened in time. */
+/* Ends that refusal if the removal has not happened in time, or once it has: a removed server refuses all writes. */
 static void update_client_refusal(struct kap_transfer *transfer, bool alone)
 {
     kap_lock(&transfer->lock);
-    const int64_t until_ns = transfer->refuses_until_ns;
+    const bool ends = transfer->refuses_until_ns && (alone || transfer_now(transfer) > transfer->refuses_until_ns);
+    if (ends)
+        transfer->refuses_until_ns = 0;
     kap_unlock(&transfer->lock);
-    transfer->was_alone = until_ns && (alone || transfer->was_alone);
-    if (!until_ns || !(alone ? runs_tasks(transfer) : transfer->was_alone || transfer_now(transfer) > until_ns))
-        return;
-    kap_lock(&transfer->lock);
-    transfer->refuses_until_ns = 0;
-    kap_unlock(&transfer->lock);
-    transfer->opts.feed.set_refusing_clients(transfer->opts.feed.ctx, false);
+    if (ends)
+        transfer->opts.feed.set_refusing_clients(transfer->opts.feed.ctx, false);
 }
 
 /* The RPC handler that makes this member transfer its tasks and alert deliveries before it is removed. */
@@ -295,7 +275,7 @@ static enum kap_status handle_leave_request(void *ctx, struct kap_str from, cons
     if (transfer->tasks)
         /* A task that kept running here would raise its alerts a second time, as a single server. */
         (void)check_leaving_tasks(transfer, true, true);
-    kap_transfer_on_removed(transfer);
+    begin_client_refusal(transfer);
     transfer->opts.drain(transfer->opts.ctx, true);
     return KAP_OK;
 }
@@ -326,7 +306,7 @@ void kap_transfer_request_leave(struct kap_transfer *transfer, struct kap_str me
     struct kap_peer peer;
     if (kap_cluster_is_self(transfer->opts.cluster, member)) {
         kap_transfer_leave(transfer, 8 * KAP_S);
-        kap_transfer_on_removed(transfer);
+        begin_client_refusal(transfer);
         return;
     }
     if (!await_link(transfer, member, &peer))

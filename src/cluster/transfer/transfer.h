@@ -151,9 +151,6 @@ void kap_transfer_members_changed(struct kap_transfer *transfer);
  * reachable. If this member is still in the cluster 30 s after the timeout, it accepts tasks again. Any thread but the
  * control loop. */
 void kap_transfer_leave(struct kap_transfer *transfer, int64_t timeout_ns);
-/* Reports that this member was removed from its cluster, so that it refuses the clients that can use another member.
- * Any thread. */
-void kap_transfer_on_removed(struct kap_transfer *transfer);
 /* Makes a member, which may be this one, transfer its tasks before it is removed. A failure only loses task state, so
  * it is not returned. Any thread but the control loop. */
 void kap_transfer_request_leave(struct kap_transfer *transfer, struct kap_str member);

@@ -44,11 +44,8 @@ enum { TRANSFER_CHANGES = 64 };
 struct kap_transfer {
     struct kap_transfer_options opts;
     struct kap_tasks *tasks;
-    /* The waiting tasks. This field and the next two belong to the transfer thread. */
+    /* The waiting tasks. This field and the next one belong to the transfer thread. */
     struct waiting_task *waiting_tasks;
-    /* This server has had no other members at some time since it began to refuse clients (`refuses_until_ns`), so its
-     * removal has succeeded. If it has members again, it was added to a cluster, and the refusal ends. */
-    bool was_alone;
     /* Other members were still running when this server last stopped. They have newer states, so a waiting task waits
      * longer for their responses. */
     bool others_continued;

@@ -190,9 +190,11 @@ void kap_members_stop_joining(struct kap_members *m);
 /* Returns true if this server is alone, has started less than 10 s ago, and [cluster] join names other servers. It will
  * then probably join them. */
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns);
-/* Returns why this server must not work alone, for example because a cluster of [cluster] join refuses it or has
- * removed it. Returns NULL if it may work. */
+/* Returns why this server must not work alone, for example because a cluster of [cluster] join refuses it.
+ * Returns NULL if it may work. */
 const char *kap_members_get_exclusion(const struct kap_members *m);
+/* Returns true if this server is alone, and a server of [cluster] join reports that its cluster has removed it. */
+bool kap_members_is_reported_removed(const struct kap_members *m);
 /* Calls `fn` with each reason why the servers of [cluster] join are not one cluster. `may_pass` is true if the problem
  * may soon end by itself. */
 void kap_members_each_join_problem(const struct kap_members *m, int64_t now_ns,

@@ -406,7 +406,6 @@ static void become_alone(struct kap_members *m, struct kap_str by)
     m->n_adopting = 0;
     members_put(m, &m->self, 1);
     members_load(m);
-    members_join_note_removed(m);
     m->io.removed(m->io.ctx, kap_str(remover));
     m->io.list_changed(m->io.ctx);
 }

@@ -203,9 +203,6 @@ bool members_join_permits_add(const struct kap_members *m, struct kap_str from, 
 void members_join_describe_self(const struct kap_members *m, struct kap_str caller, Kap__Rpc__Standing *ret);
 /* Returns the address of the seed at which the server with this ID has responded, or an empty string. */
 struct kap_str members_join_find_address(const struct kap_members *m, struct kap_str id);
-/* Records that this server was removed from its cluster. If [cluster] join names other servers, it must not work alone
- * from then on. */
-void members_join_note_removed(struct kap_members *m);
 /* Records that this server is in a cluster, and may work again. */
 void members_join_note_added(struct kap_members *m);
 /* Returns true while our JOIN call waits for its response. */

@@ -16,8 +16,8 @@
  * No definition may be lost. A server whose definitions conflict with the cluster's is refused, and an operator decides
  * with `member add`. A server that was removed from the cluster also returns only in that way.
  *
- * No alert may be sent twice. A server that a cluster refuses or has removed is "excluded": it must not work alone, and
- * keeps querying. A refused one may work alone again when no cluster has responded for JOIN_SETTLE_NS.
+ * No alert may be sent twice. A server that a cluster refuses is "excluded": it must not work alone, and
+ * keeps querying. It may work alone again when no cluster has responded for JOIN_SETTLE_NS.
  *
  * A new server at the address of a member that no longer runs replaces that member in the list, as the member has lost
  * its data (member_replacement.c).
@@ -30,7 +30,7 @@
  *
  * member.h describes the kap_members_*() functions, which run the timer of the rounds and report the exclusion.
  * member_impl.h and member_join_impl.h describe the others, which create the state, act on the end of a round and on
- * the response to JOIN, and record that this server was added or removed. */
+ * the response to JOIN, and record that this server was added. */
 #include "protocol/members/member_join_impl.h"
 
 #include <openssl/crypto.h>
@@ -103,21 +103,16 @@ const char *kap_members_get_exclusion(const struct kap_members *m)
     return m->n == 1 ? m->join->exclusion : NULL;
 }
 
-void members_join_note_removed(struct kap_members *m)
+bool kap_members_is_reported_removed(const struct kap_members *m)
 {
-    struct join *j = m->join;
-    if (!join_has_other_seeds(m))
-        return;
-    j->was_removed = true;
-    kap_free(j->exclusion);
-    j->exclusion = kap_asprintf("this server was removed from its cluster: add it again there ('kapacitor-ctl member "
-                                "add %.*s'), or delete its data folder; to use it alone, remove [cluster] join",
-                                KAP_STR_ARG(m->self.rpc_address));
+    for (size_t i = 0; i < m->join->n && m->n == 1; i++)
+        if (join_is_outsider(m, &m->join->seeds[i]) && m->join->seeds[i].has_removed_us)
+            return true;
+    return false;
 }
 
 void members_join_note_added(struct kap_members *m)
 {
-    m->join->was_removed = false;
     m->join->refusals = 0;
     join_set_text(&m->join->exclusion, NULL);
 }
@@ -130,7 +125,7 @@ bool members_may_be_copy(const struct kap_members *m)
 void members_yield_identity(struct kap_members *m, struct kap_str address)
 {
     struct join *j = m->join;
-    if (m->n > 1 || j->was_removed || j->is_stopped)
+    if (m->n > 1 || kap_members_is_reported_removed(m) || j->is_stopped)
         return;
     j->is_stopped = m->is_renewing_identity = true;
     const bool restarts = m->io.renew_identity && m->io.renew_identity(m->io.ctx, address);
@@ -147,7 +142,7 @@ static void note_refusal(struct kap_members *m, struct join_seed *p, const char 
 {
     struct join *j = m->join;
     join_set_text(&p->refusal, why);
-    if (!why || p->nmembers < 2 || j->was_removed)
+    if (!why || p->nmembers < 2)
         return;
     if (++j->refusals < REFUSALS_TO_EXCLUDE && !j->exclusion && !kap_members_is_joining(m, j->now_ns))
         return;
@@ -161,7 +156,7 @@ static void note_cluster_response(struct kap_members *m, bool has_cluster_respon
 {
     struct join *j = m->join;
     j->no_cluster_since_ns = has_cluster_responded ? 0 : j->no_cluster_since_ns ? j->no_cluster_since_ns : j->now_ns;
-    if (has_cluster_responded || j->was_removed || j->now_ns - j->no_cluster_since_ns < JOIN_SETTLE_NS)
+    if (has_cluster_responded || j->now_ns - j->no_cluster_since_ns < JOIN_SETTLE_NS)
         return;
     j->refusals = 0;
     join_set_text(&j->exclusion, NULL);
@@ -240,10 +235,8 @@ static void choose_server_to_join(struct kap_members *m)
         struct join_seed *p = &j->seeds[i];
         if (!join_is_outsider(m, p) || p->is_old_release)
             continue;
-        if (p->has_removed_us) {
-            members_join_note_removed(m);
+        if (p->has_removed_us)
             return;
-        }
         if (!best || join_is_preferred(p, best))
             best = p;
     }

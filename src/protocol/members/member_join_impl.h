@@ -73,8 +73,6 @@ struct join {
     int64_t requested_until_ns;
     /* Why this server must not work alone, or NULL if it may. */
     char *exclusion;
-    /* This server was removed from its cluster, and has not been added since. */
-    bool was_removed;
     /* Number of consecutive times that a cluster has refused us. */
     unsigned refusals;
     /* Time since which no cluster has responded at a seed, or 0 if one does. */

@@ -428,6 +428,23 @@ struct topic_names {
     size_t n, cap;
 };
 
+void kap_topics_delete_all(struct kap_topics *ts)
+{
+    struct topic_names names = { 0 };
+    void *t;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; kap_map_next(ts->topics, &i, NULL, &t);) {
+        if (((const struct kap_topic *)t)->states.n == 0)
+            continue;
+        KAP_GROW(names.v, names.cap, names.n + 1);
+        names.v[names.n++] = ((const struct kap_topic *)t)->name;
+    }
+    kap_unlock(&ts->lock);
+    for (size_t i = 0; i < names.n; i++)
+        kap_topics_delete_and_report(ts, kap_sym_str(names.v[i]));
+    kap_free((void *)names.v);
+}
+
 /* Returns the names of the task's anonymous topics, without those that a run after `last_run_ns` has used. The caller
  * frees the array. */
 static struct topic_names find_topics_of_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns)

@@ -131,6 +131,8 @@ bool kap_topics_has_topic(struct kap_topics *ts, struct kap_str topic);
  * a deletion that the leader has logged, so the store is not called. Users request a deletion with
  * kap_command_delete_topic(). */
 void kap_topics_delete(struct kap_topics *ts, struct kap_str topic);
+/* Deletes the rows of all topics on a single server, and reports that to the store. Handlers stay. */
+void kap_topics_delete_all(struct kap_topics *ts);
 /* Asks the leader to delete the anonymous topics of a deleted task, whose last run began at `last_run_ns`. Each member
  * calls it when it learns of the deletion. The task's rows stay until the replicated log has the leader's decision. */
 void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t last_run_ns);

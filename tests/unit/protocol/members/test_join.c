@@ -373,17 +373,17 @@ TEST(a_removed_member_stays_out_until_it_is_added)
         assert_int_equal(kap_members_count(r->m[by].members), 2);
         expect_problem(r, out, "this server was removed from its cluster; 'kapacitor-ctl member add m");
         assert_string_equal(problems(r, by).text, "");
-        assert_null(kap_members_get_exclusion(r->m[by].members));
-        assert_non_null(strstr(kap_members_get_exclusion(r->m[out].members), "was removed"));
+        assert_false(kap_members_is_reported_removed(r->m[by].members));
+        assert_true(kap_members_is_reported_removed(r->m[out].members));
         rig_kill(r, out);
         rig_start(r, out);
         rig_run(r, 2 * KAP_S);
-        assert_non_null(strstr(kap_members_get_exclusion(r->m[out].members), "was removed"));
+        assert_true(kap_members_is_reported_removed(r->m[out].members));
         kap_members_add(r->m[by].members, kap_str(r->m[out].address), KAP_STR(""), 8);
         rig_run(r, 5 * KAP_S);
         assert_true(is_one(r));
         assert_string_equal(problems(r, out).text, "");
-        assert_null(kap_members_get_exclusion(r->m[out].members));
+        assert_false(kap_members_is_reported_removed(r->m[out].members));
         rig_free(r);
     }
 }
