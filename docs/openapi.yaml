@@ -2313,6 +2313,7 @@ paths:
                           first: {type: string, format: date-time}
                           last: {type: string, format: date-time}
                           messages: {type: integer}
+                          pages: {type: integer, description: The messages that count as pages.}
                           alerts: {type: integer}
                           failed: {type: integer}
                     missing: {$ref: '#/components/schemas/Missing'}
@@ -2373,7 +2374,7 @@ paths:
                     type: array
                     items: {$ref: '#/components/schemas/Incident'}
                   messages: {type: integer, description: Messages to people.}
-                  pages: {type: integer, description: Notifications to services with incidents.}
+                  pages: {type: integer, description: 'Messages about open alerts to contacts, phones and paging services.'}
                   failed: {type: integer, description: Notifications that were given up.}
                   silences-ending: {type: integer, description: Silences that end within the same time from now on.}
                   missing: {$ref: '#/components/schemas/Missing'}
@@ -6096,7 +6097,7 @@ components:
               since: {type: string, format: date-time}
               note: {type: string}
         messages: {type: integer, description: 'In a report, or for a single incident: messages to people.'}
-        pages: {type: integer, description: 'Likewise: notifications to services with incidents.'}
+        pages: {type: integer, description: 'Likewise: messages about open alerts to contacts, phones and paging services.'}
         failed: {type: integer, description: 'Likewise: notifications that were given up.'}
     AlertChange:
       type: object

@@ -32,6 +32,7 @@ sources += files(
     'incidents/incident_sent.c',
     'incidents/incidents.c',
     'incidents/page_counts.c',
+    'incidents/page_finder.c',
     'incidents/past_filter.c',
     'incidents/report.c',
     'links/action_links.c',

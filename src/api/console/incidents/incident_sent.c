@@ -3,6 +3,7 @@
  * and handler. */
 #include "api/console/incidents/incident_sent.h"
 
+#include "api/console/incidents/page_finder.h"
 #include "api/v1/forwarding/merged_list.h"
 #include "alerts/state/topics/topics.h"
 #include "base/encoding/json_member.h"
@@ -33,7 +34,19 @@ struct notification_list {
     const struct past_filter *filter;
     struct notification *v;
     size_t n, cap;
+    /* Finds the deliveries that are pages, which are stored in `pages`. */
+    struct kap_page_finder *finder;
+    struct kap_sent_page *pages;
+    size_t npages, pages_cap;
 };
+
+static void copy_page(void *ctx, const struct kap_sent_page *page)
+{
+    struct notification_list *r = ctx;
+    KAP_GROW(r->pages, r->pages_cap, r->npages + 1);
+    r->pages[r->npages] = *page;
+    r->pages[r->npages++].event = kap_arena_str(r->arena, page->event);
+}
 
 static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
@@ -42,6 +55,7 @@ static bool copy_delivery(void *ctx, const struct kap_recorded_delivery *d)
         return true;
     if (!past_filter_matches(r->filter, kap_sym(d->topic), d->event, d->time_ns))
         return true;
+    kap_page_finder_add(r->finder, d);
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
                                           .topic = kap_sym(d->topic),
@@ -61,17 +75,23 @@ struct entry {
     char incident[KAP_INCIDENT_ID_LEN + 1];
     /* When the first and the last successful delivery ended. */
     int64_t first_ns, last_ns;
-    /* Number of messages sent, of alerts in them, and of deliveries that were given up. */
-    size_t messages, alerts, failed;
+    /* Number of messages sent, of pages among them, of alerts in them, and of deliveries that were given up. */
+    size_t messages, pages, alerts, failed;
 };
+
+static struct kap_str make_key(struct kap_buf *key, const struct kap_incident *in, const struct kap_sym *topic,
+                               const struct kap_sym *handler)
+{
+    kap_buf_addf(key, "%s %u %u", in->id, topic->id, handler->id);
+    return kap_buf_str(key);
+}
 
 /* Returns the entry for the incident and the delivery's handler, which is created on first use. */
 static struct entry *ensure_entry(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
                                   const struct notification *n)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    kap_buf_addf(&key, "%s %u %u", in->id, n->topic->id, n->handler->id);
-    struct entry *e = kap_map_get(all, kap_buf_str(&key));
+    struct entry *e = kap_map_get(all, make_key(&key, in, n->topic, n->handler));
     if (e)
         return e;
     e = KAP_ARENA_NEW(arena, struct entry);
@@ -92,6 +112,17 @@ static void count_notification(struct entry *e, const struct notification *n)
     e->alerts++;
     e->first_ns = n->ended_ns;
     e->last_ns = e->last_ns ? e->last_ns : n->ended_ns;
+}
+
+/* Adds a page to the entry of its incident, if that is counted. A page about several incidents belongs to only one, so
+ * that the incidents add up to the pages of the report. The caller holds the lock of the incidents. */
+static void count_page(const struct kap_api *api, const struct kap_map *all, const struct kap_sent_page *page)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    const struct kap_incident *in = kap_incidents_at(api->incidents, page->event, page->time_ns);
+    struct entry *e = in ? kap_map_get(all, make_key(&key, in, page->topic, page->handler)) : NULL;
+    if (e)
+        e->pages++;
 }
 
 /* Returns whom a handler notifies: "people", "on-call" or "programs". This follows from the handler's current delivery
@@ -118,7 +149,9 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
     const struct {
         const char *key;
         size_t n;
-    } numbers[] = { { "messages", e->messages }, { "alerts", e->alerts }, { "failed", e->failed } };
+    } numbers[] = {
+        { "messages", e->messages }, { "pages", e->pages }, { "alerts", e->alerts }, { "failed", e->failed }
+    };
     kap_json_object(j);
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         kap_json_member_cstr(j, texts[i].key, texts[i].text);
@@ -146,7 +179,9 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     void *e;
     q.with_receipts = true;
     kap_merged_list_cover_absent(api, rq, &q);
+    r.finder = kap_page_finder_new(api, copy_page, &r);
     kap_history_read(api->history, &q, &r, NULL, copy_delivery);
+    kap_page_finder_finish(r.finder);
     kap_incidents_lock(api->incidents); /* Lock only after the history has been read, which may take long. */
     const struct kap_incident *wanted = incident_id.n ? kap_incidents_find(api->incidents, incident_id) : NULL;
     for (size_t i = 0; i < r.n; i++) {
@@ -154,6 +189,8 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
         if (in && (incident_id.n == 0 || in == wanted))
             count_notification(ensure_entry(all, arena, in, &r.v[i]), &r.v[i]);
     }
+    for (size_t i = 0; i < r.npages; i++)
+        count_page(api, all, &r.pages[i]);
     kap_incidents_unlock(api->incidents);
     kap_json_tree_init(&j, &tree);
     kap_json_array(&j);
@@ -162,6 +199,7 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     kap_json_array_end(&j);
     kap_map_free(all);
     kap_free(r.v);
+    kap_free(r.pages);
     json_t *sent = kap_json_tree_done(&j);
     if (r.n == DELIVERIES_MAX && incident_id.n == 0)
         json_array_append_new(sent, json_pack("{s:b}", "is-incomplete", true));
@@ -194,9 +232,14 @@ static void add_number(json_t *object, const char *key, json_int_t n)
 void kap_incident_add_sent(json_t *totals, const json_t *entry)
 {
     const struct kap_str receiver = kap_json_get_str(entry, "to");
+    if (receiver.n == 0) /* The report has the pages of each day in the same array. */
+        return;
     if (kap_str_is(receiver, "people"))
         add_number(totals, "messages", kap_json_get_int(entry, "messages"));
-    if (kap_str_is(receiver, "on-call"))
-        add_number(totals, "pages", kap_json_get_int(entry, "messages"));
+    /* A member of release 0.6.0 reports no "pages", and regards each message to a paging service as one. */
+    const bool counts_messages = !json_object_get(entry, "pages") && kap_str_is(receiver, "on-call");
+    const json_int_t pages = kap_json_get_int(entry, counts_messages ? "messages" : "pages");
+    if (pages || kap_str_is(receiver, "on-call"))
+        add_number(totals, "pages", pages);
     add_number(totals, "failed", kap_json_get_int(entry, "failed"));
 }

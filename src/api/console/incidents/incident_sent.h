@@ -27,7 +27,8 @@ struct sent_query {
  * - "incident", "topic", "handler" and "kind" identify them.
  * - "to" is "people", "on-call" (services that keep incidents of their own) or "programs".
  * - "first" and "last" are the times of the first and the last message.
- * - "messages" counts the messages, "alerts" the alerts in them, and "failed" the deliveries that were given up. */
+ * - "messages" counts the messages, and "pages" those of them that are pages (page_finder.h).
+ * - "alerts" counts the alerts in the messages, and "failed" the deliveries that were given up. */
 json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *rq, const struct sent_query *query);
 /* Responds to a request from another member with this member's array `sent`, which it releases. */
 void kap_incident_reply_sent(struct kap_request *rq, json_t *sent);
@@ -35,8 +36,7 @@ void kap_incident_reply_sent(struct kap_request *rq, json_t *sent);
  * arrays of all other members. */
 void kap_incident_gather_sent(const struct kap_api *api, struct kap_request *rq, const struct sent_query *query,
                               json_t *sent, json_t *response);
-/* Adds one object of such an array to the counters of `totals`: "messages" (to people), "pages" (to on-call services)
- * and "failed". */
+/* Adds one object of such an array to the counters of `totals`: "messages" (to people), "pages" and "failed". */
 void kap_incident_add_sent(json_t *totals, const json_t *entry);
 
 #endif

@@ -3,8 +3,8 @@
 #include "api/console/incidents/page_counts.h"
 
 #include "alerts/notify/destination.h"
+#include "api/console/incidents/page_finder.h"
 #include "api/v1/forwarding/merged_list.h"
-#include "base/containers/map.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -35,67 +35,12 @@ static void add_pages(json_t *counts, json_int_t pages, json_int_t at_night)
 /* --- The pages of this member --- */
 
 struct counter {
-    const struct kap_api *api;
     const struct past_filter *filter;
     const struct kap_tz *zone;
-    struct kap_arena *arena;
-    /* Maps a contact's ID or "TOPIC/HANDLER" to the time at which its page that was counted last has ended. */
-    struct kap_map *counted;
-    /* Maps a handler, a topic and an event ID to struct service_page. */
-    struct kap_map *service_pages;
+    struct kap_page_finder *finder;
     /* Maps a day and a receiver to their object, which is also in the array `entries`. */
     json_t *by_key, *entries;
 };
-
-/* The page that was counted last for one alert at a paging service. */
-struct service_page {
-    /* The object in which it is counted, or NULL if there is no such page. */
-    json_t *entry;
-    enum kap_level level;
-    bool is_at_night;
-};
-
-static const struct kap_handler_type *find_type(const struct kap_api *api, struct kap_str kind)
-{
-    for (const struct kap_handler_type *const *t = api->handler_types; t && *t; t++)
-        if (kap_str_is(kind, (*t)->kind))
-            return *t;
-    return NULL;
-}
-
-/* A paging service pages once for each level of an alert, but it is also sent acknowledgements and repetitions. The
- * history is read backwards, so this takes back the page that was counted for a later delivery with the same level.
- * Returns the state of the alert at this handler. */
-static struct service_page *uncount_repetition(const struct counter *c, struct kap_str handler,
-                                               const struct kap_recorded_delivery *d)
-{
-    KAP_AUTO_BUF struct kap_buf key = { 0 };
-    kap_buf_addf(&key, "%.*s %.*s ", KAP_STR_ARG(handler), KAP_STR_ARG(d->topic));
-    kap_buf_add(&key, d->event);
-    struct service_page *later = kap_map_get(c->service_pages, kap_buf_str(&key));
-    if (!later) {
-        later = KAP_ARENA_NEW(c->arena, struct service_page);
-        (void)kap_map_put(c->service_pages, kap_buf_str(&key), later);
-    } else if (later->entry && later->level == d->level) {
-        add_pages(later->entry, -1, -(json_int_t)later->is_at_night);
-    }
-    *later = (struct service_page){ 0 };
-    return later;
-}
-
-/* Returns false if the delivery belongs to the same message as the handler's previous one, which ended with it. */
-static bool begins_message(const struct counter *c, struct kap_str handler, int64_t ended_ns)
-{
-    int64_t *previous_ns = kap_map_get(c->counted, handler);
-    if (previous_ns && *previous_ns == ended_ns)
-        return false;
-    if (!previous_ns) {
-        previous_ns = KAP_ARENA_NEW(c->arena, int64_t);
-        (void)kap_map_put(c->counted, handler, previous_ns);
-    }
-    *previous_ns = ended_ns;
-    return true;
-}
 
 static json_t *ensure_entry(const struct counter *c, int64_t local_ns, struct kap_str name, bool is_person)
 {
@@ -112,29 +57,26 @@ static json_t *ensure_entry(const struct counter *c, int64_t local_ns, struct ka
     return entry;
 }
 
-static bool count_delivery(void *ctx, const struct kap_recorded_delivery *d)
+static void count_page(void *ctx, const struct kap_sent_page *page)
 {
     const struct counter *c = ctx;
-    const struct kap_handler_type *type = find_type(c->api, d->kind);
-    const bool is_person = kap_is_contact(d->handler), is_service = type && type->deliver == KAP_DELIVER_INCIDENT;
-    if (!d->sent || !(is_person || is_service || (type && type->makes_calls)) ||
-        !past_filter_matches(c->filter, kap_sym(d->topic), d->event, d->time_ns))
-        return true;
-    KAP_AUTO_BUF struct kap_buf handler = { 0 };
-    if (!is_person)
-        kap_buf_addf(&handler, "%.*s/", KAP_STR_ARG(d->topic));
-    kap_buf_add(&handler, d->handler);
-    struct service_page *page = is_service ? uncount_repetition(c, kap_buf_str(&handler), d) : NULL;
-    if (d->level == KAP_LEVEL_OK || !begins_message(c, kap_buf_str(&handler), d->last.at_ns))
-        return true;
-    const struct kap_str name = kap_strn(handler.p, is_person ? strcspn(handler.p, "/") : handler.n);
-    const int64_t local_ns = to_local_ns(c->zone, d->last.at_ns);
+    const bool is_person = kap_is_contact(kap_sym_str(page->handler));
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    if (is_person)
+        kap_buf_addn(&name, page->handler->s, strcspn(page->handler->s, "/"));
+    else
+        kap_buf_addf(&name, "%s/%s", page->topic->s, page->handler->s);
+    const int64_t local_ns = to_local_ns(c->zone, page->sent_ns);
     const int hour = kap_civil(local_ns).hour;
     const bool is_at_night = hour >= NIGHT_BEGINS_HOUR || hour < NIGHT_ENDS_HOUR;
-    json_t *entry = ensure_entry(c, local_ns, name, is_person);
-    add_pages(entry, 1, is_at_night);
-    if (page)
-        *page = (struct service_page){ entry, d->level, is_at_night };
+    add_pages(ensure_entry(c, local_ns, kap_buf_str(&name), is_person), 1, is_at_night);
+}
+
+static bool examine_delivery(void *ctx, const struct kap_recorded_delivery *d)
+{
+    const struct counter *c = ctx;
+    if (past_filter_matches(c->filter, kap_sym(d->topic), d->event, d->time_ns))
+        kap_page_finder_add(c->finder, d);
     return true;
 }
 
@@ -142,18 +84,11 @@ void kap_pages_count(const struct kap_api *api, struct kap_request *rq, const st
                      const struct kap_tz *zone, json_t *entries)
 {
     struct kap_history_query q = { .from_ns = query->from_ns, .to_ns = query->to_ns };
-    struct counter c = { .api = api,
-                         .filter = query->filter,
-                         .zone = zone,
-                         .arena = kap_request_arena(rq),
-                         .counted = kap_map_new(),
-                         .service_pages = kap_map_new(),
-                         .by_key = json_object(),
-                         .entries = entries };
+    struct counter c = { .filter = query->filter, .zone = zone, .by_key = json_object(), .entries = entries };
+    c.finder = kap_page_finder_new(api, count_page, &c);
     kap_merged_list_cover_absent(api, rq, &q);
-    kap_history_read(api->history, &q, &c, NULL, count_delivery);
-    kap_map_free(c.counted);
-    kap_map_free(c.service_pages);
+    kap_history_read(api->history, &q, &c, NULL, examine_delivery);
+    kap_page_finder_finish(c.finder);
     json_decref(c.by_key);
 }
 

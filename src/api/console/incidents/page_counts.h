@@ -1,6 +1,4 @@
-/* Counts pages by day and by receiver, for the report. A *page* here is a message about open alerts that was sent to a
- * contact of a person, to a phone or to a paging service. Recoveries do not count, and a message about ten alerts
- * counts once. At a paging service each level of an alert counts once. The *receiver* is the person, or else the
+/* Counts pages (page_finder.h) by day and by receiver, for the report. The *receiver* is the person, or else the
  * handler.
  *
  * Each member counts the pages that it has sent, and the member that was asked adds them up.
