@@ -2002,6 +2002,7 @@ paths:
       parameters:
         - {$ref: '#/components/parameters/answer'}
         - {name: by, in: query, schema: {type: string}, description: The user's name; by default that of the handler that sent the link.}
+        - {name: alert, in: query, schema: {type: string}, description: 'With do=end: the alert, as the form of the page names it.'}
         - {name: seen, in: query, schema: {type: string}, description: The state of the alert that the page's form was for; by default that of the notification.}
       responses:
         '200': {description: The alert is in the state that was asked for., content: {text/html: {schema: {type: string}}, text/plain: {schema: {type: string}}}}
@@ -2050,7 +2051,7 @@ paths:
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
                 taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
                 by: {type: string, description: The user who takes the alerts; by default the user of the request.}
-                to: {type: string, description: 'Instead of by: the person to whom the alerts are handed over, who is notified of those with a schedule. 404 if there is no such person.'}
+                to: {type: string, description: 'The person to whom the alerts are handed over, who is notified of those with a schedule. They stay unacknowledged. 404 if there is no such person.'}
                 for: {type: string, example: 4h, description: 'The acknowledgement expires after this time. Default: never.'}
                 note: {type: string}
                 if-free: {type: boolean, description: 'Fails with 409, which names the user, if another user has taken one of them.'}
@@ -2679,6 +2680,7 @@ paths:
                 required: [people, schedules]
                 properties:
                   problems: {type: array, items: {type: string}, description: Handlers that name a schedule which does not exist.}
+                  warnings: {type: array, items: {type: string}, description: Critical alerts that have run out of steps without an acknowledgement.}
                   people:
                     type: array
                     items:
@@ -3068,6 +3070,18 @@ paths:
                   from: {type: string, format: date-time}
                   to: {type: string, format: date-time}
                   known-since: {type: string, format: date-time, description: Older entries were deleted.}
+                  responses:
+                    type: array
+                    description: 'With event: what people have done about the alert, newest first, as far as this member has seen it.'
+                    items:
+                      type: object
+                      required: [time, what, by]
+                      properties:
+                        time: {type: string, format: date-time}
+                        what: {type: string, enum: [acknowledged, handed-over]}
+                        by: {type: string}
+                        to: {type: string}
+                        note: {type: string}
                   total: {type: integer}
                   changes:
                     type: array
@@ -4556,8 +4570,8 @@ components:
     answer:
       name: do
       in: query
-      description: Acknowledge the alert, silence it for 2 hours, release it, or end that silence. For GET what the page suggests.
-      schema: {type: string, enum: [take, silence, release, end-silence]}
+      description: Acknowledge the alert, silence it for 2 hours, release it, end that silence, or end the alert. For GET what the page suggests.
+      schema: {type: string, enum: [take, silence, release, end-silence, end]}
     influxdb:
       name: influxdb
       in: path
@@ -5626,6 +5640,7 @@ components:
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
+              handed-by: {type: string, description: 'Who has handed the alert over. It is then neither acknowledged nor silent.'}
     SilencePreview:
       type: object
       required: [hits, events, loud, loud-events, others]
@@ -5790,6 +5805,16 @@ components:
         open-since: {type: string, format: date-time}
         level-since: {type: string, format: date-time}
         no-data-since: {type: string, format: date-time, description: When the data of the open alert stopped. Absent while they arrive.}
+        last-repeated: {type: string, format: date-time, description: When its sender last repeated an alert that does not expire.}
+        handover:
+          type: object
+          description: A handover that nobody has acknowledged yet.
+          required: [to, by, since]
+          properties:
+            to: {type: string}
+            by: {type: string}
+            since: {type: string, format: date-time}
+            note: {type: string}
         ended: {type: string, format: date-time}
         expired: {type: boolean, description: The alert has ended only because its sender has stopped repeating it.}
         origin: {type: string, enum: [page, opsgenie, heartbeat], description: Where an alert that never expires comes from. A page was raised by hand.}
@@ -5917,6 +5942,7 @@ components:
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
+              handed-by: {type: string, description: 'Who has handed the alert over. It is then neither acknowledged nor silent.'}
     ByLevel:
       type: object
       description: Numbers of alerts. In a member's figures, its open alerts without silences.

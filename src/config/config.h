@@ -277,6 +277,7 @@ struct kap_config_alert {
     /* Time after which an idle event ID in the state OK is deleted; 0 means never. */
     int64_t forget_after_ns;
     int64_t resolve_timeout_ns;
+    int64_t new_outage_after_ns;
     /* Messages about single alerts that mail and chats get in 10 s, before further alerts are combined; 0 means no
      * limit. */
     int64_t single_messages;

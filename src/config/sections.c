@@ -330,6 +330,7 @@ static void alert_init(void *config)
                                                                     .full_sync_interval_ns = 5 * KAP_MINUTE,
                                                                     .forget_after_ns = 7 * 24 * KAP_HOUR,
                                                                     .resolve_timeout_ns = 5 * KAP_MINUTE,
+                                                                    .new_outage_after_ns = 12 * KAP_HOUR,
                                                                     .answer_links = true,
                                                                     .default_texts = KAP_STR(""),
                                                                     .mentions_in_data = KAP_STR(""),
@@ -356,6 +357,9 @@ static const struct kap_prop alert_props[] = {
         "never."),
     KEY(DURATION, struct kap_config_alert, resolve_timeout_ns, "resolve-timeout",
         "An alert that is posted to /api/v2/alerts without endsAt ends after this time, unless it is posted again."),
+    KEY(DURATION, struct kap_config_alert, new_outage_after_ns, "new-outage-after",
+        "An alert that never expires pages again if its sender repeats it this long after it was acknowledged. 0: "
+        "never."),
     KEY(INT, struct kap_config_alert, single_messages, "single-messages",
         "Messages about single alerts that mail and chats get within 10 s, up to 32. More alerts are one message. 0: "
         "no "

@@ -333,6 +333,15 @@ static void write_handler_problems(struct kap_oncall *o, struct kap_json *j)
     kap_json_array_end(j);
 }
 
+static void write_exhausted(void *j, const struct kap_unreached_alerts *u)
+{
+    if (u->why != KAP_UNREACHED_EXHAUSTED)
+        return;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_unreached_write_text(u, &text);
+    kap_json_str(j, kap_buf_str(&text));
+}
+
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
@@ -349,6 +358,9 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     kap_json_array_end(j);
     kap_unlock(&o->lock);
     write_handler_problems(o, j);
+    kap_json_member_array(j, "warnings");
+    kap_topics_each_unreached(o->opts.topics, write_exhausted, j);
+    kap_json_array_end(j);
     kap_json_object_end(j);
 }
 

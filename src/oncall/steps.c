@@ -181,13 +181,6 @@ static void add_step(struct step_builder *a, const struct plan *p, const struct 
         add_shift_people(a, p, step->who == KAP_STEP_NEXT, now_ns);
 }
 
-/* Returns whether two steps have the same "notify". */
-static bool have_same_target(const struct kap_step *a, const struct kap_step *b)
-{
-    return a->who == b->who && are_same_people(a->people.v, a->people.n, b->people.v, b->people.n) &&
-           (a->who != KAP_STEP_SCHEDULE || kap_str_eq(a->schedule, b->schedule));
-}
-
 struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
 {
     struct kap_steps *ret = kap_steps_new();
@@ -195,8 +188,6 @@ struct kap_steps *oncall_resolve_steps(const struct plan *p, int64_t now_ns)
     for (size_t i = 0; i < p->schedule->nsteps; i++) {
         struct step_builder a = { p->owner, ret, &ret->v[ret->n++] };
         add_step(&a, p, &p->schedule->steps[i], now_ns);
-        for (size_t k = 0; k < i; k++)
-            a.step->repeats |= have_same_target(&p->schedule->steps[k], &p->schedule->steps[i]);
     }
     return ret;
 }

@@ -108,13 +108,13 @@ class Commands(Table):
         self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
         self.rule()
         self.write('a', 99)
-        self.on_all('the coming steps', lambda a: [s['people'] for e in a.get('escalation', []) for s in e['next']] == [['ben'], ['eva']])
+        self.on_all('the coming steps', lambda a: [s['people'] for e in a.get('escalation', []) for s in e['next']] == [['ann', 'ben'], ['ann', 'ben', 'eva']])
 
         self.members[1].client('kapacitor', 'alerts', 'escalate', 't/a')
         wait_for('the second step', lambda: self.levels('ben') == ['CRITICAL'])
         self.members[2].client('kapacitor', 'alerts', 'ack', '-to', 'eva', 't/a')
         wait_for('the hand-over', lambda: self.levels('eva') == ['CRITICAL'])
-        self.on_all('eva has it', lambda a: a['state'] == 'taken' and a['by']['name'] == 'eva' and a['escalation'][0]['paused'])
+        self.on_all('eva is asked', lambda a: a['state'] == 'free' and a.get('handover', {}).get('to') == 'eva' and a['escalation'][0]['paused'])
         self.on_all('she can get help', lambda a: a['escalation'][0]['can-escalate'])
         self.assertIn('no open alert "b"', self.members[0].client('kapacitor', 'alerts', 'end', 't/a', 't/b', check=False)[1])
 

@@ -153,7 +153,8 @@ class Review(History):
             self.server.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'db-1'}], 'by': 'ann'})
             wait_for('the acknowledgement', lambda: len(requests) == n - 1)
             self.write('disk,host=db-1,team=db v=1')
-        wait_for('the history has all', lambda: self.get_report().get('pages') == 6)
+        wait_for('the history has all', lambda: len([d for d in self.server.get('/alerts/deliveries?done=true&handler=pd')['deliveries'] if d['state'] == 'sent']) == 6)
+        self.assertEqual(self.get_report()['pages'], 4)
         self.assertEqual([(r['name'], r['is-person'], r['pages']) for r in self.get_report()['receivers']], [('ann', True, 2), ('disk/pd', False, 2)])
 
     def test_invalid_ranges_are_refused(self):

@@ -211,6 +211,9 @@ static int check_schedules(struct kap_client *c)
     json_t *problems = json_array();
     add_problems(schedules, "", problems);
     warn_about_contacts(c, json_object_get(response, "people"));
+    const json_t *warnings = json_object_get(response, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     if (!kap_command_json)
         print_schedule_hints(c);
     add_problems(json_object_get(response, "people"), "person ", problems);

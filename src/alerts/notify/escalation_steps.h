@@ -24,6 +24,13 @@ struct kap_step_person {
     size_t n;
 };
 
+/* Returns the delay of the person's contact `i`. The first one has none, or deleting the contact before it would leave
+ * the person without a prompt page. */
+static inline int64_t kap_step_get_contact_delay(const struct kap_step_person *p, size_t i)
+{
+    return i ? p->contacts[i].after_ns : 0;
+}
+
 /* One step, with the people whom it notifies. */
 struct kap_step_people {
     /* Delay from the beginning of the round until this step. */
@@ -31,7 +38,7 @@ struct kap_step_people {
     /* Whether the step names fixed people, those on call now, or those on call next. The last two change with the
      * shift. */
     enum { KAP_PEOPLE_FIXED, KAP_PEOPLE_ON_CALL, KAP_PEOPLE_NEXT } selection;
-    /* An earlier step has the same `notify` setting, so its people are notified again. */
+    /* The step names nobody whom no earlier step names. kap_steps_mark_repetitions() sets this. */
     bool repeats;
     struct kap_step_person *v;
     size_t n;
@@ -48,6 +55,13 @@ struct kap_steps {
 
 /* Returns an empty list of steps that never expires. */
 struct kap_steps *kap_steps_new(void);
+/* Sets `repeats` in each step. */
+void kap_steps_mark_repetitions(struct kap_steps *s);
+/* Returns whether a step after this one names somebody whom no earlier step names. */
+bool kap_steps_have_new_people_after(const struct kap_steps *s, size_t step);
+/* Returns how long the schedule waits for a person's answer. That is the length of its first step, or five minutes if
+ * it has no later one. */
+int64_t kap_steps_get_response_time(const struct kap_steps *s);
 /* Frees the steps, and releases the handlers of their contacts. Accepts NULL. */
 void kap_steps_free(struct kap_steps *s);
 

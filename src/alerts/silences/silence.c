@@ -165,6 +165,8 @@ static enum kap_status read_alert(const json_t *v, struct kap_silence *s, struct
         KAP_TRY(read_time("seen", json_object_get(v, "seen"), s, &ret->seen_ns, err));
     if (json_object_get(v, "sent-to"))
         KAP_TRY(read_text("sent-to", json_object_get(v, "sent-to"), s, &ret->sent_to, err));
+    if (json_object_get(v, "handed-by"))
+        KAP_TRY(read_text("handed-by", json_object_get(v, "handed-by"), s, &ret->handed_by, err));
     ret->covers_incident = json_is_true(json_object_get(v, "incident"));
     ret->notifies = json_is_true(json_object_get(v, "notify"));
     ret->level = KAP_LEVEL_CRITICAL;
@@ -334,6 +336,7 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
     write_flag_if_set(j, "incident", a->covers_incident);
     write_text_if_set(j, "sent-to", a->sent_to);
     write_flag_if_set(j, "notify", a->notifies);
+    write_text_if_set(j, "handed-by", a->handed_by);
     kap_json_object_end(j);
 }
 

@@ -13,6 +13,9 @@
  * each of them up to the level given there, until the alert is OK. The OK event is sent. A person's acknowledgement of
  * an alert is such a silence, of the kind "on-it".
  *
+ * A *handover* asks a person to take an alert over. It has the form of that person's acknowledgement, with "handed-by"
+ * in its alerts, and ends as one does. But it silences nothing, because the person has not answered yet.
+ *
  * Ownership: the caller owns a silence that it has read. Threads: a silence is read-only once it was read. */
 #ifndef KAP_ALERTS_SILENCES_SILENCE_H
 #define KAP_ALERTS_SILENCES_SILENCE_H
@@ -34,11 +37,14 @@ struct kap_silence_alert {
     int64_t seen_ns;
     /* "incident": alerts that join this alert's incident later are acknowledged too. */
     bool covers_incident;
-    /* "notify": another user has assigned the alert to the author, who is therefore notified of it. */
+    /* "notify": another user has assigned the alert to the author, who is therefore notified of it. Without
+     * `handed_by`, this is a handover of release 0.6.0 or earlier, which also counts as an acknowledgement. */
     bool notifies;
     /* "sent-to": `covers_incident` applies only to the alerts of this receiver (alerts/state/table/receivers.h),
      * because they were acknowledged by its link. Empty if it applies to all. */
     struct kap_str sent_to;
+    /* "handed-by": who has handed the alert over to the author. It is empty unless this is a handover. */
+    struct kap_str handed_by;
 };
 
 struct kap_silence {

@@ -179,13 +179,18 @@ static bool has_alert_worsened(const struct alert_ref *p, const struct kap_alert
     return false;
 }
 
+static bool is_handover(const struct alert_ref *p)
+{
+    return p->e->s.is_acknowledgement && p->e->s.alerts[p->i].handed_by.n;
+}
+
 /* Returns whether the silence mutes the listed alert at this level and time. */
 static bool mutes_alert(const struct alert_ref *p, enum kap_level level, const struct kap_alert_timestamps *timestamps,
                         int64_t now_ns)
 {
     const struct kap_silence *s = &p->e->s;
     return level != KAP_LEVEL_OK && level <= s->alerts[p->i].level && (s->levels == 0 || s->levels >> level & 1) &&
-           is_of_active_alert(p, timestamps) && !has_alert_worsened(p, timestamps) &&
+           !is_handover(p) && is_of_active_alert(p, timestamps) && !has_alert_worsened(p, timestamps) &&
            kap_silence_is_active_at(s, now_ns);
 }
 
@@ -386,17 +391,17 @@ void kap_silences_each_hitting(struct kap_silences *ss, const struct kap_event *
     search_silences(ss, (struct search){ ev, NULL, now_ns, true, fn, ctx });
 }
 
-bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                           const struct kap_alert_timestamps *timestamps, int64_t now_ns,
-                           void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
-                           void *ctx)
+/* Does the work of kap_silences_find_ack() or, with `wants_handover`, of kap_silences_find_handover(). */
+static bool find_latest(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                        const struct kap_alert_timestamps *timestamps, int64_t now_ns, bool wants_handover,
+                        kap_silence_alert_fn fn, void *ctx)
 {
     struct entry *latest = NULL;
     size_t alert_index = 0;
     kap_lock(&ss->lock);
     for (const struct alert_ref *p = find_alert_refs(ss, topic, event); p; p = p->next) {
-        if (!p->e->s.is_acknowledgement || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
-            !is_of_active_alert(p, timestamps) ||
+        if (!p->e->s.is_acknowledgement || is_handover(p) != wants_handover ||
+            (latest && latest->s.created_ns >= p->e->s.created_ns) || !is_of_active_alert(p, timestamps) ||
             (now_ns && (has_alert_worsened(p, timestamps) || !kap_silence_is_active_at(&p->e->s, now_ns))))
             continue;
         latest = p->e;
@@ -410,6 +415,20 @@ bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct
     fn(ctx, &latest->s, &latest->s.alerts[alert_index]);
     entry_unref(latest);
     return true;
+}
+
+bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                           const struct kap_alert_timestamps *timestamps, int64_t now_ns, kap_silence_alert_fn fn,
+                           void *ctx)
+{
+    return find_latest(ss, topic, event, timestamps, now_ns, false, fn, ctx);
+}
+
+bool kap_silences_find_handover(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                                const struct kap_alert_timestamps *timestamps, int64_t now_ns, kap_silence_alert_fn fn,
+                                void *ctx)
+{
+    return find_latest(ss, topic, event, timestamps, now_ns, true, fn, ctx);
 }
 
 void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)

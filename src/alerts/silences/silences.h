@@ -46,12 +46,17 @@ void kap_silences_each_matching(struct kap_silences *ss, const struct kap_event 
  * its level. It does not matter whether the silence is active at present. */
 void kap_silences_each_hitting(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns,
                                void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
+/* Receives a silence, and its entry for one alert. */
+typedef void (*kap_silence_alert_fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a);
 /* Calls `fn` with the latest acknowledgement of the alert since it last left OK. Returns false if there is none. If
  * `now_ns` is 0, an acknowledgement counts even if it has expired or its alert has got worse. */
 bool kap_silences_find_ack(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
-                           const struct kap_alert_timestamps *timestamps, int64_t now_ns,
-                           void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                           const struct kap_alert_timestamps *timestamps, int64_t now_ns, kap_silence_alert_fn fn,
                            void *ctx);
+/* Does the same for the latest handover of the alert. */
+bool kap_silences_find_handover(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                                const struct kap_alert_timestamps *timestamps, int64_t now_ns, kap_silence_alert_fn fn,
+                                void *ctx);
 
 /* Reports what has changed since the previous call, so there must be only one caller. Calls `fn` for each alert that is
  * listed by a silence that was added or removed, or became active or inactive. Returns true if any other alert may be

@@ -304,6 +304,7 @@ static void make_topics(struct kap_alerts *a, bool persist)
                    .report_old_alert = on_past_alert,
                    .all_delivered = is_all_delivered },
         .forget_after_ns = alert->forget_after_ns,
+        .new_outage_after_ns = alert->new_outage_after_ns,
         .driver = alerts_table_driver(a),
         .silences = a->silences,
         .changes = a->changes,

@@ -184,7 +184,7 @@ static void add_headline(struct kap_buf *out, const struct kap_handler_env *env,
 {
     const struct kap_report report = kap_report_make(env, ev, KAP_REPORT_MESSAGE, arena);
     const struct kap_str line = report.replaces ? report.short_title : kap_or(kap_str_trim(ev->message), ev->id);
-    const struct kap_str reason = kap_page_get_reason(env->topics, ev, env->links.handler, arena);
+    const struct kap_str reason = kap_page_get_reason(env->topics, ev, &env->links, arena);
     const char *state = kap_event_describe_state(ev);
     const size_t n = kap_prefix_length(line, HEADLINE_CHARS);
     kap_text_add_valid(out, reason);

@@ -528,6 +528,6 @@ struct kap_report kap_report_make(const struct kap_handler_env *env, const struc
         return r;
     set_title(&r, arena);
     add_row(&(struct builder){ .arena = arena }, &r.facts, KAP_STR("Status"),
-            kap_page_get_reason(env->topics, ev, env->links.handler, arena));
+            kap_page_get_reason(env->topics, ev, &env->links, arena));
     return r;
 }

@@ -250,8 +250,11 @@ static void plan_message(const struct kap_dispatch *d, const struct send_queue *
     p->combines = may_combine && !(next->is_sent_alone && p->track == &sq->first_attempts);
     p->max = max_deliveries(p->track, h);
     if (p->combines) {
-        const int64_t burst_ns = kap_burst_next(&sq->burst, d->opts.single_messages, p->track->ready.n,
-                                                next->arrived_ns, dispatch_now(d), &p->max);
+        /* A new shift gets all alerts that are answered already in one message. */
+        const unsigned singles = kap_page_is_for_information(d->opts.topics, next->ev, h->id) ? 0
+                                                                                              : d->opts.single_messages;
+        const int64_t burst_ns = kap_burst_next(&sq->burst, singles, p->track->ready.n, next->arrived_ns,
+                                                dispatch_now(d), &p->max);
         p->pause_end_ns = KAP_MIN(burst_ns, dispatch_get_page_deadline(p->first));
     } else if (may_combine && sq->is_for_phone) { /* An SMS that skips the pause takes the waiting alerts with it. */
         p->max = p->track->ready.n;

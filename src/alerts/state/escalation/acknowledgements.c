@@ -34,7 +34,7 @@ struct ack_info {
     const struct kap_sym *sent_to;
 };
 
-/* Copies an acknowledgement into the struct ack_info at `ctx`. A handover to another person gets the time 0, because it
+/* Copies an acknowledgement into the struct ack_info at `ctx`. A handover of release 0.6.0 gets the time 0, because it
  * does not acknowledge the page that it causes. */
 static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
@@ -42,8 +42,8 @@ static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_si
                                                  a->sent_to.n ? kap_sym(a->sent_to) : NULL };
 }
 
-/* Returns whether a contact's page was sent before the acknowledgement. A person who begins a shift, or to whom the
- * alert is handed over, is paged although the alert is acknowledged, and that page must keep ringing. */
+/* Returns whether a contact's page was sent before the acknowledgement. A person who begins a shift, or who is asked
+ * for help, is paged although the alert is acknowledged, and that page must keep ringing. */
 static bool is_page_acknowledged(const struct kap_active_alert *o, const struct kap_nflog_entry *r, int64_t ack_ns)
 {
     for (size_t i = 0; i < o->nescalations; i++)
@@ -252,7 +252,7 @@ void kap_acknowledgement_reconcile(struct kap_reconcile *v)
         acknowledge_storm(v, ack.sent_to);
     for (size_t i = 0; i < o->nflog_count; i++) {
         struct kap_nflog_entry *r = &o->nflog[i];
-        /* A contact has just been paged although the alert is acknowledged, as at a handover. */
+        /* A contact has just been paged although the alert is acknowledged, as at a change of shift. */
         const bool is_paged_again = r->queued_ns == v->now_ns && kap_is_contact(kap_sym_str(r->handler));
         if (r->is_acknowledged && is_open && (!is_acknowledged || is_paged_again))
             end_acknowledgement(v, r);

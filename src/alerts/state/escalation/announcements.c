@@ -4,22 +4,32 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/announcement_event.h"
+#include "alerts/state/escalation/handovers.h"
 #include "base/time/duration.h"
 
 /* How often a row is checked while the alert itself is not delivered, which the announcement would replace. */
 #define POLL_NS (2 * KAP_S)
 
-static void hash_author(void *ret, const struct kap_silence *s, const struct kap_silence_alert *a)
+/* Calls `fn` with the row's acknowledgement, or else with its handover. Returns false if it has neither. */
+static bool find_response(const struct kap_reconcile *v, const struct kap_active_alert *o, kap_silence_alert_fn fn,
+                          void *ctx)
 {
-    *(uint16_t *)ret = (uint16_t)(kap_str_hash(s->author) % UINT16_MAX + 1);
+    return kap_due_find_acknowledgement(v->ts, o, v->now_ns, fn, ctx) ||
+           kap_handover_find(v->ts, o, v->now_ns, fn, ctx);
 }
 
-/* Returns a hash of the person who has acknowledged the open row, or 0 if nobody has. */
+/* A handover has another hash than its person's acknowledgement, so that the latter is announced too. */
+static void hash_author(void *ret, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(uint16_t *)ret = (uint16_t)((kap_str_hash(s->author) + (a->handed_by.n > 0)) % UINT16_MAX + 1);
+}
+
+/* Returns a hash of the person who has acknowledged the open row or was handed it, or 0 if there is none. */
 static uint16_t find_author(const struct kap_reconcile *v, const struct kap_active_alert *o)
 {
     uint16_t author = 0;
     if (o->level != KAP_LEVEL_OK)
-        (void)kap_due_find_acknowledgement(v->ts, o, v->now_ns, hash_author, &author);
+        (void)find_response(v, o, hash_author, &author);
     return author;
 }
 
@@ -63,7 +73,7 @@ static void send_announcement(struct kap_reconcile *v, const struct kap_handler 
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement ack = { .arena = arena };
-    if (!kap_due_find_acknowledgement(v->ts, v->alert, v->now_ns, copy_acknowledgement, &ack))
+    if (!find_response(v, v->alert, copy_acknowledgement, &ack))
         return;
     r->announced_by = author;
     struct kap_event *alert = kap_reconcile_get_representative(v);

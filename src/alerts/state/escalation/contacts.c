@@ -2,13 +2,16 @@
 #include "alerts/state/escalation/contacts.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/pages.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
 #define FAILING_NS (20 * KAP_S)        /* A contact counts as failed when all attempts have failed for this long. */
 #define FAILURE_EXPIRY_NS (60 * KAP_S) /* A failure is forgotten if no further attempt has failed for this long. */
-/* How often a row checks the page of its storm (storms.c) while that is not delivered yet. */
-#define STORM_POLL_NS (5 * KAP_S)
+/* How often a row checks the page of another row that stands for its own, while that is not delivered yet. */
+#define SHARED_PAGE_POLL_NS (5 * KAP_S)
+/* How long a row waits for another row of its alert to page a contact that both are about to page. */
+#define SHARED_PAGE_WAIT_NS KAP_S
 /* The longest wait of a step for a queued page, which a rate limit or `call-interval` may hold back for an hour. */
 #define QUEUE_WAIT_MAX_NS (5 * KAP_MINUTE)
 #define ANSWER_NS KAP_MINUTE /* The time that a person needs to answer a call or an SMS. */
@@ -44,10 +47,14 @@ void kap_contacts_note_attempt(struct kap_topics *ts, struct kap_topic *t, const
 }
 
 /* Repetitions of a contact share their calls, so the result applies to each of them. For the handler of a topic, only
- * the listed result changes, since no escalation would call again. */
+ * the listed result changes, since no escalation would call again. A call without the key matters only if it has
+ * asked a contact for an answer that is still missing. */
 bool kap_contacts_note_unanswered(struct kap_topics *ts, struct kap_active_alert *o, struct kap_str handler,
-                                  int64_t sent_ns, bool is_undeliverable)
+                                  int64_t sent_ns, enum kap_miss miss)
 {
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    if (miss == KAP_MISS_NO_KEY && (!kap_is_contact(handler) || kap_row_is_answered(ts, o, wall_ns)))
+        return false;
     struct kap_handler *contact = kap_is_contact(handler) ? kap_topics_find_contact(ts, handler) : NULL;
     const uint64_t key = contact ? kap_contact_make_key(handler, contact->destination) : 0;
     const struct kap_nflog_entry *own = kap_nflog_find_latest(o, handler);
@@ -58,26 +65,35 @@ bool kap_contacts_note_unanswered(struct kap_topics *ts, struct kap_active_alert
         if (!r->is_open || r->queued_ns > sent_ns ||
             !(r == own || (kap_nflog_is_of_contact(r, key) && kap_nflog_was_in_message(r, sent_ns - KAP_S))))
             continue;
-        kap_nflog_note_unanswered(r, is_undeliverable, kap_clock_wall(ts->opts.clock));
+        kap_nflog_note_unanswered(r, miss, wall_ns);
         has_changed = true;
     }
+    struct kap_active_alert *row;
+    for (size_t at = 0; has_changed && (row = kap_row_next_of_alert(ts, o, &at));)
+        kap_row_set_timer(ts, row, 0);
     return has_changed;
 }
 
-/* Returns whether the entry's contact has refused the notification, has not answered, or has been failing for
- * FAILING_NS. If that time has not passed yet, it sets the row's timer for it. */
-static bool has_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+/* Returns whether the entry's service has refused the notification, or has been failing for FAILING_NS. If that time
+ * has not passed yet, it sets the row's timer for it. */
+static bool has_service_failed(struct kap_reconcile *v, const struct kap_nflog_entry *r)
 {
-    if (r->nunanswered) /* A further call does not undo that, or the problem would end and return with each one. */
-        return true;
     const struct kap_map *failures = v->alert->topic->failures;
     const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
     if (!f || !kap_nflog_is_pending(r))
-        return r->result == KAP_RESULT_REFUSED;
+        return r->result == KAP_RESULT_REFUSED && !r->is_unanswered;
     if (v->now_ns - f->first_ns < FAILING_NS)
         kap_reconcile_again(v, f->first_ns + FAILING_NS);
     return v->now_ns - f->first_ns >= FAILING_NS &&
            (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILURE_EXPIRY_NS);
+}
+
+/* A further call does not undo an unanswered one, or the problem would end and return with each call. */
+static enum kap_reach get_reach(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    if ((r->nunanswered && !r->was_picked_up) || has_service_failed(v, r))
+        return KAP_REACH_NONE;
+    return r->nunanswered ? KAP_REACH_DOUBTFUL : KAP_REACH_LIKELY;
 }
 
 /* --- Notifying --- */
@@ -116,12 +132,59 @@ static bool is_due(const struct kap_reconcile *v, const struct kap_nflog_entry *
     return turn.is_acknowledged ? r->is_uncertain : !r->is_open || lacks_level(v, r, h);
 }
 
-bool kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, struct kap_turn turn)
+static bool has_paged(const struct kap_nflog_entry *r)
+{
+    return r && (r->is_open || r->nunanswered);
+}
+
+/* Returns the entry by which another row of the alert has paged the contact, unless this row has done so too. */
+static const struct kap_nflog_entry *find_page_of_other_row(const struct kap_reconcile *v, const struct kap_handler *h)
+{
+    const struct kap_active_alert *row;
+    if (has_paged(kap_nflog_find(v->alert, h->name, h->destination.address)))
+        return NULL;
+    for (size_t at = 0; (row = kap_row_next_of_alert(v->ts, v->alert, &at));) {
+        const struct kap_nflog_entry *r = kap_nflog_find(row, h->name, h->destination.address);
+        if (has_paged(r))
+            return r;
+    }
+    return NULL;
+}
+
+/* Returns whether another row's page is recent and severe enough to stand for this row's own. */
+static bool covers_turn(const struct kap_reconcile *v, const struct kap_nflog_entry *page, struct kap_turn turn)
+{
+    return page->queued_ns >= turn.start_ns - KAP_RECENT_PAGE_NS && !page->is_uncertain &&
+           (page->level >= v->alert->level || page->nunanswered);
+}
+
+/* Returns the reach of another row's page that stands for this row's own. */
+static enum kap_reach follow_shared_page(struct kap_reconcile *v, const struct kap_nflog_entry *page)
+{
+    if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
+        kap_reconcile_again(v, v->now_ns + SHARED_PAGE_POLL_NS);
+    return get_reach(v, page);
+}
+
+/* Notifies a contact whose time has come at `due_ns`, unless it has a page for this turn. That may also be the page of
+ * the alert's storm, or of another row of the alert. */
+static enum kap_reach notify_contact(struct kap_reconcile *v, struct kap_handler *h, struct kap_turn turn,
+                                     int64_t due_ns)
 {
     if (!is_contact_eligible(v, h)) {
         /* A contact that was notified of an acknowledged alert is not replaced when its hours end. */
         const struct kap_nflog_entry *sent = kap_nflog_find(v->alert, h->name, h->destination.address);
-        return turn.is_acknowledged && sent && sent->queued_ns >= turn.since_ns && !has_failed(v, sent);
+        return turn.is_acknowledged && sent && sent->queued_ns >= turn.since_ns ? get_reach(v, sent) : KAP_REACH_NONE;
+    }
+    const struct kap_nflog_entry *page = turn.is_acknowledged ? NULL : kap_storm_find_page(v, h);
+    if (page)
+        return follow_shared_page(v, page);
+    page = find_page_of_other_row(v, h);
+    if (page && covers_turn(v, page, turn))
+        return follow_shared_page(v, page);
+    if (page && v->now_ns < due_ns + SHARED_PAGE_WAIT_NS && !v->is_ending) {
+        kap_reconcile_again(v, due_ns + SHARED_PAGE_WAIT_NS);
+        return KAP_REACH_LIKELY;
     }
     struct kap_nflog_entry *r = kap_due_ensure_nflog_entry(v, h);
     if (is_due(v, r, h, turn)) {
@@ -130,19 +193,7 @@ bool kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, str
         kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
     }
     kap_reconcile_again(v, get_repetition_time(r, h, turn));
-    return !has_failed(v, r);
-}
-
-/* Does the same as kap_contacts_notify_one(), unless another row has already paged this contact for the alert's storm.
- * That page then stands for this alert's own. */
-static bool notify_step_contact(struct kap_reconcile *v, struct kap_handler *h, struct kap_turn turn)
-{
-    const struct kap_nflog_entry *page = turn.is_acknowledged ? NULL : kap_storm_find_page(v, h);
-    if (!page || !is_contact_eligible(v, h))
-        return kap_contacts_notify_one(v, h, turn);
-    if (kap_nflog_is_pending(page)) /* The result of the page sets only the timer of its own row. */
-        kap_reconcile_again(v, v->now_ns + STORM_POLL_NS);
-    return !has_failed(v, page);
+    return get_reach(v, r);
 }
 
 /* Returns whether contact `i` repeats an earlier one that applies to the alert. */
@@ -155,30 +206,58 @@ static bool is_repetition(struct kap_reconcile *v, const struct kap_step_person 
     return false;
 }
 
-bool kap_contacts_notify_person(struct kap_reconcile *v, const struct kap_step_person *p, struct kap_turn turn)
+enum kap_reach kap_contacts_notify_person(struct kap_reconcile *v, const struct kap_step_person *p,
+                                          struct kap_turn turn)
 {
-    bool may_respond = false, has_previous_failed = false, has_working_call = false;
+    enum kap_reach of_person = KAP_REACH_NONE, of_calls = KAP_REACH_NONE;
+    bool has_previous_failed = false;
     for (size_t i = 0; i < p->n; i++) {
         struct kap_handler *h = p->contacts[i].handler;
         const bool keeps_time = has_previous_failed && is_repetition(v, p, i);
-        int64_t at_ns = turn.start_ns + (has_previous_failed && !keeps_time ? 0 : p->contacts[i].after_ns);
+        int64_t at_ns = turn.start_ns + (has_previous_failed && !keeps_time ? 0 : kap_step_get_contact_delay(p, i));
         if (kap_storm_applies(v->ts, h) && !turn.is_acknowledged && !v->is_ending)
             at_ns = KAP_MAX(at_ns, turn.since_ns + KAP_INCIDENT_WAIT_NS);
         if (at_ns > v->now_ns) {
             kap_reconcile_again(v, at_ns);
             if (keeps_time)
                 continue;
-            return true;
+            return KAP_REACH_LIKELY;
         }
-        has_previous_failed = !notify_step_contact(v, h, turn);
-        const bool is_call = kap_handler_makes_calls(h);
-        has_working_call |= is_call && !has_previous_failed;
-        if (!has_previous_failed)
-            may_respond = true;
-        else if (is_call && !has_working_call && is_contact_eligible(v, h))
-            may_respond = false;
+        const enum kap_reach reach = notify_contact(v, h, turn, at_ns);
+        has_previous_failed = reach == KAP_REACH_NONE;
+        if (kap_handler_makes_calls(h) && (!has_previous_failed || is_contact_eligible(v, h)))
+            of_person = of_calls = KAP_MAX(of_calls, reach);
+        else
+            of_person = KAP_MAX(of_person, reach);
     }
-    return may_respond;
+    return of_person;
+}
+
+/* How much a contact disturbs its person. */
+enum intrusion { MESSAGE, PAGING_SERVICE, CALL };
+
+static enum intrusion get_intrusion(const struct kap_handler *h)
+{
+    if (kap_handler_makes_calls(h))
+        return CALL;
+    return h->type->deliver == KAP_DELIVER_INCIDENT ? PAGING_SERVICE : MESSAGE;
+}
+
+void kap_contacts_inform_person(struct kap_reconcile *v, const struct kap_step_person *p, struct kap_turn turn)
+{
+    for (enum intrusion intrusion = MESSAGE; intrusion <= CALL; intrusion++)
+        for (size_t i = 0; i < p->n; i++)
+            if (get_intrusion(p->contacts[i].handler) == intrusion &&
+                notify_contact(v, p->contacts[i].handler, turn, turn.start_ns) != KAP_REACH_NONE)
+                return;
+}
+
+bool kap_contacts_keep_repeating(struct kap_reconcile *v, const struct kap_step_person *p)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (p->contacts[i].handler->rules.repeat_ns && is_contact_eligible(v, p->contacts[i].handler))
+            return true;
+    return false;
 }
 
 int64_t kap_contacts_get_answer_deadline(struct kap_reconcile *v, const struct kap_step_person *p, int64_t step_ns,
@@ -188,8 +267,8 @@ int64_t kap_contacts_get_answer_deadline(struct kap_reconcile *v, const struct k
     for (size_t i = 0; i < p->n; i++) {
         const struct kap_handler *h = p->contacts[i].handler;
         const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, h->destination.address);
-        const int64_t answer_ns = KAP_MIN(step_ns - p->contacts[i].after_ns, ANSWER_NS);
-        if (!r || !r->is_open || answer_ns <= 0 || r->queued_ns > until_ns || has_failed(v, r))
+        const int64_t answer_ns = KAP_MIN(step_ns - kap_step_get_contact_delay(p, i), ANSWER_NS);
+        if (!r || !r->is_open || answer_ns <= 0 || r->queued_ns > until_ns || get_reach(v, r) != KAP_REACH_LIKELY)
             continue;
         if (r->result == KAP_RESULT_QUEUED) /* The result of the page will set the row's timer. */
             deadline_ns = KAP_MAX(deadline_ns, r->queued_ns + QUEUE_WAIT_MAX_NS);

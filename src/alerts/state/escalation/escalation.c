@@ -8,12 +8,15 @@
  * delay between the two steps, or at once if the present step has reached nobody. It waits for pages of the
  * present step that are still queued.
  *
+ * Only a person's acknowledgement stops an escalation for good. A handover (handovers.h) pauses it for a limited time,
+ * and one that runs out of steps is reported.
+ *
  * contacts.c notifies each person, and due_recoveries.c sends the recoveries. active_alert.c keeps a round going
  * over brief recoveries. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/notify/destination.h"
-#include "alerts/state/escalation/contacts.h"
+#include "alerts/state/escalation/handovers.h"
 #include "alerts/state/events/identity.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -46,8 +49,10 @@ const struct kap_steps *kap_escalation_get_steps(struct kap_topics *ts, struct k
         return steps;
     kap_steps_free(kap_map_del(ts->table.steps, schedule));
     steps = all->steps(all->ctx, schedule, wall_ns);
-    if (steps)
-        (void)kap_map_put(ts->table.steps, schedule, steps);
+    if (!steps)
+        return NULL;
+    kap_steps_mark_repetitions(steps);
+    (void)kap_map_put(ts->table.steps, schedule, steps);
     return steps;
 }
 
@@ -66,30 +71,33 @@ static bool is_step_obsolete(const struct kap_escalation *e, const struct kap_st
     return steps->v[i].selection == KAP_PEOPLE_NEXT && e->shift_ns > get_step_start(e, steps, i);
 }
 
-/* Returns the turn of the people of step `i`. A person whom several steps name is notified once in a round, unless a
- * step exists to repeat that. A person who begins a shift gets the alert anew. */
+/* Returns the turn of the people of step `i`. A step that has new people may have been brought forward, so it skips
+ * those who have just been notified in this round. A person who begins a shift gets the alert anew. */
 static struct kap_turn get_turn(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
 {
-    const int64_t start_ns = get_step_start(e, steps, i), since_ns = steps->v[i].repeats ? start_ns : e->round_ns;
+    const int64_t start_ns = get_step_start(e, steps, i);
+    const int64_t since_ns = steps->v[i].repeats ? start_ns : KAP_MAX(e->round_ns, start_ns - KAP_RECENT_PAGE_NS);
     const int64_t shift_ns = e->shifted_steps >> i & 1 ? e->shift_ns : 0;
     return (struct kap_turn){ KAP_MAX(start_ns, shift_ns), KAP_MAX(since_ns, shift_ns) };
 }
 
-/* Notifies the people of step `i`, and returns whether one of them may still respond. */
-static bool notify_step(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps,
-                        size_t i)
+/* Notifies the people of step `i`, and returns the best reach among them. */
+static enum kap_reach notify_step(struct kap_reconcile *v, const struct kap_escalation *e,
+                                  const struct kap_steps *steps, size_t i)
 {
     const struct kap_turn turn = get_turn(e, steps, i);
     if (is_step_obsolete(e, steps, i))
-        return true;
+        return KAP_REACH_LIKELY;
     if (steps->v[i].repeats && turn.start_ns > v->now_ns) { /* take_steps() has passed over this step. */
         kap_reconcile_again(v, turn.start_ns);
-        return false;
+        return KAP_REACH_NONE;
     }
-    bool may_respond = false;
-    for (size_t k = 0; k < steps->v[i].n; k++)
-        may_respond |= kap_contacts_notify_person(v, &steps->v[i].v[k], turn);
-    return may_respond;
+    enum kap_reach best = KAP_REACH_NONE;
+    for (size_t k = 0; k < steps->v[i].n; k++) {
+        const enum kap_reach reach = kap_contacts_notify_person(v, &steps->v[i].v[k], turn);
+        best = KAP_MAX(best, reach);
+    }
+    return best;
 }
 
 /* Advances to the next step, and records when it starts. */
@@ -123,39 +131,58 @@ static int64_t get_last_turn(const struct kap_escalation *e, const struct kap_st
     for (size_t i = 0; i <= e->step; i++)
         for (size_t k = 0; k < steps->v[i].n; k++)
             for (size_t c = 0; c < steps->v[i].v[k].n; c++)
-                last_ns = KAP_MAX(last_ns, get_turn(e, steps, i).start_ns + steps->v[i].v[k].contacts[c].after_ns);
+                last_ns = KAP_MAX(last_ns,
+                                  get_turn(e, steps, i).start_ns + kap_step_get_contact_delay(&steps->v[i].v[k], c));
     return last_ns;
 }
 
 /* Notifies the contacts that are due in the steps so far, and takes the further steps whose time has come. A failure
- * brings only other people forward. A step that repeats an earlier one keeps its time, or a few seconds without
- * reception would use up all calls. */
+ * brings only other people forward. A step without any keeps its time, or a few seconds without reception would use up
+ * all calls. */
 static void take_steps(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
-    bool may_respond = false, may_any_respond = false;
+    enum kap_reach present = KAP_REACH_NONE, best = KAP_REACH_NONE;
     for (size_t i = 0; i <= e->step; i++) {
-        may_respond = notify_step(v, e, steps, i);
-        may_any_respond |= may_respond && !is_step_obsolete(e, steps, i);
+        present = notify_step(v, e, steps, i);
+        if (!is_step_obsolete(e, steps, i))
+            best = KAP_MAX(best, present);
     }
     while ((size_t)e->step + 1 < steps->n) {
         const struct kap_step_people *step = &steps->v[e->step], *next = step + 1;
         const int64_t planned_ns = get_step_start(e, steps, e->step) + next->after_ns - step->after_ns;
-        const int64_t end_ns = may_respond ? get_step_end(v, e, steps, planned_ns) : 0;
+        const bool hurries = present == KAP_REACH_NONE && kap_steps_have_new_people_after(steps, e->step);
+        const int64_t end_ns = hurries ? 0 : get_step_end(v, e, steps, planned_ns);
         if (end_ns > v->now_ns) {
             kap_reconcile_again(v, end_ns);
             break;
         }
         take_step(e, next->repeats ? KAP_MAX(planned_ns, v->now_ns) : v->now_ns);
-        may_respond = notify_step(v, e, steps, e->step);
-        may_any_respond |= may_respond;
+        present = notify_step(v, e, steps, e->step);
+        best = KAP_MAX(best, present);
     }
-    e->reached_nobody = !may_any_respond;
+    e->reached_nobody = best == KAP_REACH_NONE ||
+                        (best == KAP_REACH_DOUBTFUL && !kap_steps_have_new_people_after(steps, e->step));
     e->is_complete = (size_t)e->step + 1 == steps->n && get_last_turn(e, steps) <= v->now_ns;
 }
 
-/* --- Acknowledgements and incidents --- */
+/* Returns whether the round is over, its people have had their time to answer, and no contact repeats by itself. */
+static bool has_run_out(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps)
+{
+    if (!e->is_complete)
+        return false;
+    for (size_t i = 0; i < steps->n; i++)
+        for (size_t k = 0; k < steps->v[i].n; k++)
+            if (kap_contacts_keep_repeating(v, &steps->v[i].v[k]))
+                return false;
+    const int64_t end_ns = get_last_turn(e, steps) + kap_steps_get_response_time(steps);
+    if (end_ns > v->now_ns)
+        kap_reconcile_again(v, end_ns);
+    return end_ns <= v->now_ns;
+}
 
-/* A copy of an acknowledgement, whose strings are in `arena`. */
+/* --- Acknowledgements, handovers and incidents --- */
+
+/* A copy of an acknowledgement or a handover, whose strings are in `arena`. */
 struct acknowledgement {
     struct kap_arena *arena;
     struct kap_str by, note;
@@ -176,8 +203,8 @@ static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const s
     ret->entry.sent_to = kap_arena_str(ret->arena, a->sent_to);
 }
 
-/* Records the row's present acknowledgement. One that replaces another answers the handover or the request for help
- * that came before it. */
+/* Records the row's present acknowledgement or handover, and pauses the escalation for a new one. It also answers the
+ * request for help that came before it. */
 static void note_acknowledgement(struct kap_escalation *e, const struct acknowledgement *a, int64_t wall_ns)
 {
     if (e->acknowledged_ns && e->ack_created_ns == a->created_ns)
@@ -185,6 +212,7 @@ static void note_acknowledgement(struct kap_escalation *e, const struct acknowle
     e->acknowledged_ns = wall_ns;
     e->ack_created_ns = a->created_ns;
     e->help_step = 0;
+    e->is_paused = true;
 }
 
 bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, struct kap_escalation *e,
@@ -201,33 +229,21 @@ bool kap_escalation_advance(struct kap_topics *ts, struct kap_active_alert *o, s
     if (kap_due_find_acknowledgement(ts, o, wall_ns, copy_acknowledgement, &a)) {
         note_acknowledgement(e, &a, wall_ns);
         e->help_step = e->help_step ? e->help_step : e->step;
+    } else if (kap_handover_find(ts, o, wall_ns, copy_acknowledgement, &a)) {
+        note_acknowledgement(e, &a, wall_ns);
+        e->is_paused = false; /* The user does not want to wait for the person to whom the alert was handed over. */
     }
     kap_row_set_timer(ts, o, 0);
     return true;
 }
 
-/* Notifies those who have begun a shift since the acknowledgement, each at the first contact that works. */
-static void notify_new_shift(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps)
+/* Informs those who have begun a shift since the acknowledgement. */
+static void inform_new_shift(struct kap_reconcile *v, const struct kap_escalation *e, const struct kap_steps *steps)
 {
     const struct kap_turn turn = { e->shift_ns, e->shift_ns, .is_acknowledged = true };
     for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
         for (size_t k = 0; k < steps->v[i].n && e->shifted_steps >> i & 1; k++)
-            for (size_t c = 0; c < steps->v[i].v[k].n; c++)
-                if (kap_contacts_notify_one(v, steps->v[i].v[k].contacts[c].handler, turn))
-                    break;
-}
-
-/* Notifies the person to whom the alert was handed over, and returns whether a response may still come. */
-static bool notify_assignee(struct kap_reconcile *v, const struct kap_escalation *e, struct kap_str id)
-{
-    struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, id);
-    const struct kap_step_person *p = person->v[0].n ? &person->v[0].v[0] : NULL;
-    /* The first contact is tried at once, whatever its own delay is. */
-    const int64_t start_ns = e->acknowledged_ns - (p && p->n ? p->contacts[0].after_ns : 0);
-    const struct kap_turn turn = { start_ns, e->acknowledged_ns, .is_acknowledged = true };
-    const bool may_respond = p && kap_contacts_notify_person(v, p, turn);
-    kap_steps_free(person);
-    return may_respond;
+            kap_contacts_inform_person(v, &steps->v[i].v[k], turn);
 }
 
 /* Notifies the people of the steps that a user has asked for, except the `owner` of the acknowledgement. It takes
@@ -241,7 +257,7 @@ static bool notify_helpers(struct kap_reconcile *v, struct kap_escalation *e, co
         bool may_respond = is_step_obsolete(e, steps, i);
         for (size_t k = 0; k < steps->v[i].n && !is_step_obsolete(e, steps, i); k++)
             may_respond |= !kap_str_eq(steps->v[i].v[k].id, owner) &&
-                           kap_contacts_notify_person(v, &steps->v[i].v[k], turn);
+                           kap_contacts_notify_person(v, &steps->v[i].v[k], turn) != KAP_REACH_NONE;
         if (!may_respond && i == e->step && i + 1 < steps->n)
             take_step(e, v->now_ns);
         may_any_respond |= may_respond;
@@ -249,8 +265,8 @@ static bool notify_helpers(struct kap_reconcile *v, struct kap_escalation *e, co
     return may_any_respond;
 }
 
-/* Notifies the only people who get an acknowledged alert: a new shift, the person to whom it was handed over, and those
- * who were asked for help. */
+/* Notifies the only people who get an acknowledged alert: a new shift, and those who were asked for help. A handover of
+ * release 0.6.0 is an acknowledgement too, whose person is notified. */
 static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -260,9 +276,32 @@ static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalatio
     note_acknowledgement(e, &a, v->now_ns);
     if (!e->is_only_acknowledged)
         return;
-    notify_new_shift(v, e, steps);
-    e->reached_nobody = a.entry.notifies && !notify_assignee(v, e, a.by);
+    inform_new_shift(v, e, steps);
+    e->reached_nobody = a.entry.notifies && kap_handover_notify(v, a.by, e->acknowledged_ns) == KAP_REACH_NONE;
     e->reached_nobody |= e->help_step && !notify_helpers(v, e, steps, a.by);
+}
+
+/* Notifies the person to whom an unacknowledged alert was handed over, if `may_notify` allows it. Returns whether the
+ * escalation still waits for that person. */
+static bool reconcile_handover(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps,
+                               bool may_notify)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    if (!kap_handover_find(v->ts, v->alert, v->now_ns, copy_acknowledgement, &a)) {
+        e->acknowledged_ns = 0;
+        return false;
+    }
+    if (!may_notify)
+        return false;
+    note_acknowledgement(e, &a, v->now_ns);
+    const enum kap_reach reach = kap_handover_notify(v, a.by, e->acknowledged_ns);
+    const int64_t end_ns = e->acknowledged_ns + kap_steps_get_response_time(steps);
+    if (!e->is_paused || reach == KAP_REACH_NONE || end_ns <= v->now_ns)
+        return false;
+    e->is_only_acknowledged = true;
+    kap_reconcile_again(v, end_ns);
+    return true;
 }
 
 bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns)
@@ -419,11 +458,13 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     e->is_paused |= mutes || !s->is_on;
     e->reached_nobody = !steps && is_wanted && !mutes && s->is_on;
     e->is_only_acknowledged = steps && is_wanted && s->is_on && mutes == KAP_MUTED_ACKNOWLEDGED;
-    if (mutes & KAP_MUTED_ACKNOWLEDGED)
+    e->is_exhausted = false;
+    if (mutes & KAP_MUTED_ACKNOWLEDGED) {
         reconcile_acknowledged(v, e, steps);
-    else
-        e->acknowledged_ns = 0;
-    if (!steps || !is_wanted || mutes || !s->is_on)
+        return false;
+    }
+    const bool may_notify = steps && is_wanted && !mutes && s->is_on;
+    if (reconcile_handover(v, e, steps, may_notify) || !may_notify)
         return false;
     if (e->is_paused || v->alert->level > e->level || get_next_round_time(e, steps, s) <= v->now_ns)
         begin_round(v, e);
@@ -434,7 +475,9 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     take_steps(v, e, steps);
-    kap_reconcile_again(v, get_next_round_time(e, steps, s));
+    const int64_t next_round_ns = get_next_round_time(e, steps, s);
+    e->is_exhausted = next_round_ns == INT64_MAX && has_run_out(v, e, steps);
+    kap_reconcile_again(v, next_round_ns);
     return true;
 }
 
@@ -504,8 +547,9 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
     if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
         return;
     /* An escalation whose handler was removed is kept, and continues if the handler returns. */
-    for (size_t i = 0; i < o->nescalations; i++)
-        o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
+    for (struct kap_escalation *e = o->escalations; e && e < o->escalations + o->nescalations; e++)
+        if (!has_handler(o->topic, e->schedule))
+            e->reached_nobody = e->is_exhausted = false;
     collect_schedules(v, &schedules);
     for (const struct row_schedule *s = schedules.v; s < schedules.v + schedules.n; s++) {
         struct kap_escalation *e = kap_escalation_find(o, s->name);

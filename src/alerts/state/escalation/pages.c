@@ -2,6 +2,7 @@
 #include "alerts/state/escalation/pages.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/handovers.h"
 #include "alerts/state/grouping/group_event.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
@@ -122,35 +123,108 @@ enum kap_page_state kap_page_check(struct kap_topics *ts, const struct kap_event
     return ret;
 }
 
-/* --- Pages for acknowledged alerts --- */
+/* --- Pages outside the steps --- */
+
+static bool has_request_for_help(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nescalations; i++)
+        if (o->escalations[i].help_step)
+            return true;
+    return false;
+}
+
+static void read_notifies(void *ret, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    *(bool *)ret = a->notifies;
+}
+
+bool kap_row_is_answered(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
+{
+    bool notifies = false;
+    return kap_due_find_acknowledgement(ts, o, wall_ns, read_notifies, &notifies) && !notifies &&
+           !has_request_for_help(o);
+}
+
+/* Returns the event's row if the contact's latest notification of it is an open alert that no acknowledgement covers.
+ * Returns NULL otherwise. */
+static const struct kap_active_alert *find_paging_row(struct kap_topics *ts, const struct kap_event *ev,
+                                                      struct kap_str handler, int64_t wall_ns)
+{
+    if (!kap_is_contact(handler) || ev->level == KAP_LEVEL_OK || ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
+        return NULL;
+    const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+    const struct kap_nflog_entry *r = o ? kap_nflog_find_latest(o, handler) : NULL;
+    return r && !kap_nflog_is_acknowledged(ts, o, r, wall_ns) ? o : NULL;
+}
+
+bool kap_page_is_for_information(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
+{
+    if (!kap_is_contact(handler))
+        return false;
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = find_paging_row(ts, ev, handler, wall_ns);
+    const bool ret = o && kap_row_is_answered(ts, o, wall_ns);
+    kap_unlock(&ts->lock);
+    return ret;
+}
 
 struct reason {
     const struct kap_active_alert *alert;
-    struct kap_arena *arena;
-    const char *text;
+    /* The ID of the contact that is paged. */
+    struct kap_str contact;
+    struct kap_buf *text;
 };
 
 static void describe_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    struct reason *r = ctx;
+    const struct reason *r = ctx;
     const char *words = a->notifies ? "Handed over to" : "Acknowledged by";
-    for (size_t i = 0; i < r->alert->nescalations; i++)
-        if (r->alert->escalations[i].help_step)
-            words = "Help needed for";
-    r->text = kap_arena_printf(r->arena, "%s %.*s", words, KAP_STR_ARG(s->author));
+    kap_buf_addf(r->text, "%s %.*s", has_request_for_help(r->alert) ? "Help needed for" : words,
+                 KAP_STR_ARG(s->author));
 }
 
-struct kap_str kap_page_get_reason(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler,
+/* The people of the steps get an ordinary page, because the handover has not been accepted. */
+static void describe_handover(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    const struct reason *r = ctx;
+    KAP_AUTO_FREE char *prefix = kap_asprintf("%.*s/", KAP_STR_ARG(s->author));
+    if (strncasecmp(r->contact.p, prefix, KAP_MIN(r->contact.n, strlen(prefix))) == 0)
+        kap_buf_addf(r->text, "Handed over to %.*s", KAP_STR_ARG(s->author));
+}
+
+/* Appends which alerts of the message have no data. Nothing but a person will end them. */
+static void describe_missing_data(struct kap_topics *ts, const struct kap_link_env *links, struct kap_buf *text)
+{
+    enum { NAMED_MAX = 3, NAME_BYTES = 80 };
+    size_t n = 0;
+    for (size_t i = 0; i < links->nevents; i++) {
+        const struct kap_event *ev = links->events[i];
+        const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
+        if (!o || o->level == KAP_LEVEL_OK || !kap_no_data_get_start(o) || ++n > NAMED_MAX)
+            continue;
+        kap_buf_adds(text, n == 1 ? ". Without data: " : ", ");
+        kap_buf_add(text, kap_utf8_cut(ev->id, NAME_BYTES));
+    }
+    if (n > NAMED_MAX)
+        kap_buf_addf(text, " and %zu more", n - NAMED_MAX);
+    if (n)
+        kap_buf_addf(text, ". End %s obsolete", n == 1 ? "it if it is" : "those that are");
+}
+
+struct kap_str kap_page_get_reason(struct kap_topics *ts, const struct kap_event *ev, const struct kap_link_env *links,
                                    struct kap_arena *arena)
 {
-    if (!ts || !kap_is_contact(handler) || ev->level == KAP_LEVEL_OK || ev->nth == KAP_NTH_ACKNOWLEDGEMENT)
+    if (!ts || !kap_is_contact(links->handler))
         return KAP_STR("");
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     kap_lock(&ts->lock);
-    struct reason reason = { kap_row_find(ts, ev->topic, ev->id), arena, "" };
-    const struct kap_nflog_entry *r = reason.alert ? kap_nflog_find_latest(reason.alert, handler) : NULL;
-    if (r && !kap_nflog_is_acknowledged(ts, reason.alert, r, wall_ns))
-        (void)kap_due_find_acknowledgement(ts, reason.alert, wall_ns, describe_acknowledgement, &reason);
+    struct reason reason = { find_paging_row(ts, ev, links->handler, wall_ns), links->handler, &text };
+    if (reason.alert && kap_due_find_acknowledgement(ts, reason.alert, wall_ns, describe_acknowledgement, &reason))
+        describe_missing_data(ts, links, &text);
+    else if (reason.alert)
+        (void)kap_handover_find(ts, reason.alert, wall_ns, describe_handover, &reason);
     kap_unlock(&ts->lock);
-    return kap_str(reason.text);
+    return kap_arena_str(arena, kap_buf_str(&text));
 }

@@ -33,8 +33,7 @@ static bool makes_calls(const struct kap_topic *t, const struct kap_sym *handler
     return false;
 }
 
-/* Ends the row's acknowledgement, and makes the alert due again wherever it is open. */
-static void renew_row(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
+void kap_row_renew(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns)
 {
     const int64_t renewed_ns = KAP_MAX(wall_ns, kap_alert_timestamps_latest(&o->timestamps) + 1);
     o->timestamps.began_ns = o->timestamps.reached_ns[o->level] = renewed_ns;
@@ -74,7 +73,7 @@ void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, c
         return;
     if (is_new_source ? count_silent_sources(o) + 1 == o->nsources : s->status >= KAP_SOURCE_SILENT) {
         set_status(ts, s, KAP_SOURCE_REPORTS, s->status_s);
-        renew_row(ts, o, wall_ns);
+        kap_row_renew(ts, o, wall_ns);
     } else if (is_new_source) {
         set_status(ts, s, KAP_SOURCE_JOINED, (uint32_t)(wall_ns / KAP_S));
     }
@@ -116,7 +115,7 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
         if (is_silent)
             kap_row_set_timer(ts, o, 0);
         if (is_silent && hides_later_failure(ts, o, wall_ns))
-            renew_row(ts, o, wall_ns);
+            kap_row_renew(ts, o, wall_ns);
         kap_effects_add_change(ts, effects, o);
     }
 }

@@ -52,6 +52,8 @@ void kap_no_data_unmark(struct kap_topics *ts, const struct kap_alert_lookup *wh
 /* Executes the first one. A node of release 0.6.0 reports a return with a `since_s` of 0. */
 void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s,
                       struct kap_effects *effects);
+/* Ends the row's acknowledgement, and makes the alert due again wherever it is open. The caller logs the change. */
+void kap_row_renew(struct kap_topics *ts, struct kap_active_alert *o, int64_t wall_ns);
 /* Renews the row if the event, which was just applied to its sources, reports a new problem. */
 void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                             bool is_new_source, int64_t wall_ns);

@@ -2,6 +2,7 @@
 #include "alerts/state/lifecycle/posted.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/repetitions.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/table/table_internal.h"
@@ -196,12 +197,13 @@ static void note_repetition(struct kap_topics *ts, struct kap_active_alert *o, i
     kap_effects_add_change(ts, effects, o);
 }
 
-/* A repeated post of an open-ended alert notifies nobody, unless it has a higher level. */
+/* A repeated post of an open-ended alert notifies nobody, unless it has a higher level or is a new outage. */
 static void raise_level(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
                         struct kap_effects *effects)
 {
     if (p->ev->level <= o->level) {
         note_repetition(ts, o, p->ev->time_ns, effects);
+        kap_repetitions_detect_new_outage(ts, o, p->ev, effects);
         return;
     }
     p->ev->duration_ns = KAP_MAX(p->ev->time_ns - o->open_ns, 0);

@@ -25,6 +25,13 @@ enum {
  * is no notification or that it was dropped. */
 enum kap_send_result { KAP_RESULT_NONE, KAP_RESULT_QUEUED, KAP_RESULT_RETRYING, KAP_RESULT_SENT, KAP_RESULT_REFUSED };
 
+/* Why a call or an SMS that its service had accepted has not reached its person. */
+enum kap_miss {
+    KAP_MISS_NO_ANSWER,     /* The person was away or busy. */
+    KAP_MISS_UNDELIVERABLE, /* The phone network has failed or blocked it. */
+    KAP_MISS_NO_KEY,        /* The person or a voicemail has picked up, and the call has ended without the key. */
+};
+
 struct kap_listed_result { /* The result of one handler's first notification at the alert's present level. */
     const struct kap_sym *topic, *handler;
     enum kap_send_result result; /* It is RETRYING, SENT or REFUSED. */

@@ -15,7 +15,7 @@
  * - An *episode* lasts from the event that opens a row to its recovery.
  * - A row is *muted* while a silence, an acknowledgement or an inhibition by another alert applies to it.
  * - A *data time* comes from the points that caused an event, unlike a wall-clock time.
- * - A *handover* passes an alert to another person, who is then notified.
+ * - A *handover* passes an alert to another person, who is then notified. It is no acknowledgement.
  * - An *incident* is a group of related alerts, which can be acknowledged together.
  *
  * This header has only the data structure and its basic operations. due_notifications.h and escalation.c decide what is
@@ -87,9 +87,9 @@ struct kap_escalation {
     uint32_t steps_ms[KAP_SCHEDULE_STEPS];
     /* Time of the latest change of the people on call, or 0 if there was none. */
     int64_t shift_ns;
-    /* Time at which the leader first saw the present acknowledgement, or 0 if there is none. */
+    /* Time at which the leader first saw the present acknowledgement or handover, or 0 if there is none. */
     int64_t acknowledged_ns;
-    /* Creation time of the latest acknowledgement, by which one that replaces it is recognized. */
+    /* Creation time of the latest acknowledgement or handover, by which one that replaces it is recognized. */
     int64_t ack_created_ns;
     /* Time at which the acknowledgement of the alert's incident was copied to it, or 0. */
     int64_t ack_copied_ns;
@@ -111,12 +111,14 @@ struct kap_escalation {
     bool is_paused : 1;
     /* No response can be expected to the steps so far or to a handover, or the schedule does not exist. */
     bool reached_nobody : 1;
-    /* Nothing but an acknowledgement pauses the escalation, so a user may still ask for the next step. */
+    /* Nothing but an acknowledgement or a handover pauses the escalation, so a user may still ask for the next step. */
     bool is_only_acknowledged : 1;
     /* Every contact of every step has had its turn in this round. */
     bool is_complete : 1;
     /* The alert has come back after a brief recovery. If it does so again, the round continues. */
     bool has_returned : 1;
+    /* The people of the last step have had their time to answer, and nobody will be notified again. */
+    bool is_exhausted : 1;
 };
 
 /* The acknowledgement that an alert had when it ended, for the list of recent alerts and the history. */

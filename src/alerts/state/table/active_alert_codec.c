@@ -68,6 +68,7 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
     add_bits(&b, entry->is_unanswered, 1);
     add_bits(&b, entry->nunanswered, 3);
     add_bits(&b, entry->is_undeliverable, 1);
+    add_bits(&b, entry->was_picked_up, 1);
     add_sym(out, entry->handler);
     kap_add_le64(out, entry->destination.address);
     add_sym(out, entry->destination.options);
@@ -106,6 +107,7 @@ static void decode_nflog_entry(struct kap_active_alert *alert, struct kap_reader
     stored.is_unanswered = take_bits(&v, 1);
     stored.nunanswered = take_bits(&v, 3) & 7;
     stored.is_undeliverable = take_bits(&v, 1);
+    stored.was_picked_up = take_bits(&v, 1);
     stored.queued_ns = get_wall_time(r);
     v = kap_get_le64(r, "number");
     stored.tag = (uint32_t)(v >> 32);
@@ -125,6 +127,7 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     add_bits(&b, e->is_only_acknowledged, 1);
     add_bits(&b, e->is_complete, 1);
     add_bits(&b, e->has_returned, 1);
+    add_bits(&b, e->is_exhausted, 1); /* Release 0.6.0 does the same from here on. */
     add_sym(out, e->schedule);
     kap_add_u64(out, b.v);
     kap_add_u64(out, e->round);
@@ -160,6 +163,7 @@ static void decode_escalation(struct kap_active_alert *alert, struct kap_reader 
     e->is_only_acknowledged = take_bits(&v, 1);
     e->is_complete = take_bits(&v, 1);
     e->has_returned = take_bits(&v, 1);
+    e->is_exhausted = take_bits(&v, 1);
     e->round = (uint32_t)kap_get_u64(r, "round");
     e->shifted_steps = (uint16_t)kap_get_u64(r, "shifts");
     const uint64_t on_call_steps = kap_get_u64(r, "shifts");

@@ -36,6 +36,8 @@ enum command {
     SET_THREAD,
     UNEVALUATED,
     NO_DATA = 20,
+    /* This is no flag of UNANSWERED, because a leader of release 0.6.0 has to ignore it. */
+    CALL_WITHOUT_KEY = 25,
     CLOSE = 30,
     PING,
     /* This has a kind of its own, because release 0.6.0 would also close an alert that was posted again. */
@@ -463,28 +465,36 @@ static void execute_escalate(struct kap_topics *ts, struct kap_reader *r, struct
 
 /* --- Calls that nobody has answered --- */
 
-void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, bool is_undeliverable,
+void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, enum kap_miss miss,
                             struct kap_buf *out)
 {
-    kap_add_u64(out, UNANSWERED);
+    kap_add_u64(out, miss == KAP_MISS_NO_KEY ? CALL_WITHOUT_KEY : UNANSWERED);
     kap_add_str(out, row.topic);
     kap_add_str(out, row.id);
     kap_add_str(out, handler);
     add_time(out, sent_ns);
-    kap_add_u64(out, is_undeliverable); /* Release 0.5.0 neither writes nor reads this. */
+    kap_add_u64(out, miss == KAP_MISS_UNDELIVERABLE); /* Release 0.5.0 neither writes nor reads this. */
 }
 
-static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+static void execute_miss(struct kap_topics *ts, struct kap_reader *r, enum kap_miss miss, struct kap_effects *effects)
 {
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const int64_t sent_ns = get_wall_time(r);
-    const bool is_undeliverable = r->in.n && kap_get_u64(r, "flags");
-    if (!o || r->bad || o->level == KAP_LEVEL_OK ||
-        !kap_contacts_note_unanswered(ts, o, handler, sent_ns, is_undeliverable))
-        return;
-    kap_effects_add_change(ts, effects, o);
-    kap_row_set_timer(ts, o, 0);
+    if (r->in.n && kap_get_u64(r, "flags"))
+        miss = KAP_MISS_UNDELIVERABLE;
+    if (o && !r->bad && o->level != KAP_LEVEL_OK && kap_contacts_note_unanswered(ts, o, handler, sent_ns, miss))
+        kap_effects_add_change(ts, effects, o);
+}
+
+static void execute_unanswered(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    execute_miss(ts, r, KAP_MISS_NO_ANSWER, effects);
+}
+
+static void execute_call_without_key(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    execute_miss(ts, r, KAP_MISS_NO_KEY, effects);
 }
 
 /* --- Replayed dead letters --- */
@@ -678,6 +688,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [END] = execute_end,
         [ESCALATE] = execute_escalate,
         [UNANSWERED] = execute_unanswered,
+        [CALL_WITHOUT_KEY] = execute_call_without_key,
         [POST] = execute_post,
         [CLOSE] = execute_close,
         [REPEATED_CLOSE] = execute_repeated_close,

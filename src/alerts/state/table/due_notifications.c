@@ -16,9 +16,7 @@ static void add_mute_reason(void *ctx, const struct kap_silence *s)
     *(unsigned *)ctx |= s->is_acknowledgement ? KAP_MUTED_ACKNOWLEDGED : KAP_MUTED_SILENCE;
 }
 
-/* Stores the topics whose silences apply to the row, and returns their number. They are the row's own topic, the other
- * topic of its alert node, and the topic that it was moved from. */
-static size_t get_silence_topics(const struct kap_active_alert *o, const struct kap_sym *ret[3])
+size_t kap_due_get_silence_topics(const struct kap_active_alert *o, const struct kap_sym *ret[3])
 {
     const struct kap_sym *const all[] = { o->topic->name, kap_row_get_other_topic(o), o->former_topic };
     size_t n = 0;
@@ -35,7 +33,7 @@ unsigned kap_due_get_mutes(struct kap_topics *ts, const struct kap_active_alert 
     if (!ts->opts.silences || !kap_silences_any(ts->opts.silences))
         return mutes;
     const struct kap_sym *topics[3] = { kap_sym(ev->topic) };
-    const size_t n = o ? get_silence_topics(o, topics) : 1;
+    const size_t n = o ? kap_due_get_silence_topics(o, topics) : 1;
     struct kap_event same = kap_event_borrow(ev);
     for (size_t i = 0; i < n; i++) {
         same.topic = kap_sym_str(topics[i]);
@@ -50,7 +48,8 @@ bool kap_due_find_acknowledgement(struct kap_topics *ts, const struct kap_active
                                   void *ctx)
 {
     const struct kap_sym *topics[3];
-    const size_t n = ts->opts.silences && kap_silences_any(ts->opts.silences) ? get_silence_topics(o, topics) : 0;
+    const size_t n = ts->opts.silences && kap_silences_any(ts->opts.silences) ? kap_due_get_silence_topics(o, topics)
+                                                                              : 0;
     bool found = false;
     for (size_t i = 0; i < n && !found; i++)
         found = kap_silences_find_ack(ts->opts.silences, kap_sym_str(topics[i]), kap_state_id(o->state), &o->timestamps,

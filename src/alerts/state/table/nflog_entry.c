@@ -305,12 +305,13 @@ void kap_nflog_note_stale_page(struct kap_nflog_entry *entry)
 
 /* --- Calls and SMS --- */
 
-void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, bool is_undeliverable, int64_t wall_ns)
+void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, enum kap_miss miss, int64_t wall_ns)
 {
     assert(entry->is_open);
     set_listed_result(entry, KAP_RESULT_REFUSED, wall_ns);
     entry->is_unanswered = true;
-    entry->is_undeliverable = is_undeliverable;
+    entry->is_undeliverable = miss == KAP_MISS_UNDELIVERABLE;
+    entry->was_picked_up = miss == KAP_MISS_NO_KEY;
     if (!is_contact(entry))
         return;
     entry->result = KAP_RESULT_REFUSED;

@@ -86,6 +86,8 @@ struct kap_nflog_entry {
     unsigned nunanswered : 3;
     /* The latest of them failed in the phone network, and not because the person was away or busy. */
     bool is_undeliverable : 1;
+    /* The latest of them was picked up, so the person may have heard it. */
+    bool was_picked_up : 1;
     /* A hash of the person whose acknowledgement was announced to the destination, or 0 (announcements.h). */
     uint16_t announced_by;
     /* For a contact, the time from `queued_ns` to the final result. kap_nflog_get_result_time() reads it. */
@@ -204,7 +206,7 @@ void kap_nflog_note_stale_page(struct kap_nflog_entry *entry);
 /* --- Calls and SMS --- */
 /* Records that the service had accepted a call or SMS about the open alert, but has not reached the person. A contact
  * then counts as not notified. For the handler of a topic only the listed result changes. */
-void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, bool is_undeliverable, int64_t wall_ns);
+void kap_nflog_note_unanswered(struct kap_nflog_entry *entry, enum kap_miss miss, int64_t wall_ns);
 /* Starts to count the contact's unanswered calls anew. */
 void kap_nflog_forget_unanswered(struct kap_nflog_entry *entry);
 

@@ -221,30 +221,6 @@ bool kap_topics_is_silence_over(struct kap_topics *ts, const struct kap_silence 
 
 /* --- Escalations, and alerts that have reached nobody --- */
 
-static bool is_named_before(const struct kap_steps *steps, size_t step, struct kap_str person)
-{
-    for (size_t i = 0; i < step; i++)
-        for (size_t k = 0; k < steps->v[i].n; k++)
-            if (kap_str_eq(steps->v[i].v[k].id, person))
-                return true;
-    return false;
-}
-
-/* Returns the step with only the people whom it will notify, who are stored in `buffer`. A person is notified once in a
- * round, unless the step exists to repeat that. */
-static struct kap_step_people select_new_people(const struct kap_steps *steps, size_t step,
-                                                struct kap_step_person *buffer)
-{
-    const struct kap_step_people *all = &steps->v[step];
-    struct kap_step_people ret = *all;
-    ret.v = buffer;
-    ret.n = 0;
-    for (size_t k = 0; k < all->n; k++)
-        if (all->repeats || !is_named_before(steps, step, all->v[k].id))
-            buffer[ret.n++] = all->v[k];
-    return ret;
-}
-
 void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_escalation *e,
                                void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx)
 {
@@ -257,9 +233,7 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
         fn(ctx, &(struct kap_next_step){ 0, at_ns, &steps->v[0] });
     for (uint32_t i = e->step + 1; steps && i < steps->n; i++) {
         at_ns += steps->v[i].after_ns - steps->v[i - 1].after_ns;
-        KAP_AUTO_FREE struct kap_step_person *buffer = KAP_ARRAY(struct kap_step_person, steps->v[i].n + 1);
-        const struct kap_step_people people = select_new_people(steps, i, buffer);
-        fn(ctx, &(struct kap_next_step){ i, at_ns, &people });
+        fn(ctx, &(struct kap_next_step){ i, at_ns, &steps->v[i] });
     }
     kap_unlock(&ts->lock);
 }
@@ -348,6 +322,8 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
                             kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns) ? KAP_UNREACHED_PEOPLE
                                                                                             : KAP_UNREACHED_NO_SCHEDULE,
                             e->schedule);
+        else if (e->is_exhausted && o->level == KAP_LEVEL_CRITICAL)
+            count_unreached(u, o, KAP_UNREACHED_EXHAUSTED, e->schedule);
     }
 }
 
@@ -379,6 +355,9 @@ void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_b
         kap_buf_adds(out, "the match of every handler is false for ");
     else if (u->why == KAP_UNREACHED_HANDOVER)
         kap_buf_adds(out, "nobody was reached to take over or help with ");
+    else if (u->why == KAP_UNREACHED_EXHAUSTED)
+        kap_buf_addf(out, "the schedule %.*s has no further step and no `repeat`, and nobody has acknowledged ",
+                     KAP_STR_ARG(u->name));
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
     else

@@ -187,9 +187,8 @@ void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, st
 /* Reports that an endpoint accepted a notification that this member began to send while it was still the leader. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 /* Reports that a notification has not reached its person although the handler's service accepted it, as when nobody
- * answers a call. `is_undeliverable` means that the phone network has failed or blocked it. The command does nothing if
- * the handler was notified again after `sent_ns`. */
-void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, bool is_undeliverable,
+ * answers a call. The command does nothing if the handler was notified again after `sent_ns`. */
+void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, enum kap_miss miss,
                             struct kap_buf *out);
 /* Deletes a topic with all its rows. */
 void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out);
@@ -296,6 +295,7 @@ enum kap_unreached_reason {
     KAP_UNREACHED_NO_SCHEDULE, /* The schedule does not exist. */
     KAP_UNREACHED_UNMATCHED,   /* A `match` cannot be evaluated for it, or a handler that matches has missed it. */
     KAP_UNREACHED_FILTERED,    /* Every `match` is false for it, which is the user's choice. */
+    KAP_UNREACHED_EXHAUSTED,   /* It is critical, and has run out of steps although nobody has acknowledged it. */
 };
 
 /* The open alerts of one topic that have reached nobody for the same reason. */

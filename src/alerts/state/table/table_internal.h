@@ -164,6 +164,9 @@ const struct kap_active_alert *kap_inhibitions_find_source(const struct kap_topi
 void kap_inhibitions_free_all(struct kap_topics *ts);
 
 /* --- What is due to a handler (due_notifications.h has the rules, and names their files) --- */
+/* Stores the topics whose silences apply to the row, and returns their number. They are the row's own topic, the other
+ * topic of its alert node, and the topic that it was moved from. */
+size_t kap_due_get_silence_topics(const struct kap_active_alert *o, const struct kap_sym *ret[3]);
 /* Returns the reasons (enum kap_mute_reason) why the event is muted, or 0. `o` is NULL if the row has no active
  * alert. */
 unsigned kap_due_get_mutes(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_event *ev,

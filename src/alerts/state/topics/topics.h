@@ -46,6 +46,9 @@ struct kap_topics_options {
     struct kap_topic_store store;
     /* States that have been OK and unchanged for this long are deleted. With 0 they are kept. */
     int64_t forget_after_ns;
+    /* A repetition of an open-ended alert counts as a new outage this long after its acknowledgement
+     * (escalation/repetitions.h). With 0 it never does. */
+    int64_t new_outage_after_ns;
     /* Whether states outlast the run of their task. If not, the states of closed anonymous topics are deleted, and
      * nothing is stored. */
     bool persist;

@@ -3,6 +3,7 @@
  * due_notifications.h applies, but changes nothing. */
 #include "alerts/state/table/table_internal.h"
 
+#include "alerts/notify/destination.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/topics/routing.h"
 #include "base/memory/mem.h"
@@ -174,6 +175,34 @@ static void report_all_handlers(const struct query *v, void (*fn)(void *ctx, con
         report_handler(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
 }
 
+/* The caller's callback, and the IDs of the receivers that it was called with. */
+struct reported {
+    void (*fn)(void *ctx, const struct kap_topic_receiver *r);
+    void *ctx;
+    struct kap_map *ids;
+};
+
+static void report_and_note(void *ctx, const struct kap_topic_receiver *r)
+{
+    struct reported *all = ctx;
+    (void)kap_map_put(all->ids, r->id, all);
+    all->fn(all->ctx, r);
+}
+
+/* Reports the handlers, and then the notified contacts that belong to none of their schedules, as after a handover. */
+static void report_all_receivers(const struct query *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r),
+                                 void *ctx)
+{
+    struct reported all = { fn, ctx, kap_map_new() };
+    report_all_handlers(v, report_and_note, &all);
+    for (size_t i = 0; v->alert && i < v->alert->nflog_count; i++) {
+        const struct kap_str id = kap_sym_str(v->alert->nflog[i].handler);
+        if (kap_is_contact(id) && !kap_map_get(all.ids, id))
+            report_and_note(&all, &(struct kap_topic_receiver){ id, "oncall", "", KAP_UNSENT_TURN });
+    }
+    kap_map_free(all.ids);
+}
+
 void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                               void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
@@ -184,7 +213,7 @@ void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struc
     if (st && kap_event_decode(st->active_alert ? kap_row_get_representative(ts, st->active_alert)
                                                 : kap_state_get_event(ts, t, st),
                                &ev, NULL) == KAP_OK)
-        report_all_handlers(&(struct query){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->active_alert }, fn, ctx);
+        report_all_receivers(&(struct query){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->active_alert }, fn, ctx);
     kap_event_unref(ev);
     kap_unlock(&ts->lock);
 }

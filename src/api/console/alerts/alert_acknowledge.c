@@ -1,7 +1,7 @@
 /* The routes by which users act on open alerts, and the functions of alert_acknowledge.h:
  *
  * - POST /alerts/take acknowledges alerts. An acknowledgement is stored as a silence of the kind "on-it", which has the
- *   user's name and lists the alerts.
+ *   user's name and lists the alerts. With "to" it stores a handover instead (alerts/silences/silence.h).
  * - POST /alerts/release removes alerts from their acknowledgements.
  * - POST /alerts/end and /alerts/escalate send commands to the leader, which ends the alerts or moves them to the next
  *   step of their on-call schedule.
@@ -154,10 +154,20 @@ static bool send_end_command(const struct targets *t, const struct kap_listed_al
     return true;
 }
 
+bool kap_alert_is_raised(const struct kap_listed_alert *a)
+{
+    return a->origin && strcmp(a->origin, KAP_ORIGIN_HEARTBEAT) != 0;
+}
+
+int64_t kap_alert_get_repetition_time(const struct kap_listed_alert *a)
+{
+    return kap_alert_is_raised(a) && !a->ended_ns && a->time_ns > a->level_ns ? a->time_ns : 0;
+}
+
 /* Sends the command that ends the alert, unless a rule, a heartbeat or a Prometheus is responsible for it. */
 static bool send_end_command_if_raised(const struct targets *t, const struct kap_listed_alert *a)
 {
-    return a->origin && strcmp(a->origin, KAP_ORIGIN_HEARTBEAT) != 0 && send_end_command(t, a);
+    return kap_alert_is_raised(a) && send_end_command(t, a);
 }
 
 /* Sends a command for each escalation of the alert that has a further step. Returns false if none has. */
@@ -221,16 +231,16 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     return good;
 }
 
-/* Calls `fn` with the current acknowledgement of the alert that `entry` names, if there is one. */
-static void find_acknowledgement(const struct targets *t, const json_t *entry,
-                                 void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
-                                 void *ctx)
+/* Calls `fn` with the current acknowledgement or handover of the alert that `entry` names, if there is one. */
+static void find_response(const struct targets *t, const json_t *entry, bool wants_handover, kap_silence_alert_fn fn,
+                          void *ctx)
 {
     const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
     struct kap_alert_timestamps timestamps;
     (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
-    (void)kap_silences_find_ack(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &timestamps,
-                                kap_clock_wall(t->api->clock), fn, ctx);
+    (void)(wants_handover ? kap_silences_find_handover
+                          : kap_silences_find_ack)(kap_stored_silences_registry(t->api->silences), row.topic, row.id,
+                                                   &timestamps, kap_clock_wall(t->api->clock), fn, ctx);
 }
 
 /* A search for an acknowledgement by another user, for the option "if-free". */
@@ -258,7 +268,7 @@ static bool check_no_conflict(const struct targets *t, struct kap_str by)
     size_t i;
     json_array_foreach(t->entries, i, v)
     {
-        find_acknowledgement(t, v, report_conflict, &r);
+        find_response(t, v, false, report_conflict, &r);
     }
     return !r.found;
 }
@@ -417,13 +427,13 @@ static void note_ack_time(void *ctx, const struct kap_silence *s, const struct k
 }
 
 /* Returns the creation time for a new acknowledgement. If the same user has already acknowledged the first alert, that
- * time is kept, so that adding a note does not reset it. */
+ * time is kept, so that adding a note does not reset it. A repeated handover keeps its time likewise. */
 static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
     const json_t *first = json_array_get(alerts, 0);
     const int64_t now_ns = kap_clock_wall(t->api->clock);
     struct ack_time_search search = { .by = by };
-    find_acknowledgement(t, first, note_ack_time, &search);
+    find_response(t, first, t->entry_flags.handed_by.n > 0, note_ack_time, &search);
     return search.time_ns ? search.time_ns : now_ns;
 }
 
@@ -478,14 +488,22 @@ static void skip_contact(void *ctx, struct kap_str contact)
 {
 }
 
-/* Reads in whose name the alerts are acknowledged: the person to whom "to" hands them over, who is then notified, else
- * the user of read_name(). Responds with an error and returns false on failure. */
+/* Returns who makes the request: the user who is logged in, else "by" in the body, which may be empty. */
+static struct kap_str get_requester(struct kap_request *rq, const json_t *body)
+{
+    return kap_request_user(rq).n ? kap_request_user(rq) : kap_str_trim(kap_json_get_str(body, "by"));
+}
+
+/* Reads who gets the alerts: the person to whom "to" hands them over, else the user of read_name(). Responds with an
+ * error and returns false on failure. */
 static bool read_assignee(struct targets *t, const json_t *body, struct kap_str *ret)
 {
     *ret = kap_str_trim(kap_json_get_str(body, "to"));
     t->entry_flags.notifies = ret->n > 0;
     if (ret->n == 0)
         return read_name(t->rq, body, ret);
+    const struct kap_str requester = get_requester(t->rq, body);
+    t->entry_flags.handed_by = requester.n ? requester : KAP_STR("a user");
     if (t->api->oncall && kap_oncall_each_contact(t->api->oncall, *ret, skip_contact, NULL))
         return true;
     kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));
@@ -561,7 +579,7 @@ static void run_command(struct targets t)
 {
     json_t *body = read_body(t.rq);
     t.entries = json_array();
-    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
+    t.by = get_requester(t.rq, body);
     if (body && find_targets(&t, body, true)) {
         const bool is_done = kap_alerts_await_commands(t.api->alerts);
         struct kap_json j;

@@ -27,5 +27,9 @@ enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_aler
  * open. */
 enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
                                         struct kap_error *err);
+/* Returns whether a person or a client of Opsgenie's API has raised the alert, so that no rule will ever end it. */
+bool kap_alert_is_raised(const struct kap_listed_alert *a);
+/* Returns when the sender of such an alert has last repeated it at its present level, or 0. */
+int64_t kap_alert_get_repetition_time(const struct kap_listed_alert *a);
 
 #endif

@@ -11,6 +11,7 @@
 #include "alerts/state/events/identity.h"
 #include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
+#include "api/console/alerts/alert_acknowledge.h"
 #include "api/console/alerts/alert_incident.h"
 #include "api/console/alerts/alert_texts.h"
 #include "base/encoding/json_member.h"
@@ -114,8 +115,21 @@ static void write_active_ack(void *ctx, const struct kap_silence *silence, const
     kap_json_object_end(j);
 }
 
-/* Writes "by": the active acknowledgement of an open alert, or who had acknowledged an alert when it ended. Writes
- * nothing if there is none. */
+/* Writes a handover that nobody has answered yet as the member "handover". */
+static void write_handover(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
+{
+    struct kap_json *j = ctx;
+    kap_json_member_object(j, "handover");
+    kap_json_member_str(j, "to", silence->author);
+    kap_json_member_str(j, "by", a->handed_by);
+    kap_json_member_time(j, "since", silence->created_ns);
+    if (silence->comment.n)
+        kap_json_member_str(j, "note", silence->comment);
+    kap_json_object_end(j);
+}
+
+/* Writes "by": the active acknowledgement of an open alert, or who had acknowledged an alert when it ended. An open
+ * alert without one may have a "handover". */
 static void write_acknowledgement(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
 {
     const struct kap_listed_alert *a = it->alert;
@@ -125,6 +139,11 @@ static void write_acknowledgement(const struct alert_selection *s, const struct 
             found = kap_silences_find_ack(kap_stored_silences_registry(s->api->silences),
                                           kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id,
                                           &a->timestamps, s->now_ns, write_active_ack, j);
+    } else if (it->state != KAP_ALERT_ENDED && s->api->silences) {
+        for (size_t i = 0; i < a->ntopics; i++)
+            if (kap_silences_find_handover(kap_stored_silences_registry(s->api->silences), kap_sym_str(a->topics[i]),
+                                           a->id, &a->timestamps, s->now_ns, write_handover, j))
+                break;
     } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
         kap_json_member_object(j, "by");
         kap_json_member_str(j, "name", a->by);
@@ -339,6 +358,7 @@ void alert_begin_row(const struct alert_selection *s, const struct alert_row *ro
     write_optional_time(j, "open-since", a->open_ns);
     write_optional_time(j, "level-since", a->level_ns);
     write_optional_time(j, "no-data-since", a->no_data_ns);
+    write_optional_time(j, "last-repeated", kap_alert_get_repetition_time(a));
     write_optional_time(j, "ended", a->ended_ns);
     if (a->has_expired)
         kap_json_member_bool(j, "expired", true);

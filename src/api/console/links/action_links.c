@@ -1,6 +1,6 @@
 /* The routes of action links (/a/TOKEN). An action link is a signed link in a notification
- * (alerts/notify/content/action_link.h) that acknowledges or silences an alert without a login. GET and HEAD only show
- * a page (action_page.h), because link previews and mail scanners open links too. POST performs the action.
+ * (alerts/notify/content/action_link.h) that acknowledges, silences or ends an alert without a login. GET and HEAD only
+ * show a page (action_page.h), because link previews and mail scanners open links too. POST performs the action.
  *
  * Each POST states which state of the alert its sender has seen. If the alert was acknowledged or silenced since, the
  * request changes nothing: it is a repetition, or another user was faster.
@@ -18,6 +18,7 @@
 #include "api/console/alerts/alert_acknowledge.h"
 #include "api/console/links/action_page.h"
 #include "api/console/routes.h"
+#include "cluster/alerts/alerts_api.h"
 #include "config/definitions/action_links.h"
 #include "config/definitions/silences.h"
 #include "api/http/authentication/cookie.h"
@@ -152,6 +153,7 @@ static enum kap_status apply_action(const struct link_request *v, enum link_acti
     case ACTION_UNACKNOWLEDGE: return kap_alert_unacknowledge(v->api, which, err);
     case ACTION_SILENCE: return create_silence(v, by, kap_str(note), err);
     case ACTION_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(make_silence_id(v)), err);
+    case ACTION_END:
     case ACTION_NONE: break;
     }
     return KAP_EINVAL;
@@ -184,6 +186,7 @@ static bool is_in_requested_state(const struct action_page *v, enum link_action 
     case ACTION_UNACKNOWLEDGE: return v->alerts.nacknowledged == 0;
     case ACTION_SILENCE: return v->alerts.nsilenced == v->alerts.nopen || v->is_silenced_by_link;
     case ACTION_END_SILENCE: return !v->is_silenced_by_link;
+    case ACTION_END:
     case ACTION_NONE: break;
     }
     return false;
@@ -240,6 +243,30 @@ static void reply_with_state(struct link_request *v, enum link_action what, stru
     reply_outcome(v, what, by, is_success ? 200 : 409, text.p);
 }
 
+/* Ends the one alert that the field "alert" names, if it is unchanged and will not end by itself, and responds. */
+static void end_alert(struct link_request *v, struct kap_str by)
+{
+    const struct linked_alerts *all = &v->page.alerts;
+    const uint64_t wanted = strtoull(kap_arena_str(kap_request_arena(v->rq), kap_request_form(v->rq, "alert")).p, NULL,
+                                     16);
+    const struct linked_alert *a = all->v;
+    while (a < all->v + all->nopen && !(a->can_be_ended && action_page_identify_alert(a) == wanted))
+        a++;
+    if (a == all->v + all->nopen) {
+        reply_with_state(v, ACTION_END, by, false);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end(a->row, a->changed_ns, by, &command);
+    kap_alerts_send_command(v->api->alerts, kap_buf_str(&command));
+    kap_log(KAP_LOG_INFO, "alert", "an alert was ended by a link", kap_kv_n("topic", a->row.topic),
+            kap_kv_n("event", a->row.id), kap_kv_n("by", by), kap_kv_n("handler", all->receiver));
+    const bool is_done = kap_alerts_await_commands(v->api->alerts);
+    (void)load_alerts(v);
+    reply_outcome(v, ACTION_END, by, is_done ? 200 : 202,
+                  is_done ? "Done: the alert has ended." : "The alert will end as soon as the cluster has a leader.");
+}
+
 /* Performs the action unless the request is outdated or the alert has ended, and responds. */
 static void perform_action(struct link_request *v, enum link_action what)
 {
@@ -247,10 +274,14 @@ static void perform_action(struct link_request *v, enum link_action what)
     const bool is_silence_action = what == ACTION_SILENCE || what == ACTION_END_SILENCE;
     struct kap_error err;
     if (what == ACTION_NONE) {
-        kap_reply_error(v->rq, 400, "do must be take, release, silence or end-silence");
+        kap_reply_error(v->rq, 400, "do must be take, release, silence, end-silence or end");
         return;
     }
     remember_name(v, by);
+    if (what == ACTION_END) {
+        end_alert(v, by);
+        return;
+    }
     if (v->page.alerts.nopen == 0 || is_outdated(v, what)) {
         reply_with_state(v, what, by, false);
         return;
@@ -304,7 +335,7 @@ static void revoke_links(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_action_links[] = {
     { "GET", "/" KAP_ACTION_LINK_PATH, show_page, KAP_FOR_LINKS, 0, "do" },
     { "HEAD", "/" KAP_ACTION_LINK_PATH, show_page, KAP_FOR_LINKS, 0, "do" },
-    { "POST", "/" KAP_ACTION_LINK_PATH, handle_action, KAP_FOR_LINKS, FORM_BYTES, "do seen by" },
+    { "POST", "/" KAP_ACTION_LINK_PATH, handle_action, KAP_FOR_LINKS, FORM_BYTES, "do seen by alert" },
     { "DELETE", "/alerts/links", revoke_links, KAP_FOR_API, 0 },
     { 0 },
 };

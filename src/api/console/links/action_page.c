@@ -37,14 +37,20 @@ static const struct {
     [ACTION_SILENCE] = { "silence", "Silence 2 h" },
     [ACTION_UNACKNOWLEDGE] = { "release", "Unacknowledge" },
     [ACTION_END_SILENCE] = { "end-silence", "End the silence" },
+    [ACTION_END] = { "end", "End" },
 };
 
 enum link_action action_page_parse_action(struct kap_str name)
 {
-    enum link_action a = ACTION_END_SILENCE;
+    enum link_action a = ACTION_END;
     while (a > ACTION_NONE && !kap_str_is(name, actions[a].name))
         a--;
     return a;
+}
+
+uint64_t action_page_identify_alert(const struct linked_alert *a)
+{
+    return kap_action_link_alert(a->row.topic, a->row.id) ^ (uint64_t)a->changed_ns;
 }
 
 /* --- The Content-Security-Policy --- */
@@ -114,6 +120,17 @@ void action_page_write_status(const struct action_page *v, struct kap_buf *out)
         kap_buf_adds(out, ", and they are silenced");
 }
 
+/* Appends a sentence with the time that has passed since `since_ns` between the two texts, unless that is 0. */
+static void add_age(const struct action_page *v, const char *before, int64_t since_ns, const char *after,
+                    struct kap_buf *out)
+{
+    if (!since_ns)
+        return;
+    kap_buf_adds(out, before);
+    kap_html_duration(out, v->alerts.now_ns - since_ns);
+    kap_buf_adds(out, after);
+}
+
 /* Appends two paragraphs: the alert's message, and one such as "Critical for 5 min, not acknowledged." */
 static void add_state(const struct action_page *v, const struct linked_alert *a, struct kap_buf *out)
 {
@@ -130,7 +147,23 @@ static void add_state(const struct action_page *v, const struct linked_alert *a,
     kap_html_duration(out, v->alerts.now_ns - a->since_ns);
     kap_buf_adds(out, ", ");
     kap_html_text(out, kap_buf_str(&sentence));
-    kap_buf_adds(out, ".</p>\n");
+    kap_buf_addc(out, '.');
+    add_age(v, " No data for ", a->no_data_ns, ".", out);
+    add_age(v, " Last repeated ", a->repeated_ns, " ago.", out);
+    kap_buf_adds(out, "</p>\n");
+}
+
+/* Appends a form that ends this one alert, if it will not end by itself. */
+static void add_end_form(const struct linked_alert *a, struct kap_buf *out)
+{
+    if (!a->can_be_ended)
+        return;
+    kap_buf_addf(out,
+                 "<form method=\"post\">\n<input type=\"hidden\" name=\"alert\" value=\"%llx\">\n"
+                 "<div>This alert does not end by itself. End it if the problem is over.</div>\n"
+                 "<button name=\"do\" value=\"%s\">%s</button>\n</form>\n",
+                 (unsigned long long)action_page_identify_alert(a), actions[ACTION_END].name,
+                 actions[ACTION_END].label);
 }
 
 /* Appends a paragraph with a link to the alert's page on the console. */
@@ -153,6 +186,7 @@ static void add_list(const struct action_page *v, struct kap_buf *out)
         kap_buf_adds(out, "<li>");
         add_console_link(&v->alerts.v[i], v->alerts.v[i].row.id, out);
         add_state(v, &v->alerts.v[i], out);
+        add_end_form(&v->alerts.v[i], out);
         kap_buf_adds(out, "</li>\n");
     }
     if (v->alerts.n > LISTED_MAX)
@@ -237,10 +271,12 @@ void action_page_write(const struct action_page *v, enum link_action preferred, 
         add_state(v, &all->v[0], out);
     if (all->nopen)
         add_form(v, preferred, name, out);
-    if (all->n == 1)
+    if (all->n == 1) {
+        add_end_form(&all->v[0], out);
         add_console_link(&all->v[0], KAP_STR("Open it on the console"), out);
-    else
+    } else {
         add_list(v, out);
+    }
     end_page(out);
 }
 

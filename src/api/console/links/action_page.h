@@ -9,7 +9,14 @@
 #include "api/console/links/linked_alerts.h"
 
 /* What a user can do with the alert. It is the parameter "do" of the form and of links. */
-enum link_action { ACTION_NONE, ACTION_ACKNOWLEDGE, ACTION_SILENCE, ACTION_UNACKNOWLEDGE, ACTION_END_SILENCE };
+enum link_action {
+    ACTION_NONE,
+    ACTION_ACKNOWLEDGE,
+    ACTION_SILENCE,
+    ACTION_UNACKNOWLEDGE,
+    ACTION_END_SILENCE,
+    ACTION_END
+};
 
 /* Returns the action with that name, such as "silence", or ACTION_NONE if there is none. */
 enum link_action action_page_parse_action(struct kap_str name);
@@ -21,6 +28,9 @@ struct action_page {
     bool is_silenced_by_link;
 };
 
+/* Returns the value by which the button "End" names an alert. It changes with the alert, so that an old page cannot end
+ * a later outage. */
+uint64_t action_page_identify_alert(const struct linked_alert *a);
 /* Appends the status of the alert as plain text, such as "acknowledged by ann", "not acknowledged", "it is silenced" or
  * "it is OK again". */
 void action_page_write_status(const struct action_page *v, struct kap_buf *out);

@@ -31,7 +31,12 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
                                               .level = it.state == KAP_ALERT_ENDED ? KAP_LEVEL_OK : a->level,
                                               .state = it.state,
                                               .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
-                                              .ack_by = kap_arena_str(s->arena, it.ack_by) };
+                                              .ack_by = kap_arena_str(s->arena, it.ack_by),
+                                              .changed_ns = a->changed_ns,
+                                              .repeated_ns = kap_alert_get_repetition_time(a),
+                                              .no_data_ns = a->no_data_ns,
+                                              .can_be_ended = !a->ended_ns &&
+                                                              (kap_alert_is_raised(a) || a->no_data_ns) };
 }
 
 /* Adds the alerts of the rows, except `known` and those that still wait in the queue of the receiver. */

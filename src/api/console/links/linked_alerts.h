@@ -23,6 +23,11 @@ struct linked_alert {
     int64_t since_ns;
     /* Who has acknowledged the alert; empty if nobody has. */
     struct kap_str ack_by;
+    /* The wall-clock times of the alert's latest change, of its last repetition, and since which it has had no data.
+     * The last two may be 0. */
+    int64_t changed_ns, repeated_ns, no_data_ns;
+    /* The alert is open and will not end by itself, because it was raised by a person or a sender, or has no data. */
+    bool can_be_ended;
 };
 
 struct linked_alerts {

@@ -98,18 +98,20 @@ static void handle_key(const struct callback *c)
 /* The final states of calls and SMS. Twilio also reports others, such as "sent", which are ignored. */
 static const struct outcome {
     const char *field, *status, *text;
+    /* The call or SMS has arrived at the phone. */
     bool has_reached;
-    /* The phone network has failed, which an operator has to know. */
-    bool is_undeliverable;
+    /* Why the person may still not know of the alert. A voicemail also completes a call, so the leader is asked to
+     * check whether the key was pressed. */
+    enum kap_miss miss;
 } outcomes[] = {
-    { "CallStatus", "completed", "the call was answered", true },
-    { "CallStatus", "no-answer", "nobody answered the call", false },
-    { "CallStatus", "busy", "the line was busy", false },
-    { "CallStatus", "failed", "the call could not be connected", false, true },
-    { "CallStatus", "canceled", "the call was cancelled", false },
+    { "CallStatus", "completed", "the call was answered", true, KAP_MISS_NO_KEY },
+    { "CallStatus", "no-answer", "nobody answered the call", false, KAP_MISS_NO_ANSWER },
+    { "CallStatus", "busy", "the line was busy", false, KAP_MISS_NO_ANSWER },
+    { "CallStatus", "failed", "the call could not be connected", false, KAP_MISS_UNDELIVERABLE },
+    { "CallStatus", "canceled", "the call was cancelled", false, KAP_MISS_NO_ANSWER },
     { "MessageStatus", "delivered", "the SMS was delivered", true },
-    { "MessageStatus", "undelivered", "the SMS was not delivered", false, true },
-    { "MessageStatus", "failed", "the SMS could not be sent", false, true },
+    { "MessageStatus", "undelivered", "the SMS was not delivered", false, KAP_MISS_UNDELIVERABLE },
+    { "MessageStatus", "failed", "the SMS could not be sent", false, KAP_MISS_UNDELIVERABLE },
 };
 
 static struct kap_str describe_outcome(const struct outcome *o, struct kap_request *rq)
@@ -122,7 +124,7 @@ static struct kap_str describe_outcome(const struct outcome *o, struct kap_reque
     return kap_str(o->text);
 }
 
-/* Records the outcome for each alert in the history, and reports to the leader if the person was not reached. */
+/* Records the outcome for each alert in the history, and reports to the leader if the person may have missed it. */
 static void record_outcome(const struct callback *c, const struct outcome *o)
 {
     const struct linked_alerts *all = &c->alerts;
@@ -144,10 +146,10 @@ static void record_outcome(const struct callback *c, const struct outcome *o)
                       .error = o->has_reached ? KAP_STR("") : text },
         };
         kap_history_add_receipt(c->api->history, &receipt);
-        if (o->has_reached || all->receiver.n == 0)
+        if ((o->has_reached && o->miss != KAP_MISS_NO_KEY) || all->receiver.n == 0)
             continue;
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        kap_command_unanswered(a->row, all->receiver, all->made_ns + KAP_S, o->is_undeliverable, &command);
+        kap_command_unanswered(a->row, all->receiver, all->made_ns + KAP_S, o->miss, &command);
         kap_alerts_send_command(c->api->alerts, kap_buf_str(&command));
     }
     kap_alerts_wake_history(c->api->alerts);

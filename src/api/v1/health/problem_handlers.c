@@ -87,7 +87,7 @@ static void on_stuck_handler(void *ctx, const struct kap_stuck_handler *s)
 
 /* Handles open alerts that have not reached their recipients. Alerts that a handler's endpoint has refused count as a
  * failure of that handler. Other reasons, such as a missing schedule or no matching handler, are raised as a problem
- * directly. Alerts that the user's filters leave out are only a warning. */
+ * directly. Alerts that the user's filters leave out, or that have run out of steps, are only a warning. */
 static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -108,6 +108,10 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
         return;
     }
     const struct kap_str subject = kap_str(make_subject(ctx, u->topic, u->name));
+    if (u->why == KAP_UNREACHED_EXHAUSTED) {
+        kap_problem_raise(KAP_PROBLEM_NOBODY_ANSWERED, subject, "%s", text.p);
+        return;
+    }
     kap_problem_raise(KAP_PROBLEM_NOBODY_REACHED, subject, "%s", text.p);
     if (!kap_str_is(u->topic, KAP_TASK_ALERTS_TOPIC))
         kap_problem_limit_delay(KAP_PROBLEM_NOBODY_REACHED, subject, 0);

@@ -1,8 +1,10 @@
 /* What people are owed: examples for each rule of alerts/state/escalation/escalation.c. The schedule is that of driver.h. */
 #include "driver.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/table/receivers.h"
+#include "alerts/state/topics/topics_internal.h"
 
 #define ROUND \
     "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL dan/chat:CRITICAL dan/pager:CRITICAL"
@@ -22,6 +24,18 @@ static size_t count_refusals(const struct world *w)
     size_t n = 0;
     kap_topics_each_unreached(leader(w), add_refusal, &n);
     return n;
+}
+
+static void add_exhausted(void *ctx, const struct kap_unreached_alerts *u)
+{
+    *(bool *)ctx |= u->why == KAP_UNREACHED_EXHAUSTED;
+}
+
+static bool has_run_out(const struct world *w)
+{
+    bool ret = false;
+    kap_topics_each_unreached(follower(w), add_exhausted, &ret);
+    return ret;
 }
 
 static void add_unless_refusal(void *ctx, const struct kap_unreached_alerts *u)
@@ -220,6 +234,93 @@ WORLD_TEST(a_command_takes_one_step)
     SENT(w, "ann/chat:CRITICAL bob/chat:CRITICAL");
 }
 
+/* Returns steps that name Ann, Bob and Ann again. */
+static struct kap_steps *make_steps_ending_with_ann(void *ctx, struct kap_str schedule, int64_t now_ns)
+{
+    struct kap_steps *steps = kap_steps_new();
+    add_step(ctx, steps, 0);
+    add_step(ctx, steps, 1);
+    add_step(ctx, steps, 0);
+    return steps;
+}
+
+static void set_steps(struct world *w, struct kap_steps *(*make)(void *ctx, struct kap_str schedule, int64_t now_ns))
+{
+    const struct kap_schedules schedules = { w, schedule_revision, make, schedule_person, schedule_contact };
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_set_schedules(w->members[i], &schedules);
+}
+
+WORLD_TEST(a_step_notifies_a_person_whom_an_earlier_step_has_notified)
+{
+    set_steps(w, make_steps_ending_with_ann);
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, 2 * STEP_NS - KAP_S);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL");
+    advance(w, KAP_HOUR);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL");
+}
+
+WORLD_TEST(failures_do_not_bring_forward_a_step_without_new_people)
+{
+    set_steps(w, make_steps_ending_with_ann);
+    w->refusing = "";
+    page(w, KAP_LEVEL_CRITICAL);
+    w->refusing = NULL;
+    advance(w, STEP_NS - KAP_S);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "ann/chat:CRITICAL");
+}
+
+WORLD_TEST(a_critical_alert_that_runs_out_of_steps_is_reported)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, 3 * STEP_NS + 2 * KAP_MINUTE - KAP_S);
+    assert_false(has_run_out(w));
+    advance(w, 2 * KAP_S);
+    assert_true(has_run_out(w));
+    raise_level(w, KAP_LEVEL_WARNING);
+    assert_false(has_run_out(w));
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    assert_true(has_run_out(w));
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    assert_false(has_run_out(w));
+}
+
+WORLD_TEST(a_schedule_with_repeat_never_runs_out)
+{
+    w->rounds_ns = 2 * KAP_HOUR;
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, KAP_HOUR);
+    assert_false(has_run_out(w));
+}
+
+WORLD_TEST(an_alert_in_two_topics_pages_each_contact_once)
+{
+    w->rounds_ns = 5 * KAP_MINUTE;
+    define(w, "u", "oncall", "oncall", "ops", "");
+    page(w, KAP_LEVEL_CRITICAL);
+    submit(w, event_now(w, "u", "x", KAP_LEVEL_CRITICAL));
+    advance(w, 25 * KAP_MINUTE - KAP_S);
+    SENT(w, ROUND);
+    advance(w, 25 * KAP_MINUTE);
+    SENT(w, ROUND);
+}
+
+WORLD_TEST(the_second_topic_pages_by_itself_if_the_first_one_stops)
+{
+    w->rounds_ns = 5 * KAP_MINUTE;
+    define(w, "u", "oncall", "oncall", "ops", "");
+    page(w, KAP_LEVEL_CRITICAL);
+    submit(w, event_now(w, "u", "x", KAP_LEVEL_CRITICAL));
+    advance(w, 23 * KAP_MINUTE);
+    SENT(w, ROUND);
+    undefine(w, "t", "oncall");
+    advance(w, 2 * KAP_MINUTE + 2 * KAP_S);
+    SENT(w, "ann/chat:CRITICAL");
+}
+
 /* --- calls --- */
 
 static bool makes_calls(const void *options)
@@ -240,10 +341,10 @@ static void give_ann_a_phone(struct world *w)
     }
 }
 
-static void miss_call(struct world *w, bool is_undeliverable)
+static void miss_call(struct world *w, enum kap_miss miss)
 {
     struct kap_buf command = { 0 };
-    kap_command_unanswered(row_of("t", "x"), KAP_STR("ann/chat"), w->now_ns, is_undeliverable, &command);
+    kap_command_unanswered(row_of("t", "x"), KAP_STR("ann/chat"), w->now_ns, miss, &command);
     execute(w, &command);
 }
 
@@ -256,7 +357,7 @@ WORLD_TEST(an_unanswered_call_is_made_three_more_times)
     page(w, KAP_LEVEL_CRITICAL);
     for (int minutes = 1; minutes <= 8; minutes *= 2) {
         SENT(w, "phone:CRITICAL");
-        miss_call(w, false);
+        miss_call(w, KAP_MISS_NO_ANSWER);
         change_leader(w);
         restart(w, w->leader);
         advance(w, minutes * KAP_MINUTE - KAP_S);
@@ -268,12 +369,76 @@ WORLD_TEST(an_unanswered_call_is_made_three_more_times)
     SENT(w, "");
 }
 
+WORLD_TEST(a_voicemail_is_called_again_and_the_steps_keep_their_times)
+{
+    give_ann_a_phone(w);
+    w->contacts[0][1]->disabled = true;
+    const int64_t start_ns = w->now_ns;
+    page(w, KAP_LEVEL_CRITICAL);
+    for (int minutes = 1; minutes <= 4; minutes *= 2) {
+        SENT(w, "phone:CRITICAL");
+        miss_call(w, KAP_MISS_NO_KEY);
+        change_leader(w);
+        restart(w, w->leader);
+        advance(w, minutes * KAP_MINUTE - KAP_S);
+        SENT(w, "");
+        advance(w, 2 * KAP_S);
+        UNREACHED(w, "");
+    }
+    advance(w, start_ns + STEP_NS + KAP_S - w->now_ns);
+    SENT(w, "phone:CRITICAL bob/chat:CRITICAL");
+}
+
+static struct kap_steps *make_step_of_ann(void *ctx, struct kap_str schedule, int64_t now_ns)
+{
+    return schedule_person(ctx, KAP_STR("ann"));
+}
+
+WORLD_TEST(a_voicemail_of_the_last_person_has_reached_nobody)
+{
+    set_steps(w, make_step_of_ann);
+    give_ann_a_phone(w);
+    w->contacts[0][1]->disabled = true;
+    page(w, KAP_LEVEL_CRITICAL);
+    miss_call(w, KAP_MISS_NO_KEY);
+    advance(w, 3 * KAP_MINUTE);
+    UNREACHED(w, "nobody in the schedule ops was reached for the open alert x in topic t");
+}
+
+WORLD_TEST(the_end_of_a_call_changes_nothing_after_the_key)
+{
+    give_ann_a_phone(w);
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    miss_call(w, KAP_MISS_NO_KEY);
+    advance(w, KAP_HOUR);
+    SENT(w, "phone:CRITICAL");
+    assert_true(kap_topics_is_open_at_handler(leader(w), row_of("t", "x"), KAP_STR("ann/chat")));
+}
+
+WORLD_TEST(a_new_shift_is_called_about_an_acknowledged_alert_only_without_another_contact)
+{
+    give_ann_a_phone(w);
+    set_contact(w, 0, 1, NULL);
+    jump(w, 2 * SHIFT_NS);
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ 0 });
+    jump(w, SHIFT_NS);
+    SENT(w, "cyd/chat:CRITICAL ann/pager:CRITICAL");
+    w->contacts[0][1]->disabled = true;
+    jump(w, SHIFT_NS);
+    jump(w, 2 * SHIFT_NS);
+    miss_call(w, KAP_MISS_NO_KEY);
+    advance(w, KAP_HOUR);
+    SENT(w, "bob/chat:CRITICAL phone:CRITICAL");
+}
+
 WORLD_TEST(a_failed_call_brings_the_next_person_forward_but_not_its_repetition)
 {
     give_ann_a_phone(w);
     w->contacts[1][1]->disabled = true;
     page(w, KAP_LEVEL_CRITICAL);
-    miss_call(w, true);
+    miss_call(w, KAP_MISS_UNDELIVERABLE);
     SENT(w, "phone:CRITICAL bob/chat:CRITICAL");
     assert_int_equal(count_refusals(w), 1);
     advance(w, 2 * KAP_MINUTE - KAP_S);
@@ -447,6 +612,60 @@ WORLD_TEST(a_new_shift_gets_an_open_alert_and_the_next_person_does_not)
     SENT(w, "bob/chat:CRITICAL bob/pager:CRITICAL");
 }
 
+static void hand_over_to_cyd(struct world *w)
+{
+    acknowledge(w, row_of("t", "x"), "cyd",
+                (struct kap_silence_alert){ .notifies = true, .handed_by = KAP_STR("ann") });
+}
+
+WORLD_TEST(the_steps_begin_again_if_a_hand_over_is_not_answered)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    jump(w, KAP_HOUR);
+    hand_over_to_cyd(w);
+    change_leader(w);
+    restart(w, w->leader);
+    advance(w, STEP_NS - KAP_S);
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL cyd/pager:CRITICAL");
+    advance(w, KAP_HOUR);
+    SENT(w, ROUND);
+}
+
+WORLD_TEST(an_answered_hand_over_pages_nobody_else)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    hand_over_to_cyd(w);
+    acknowledge(w, row_of("t", "x"), "cyd", (struct kap_silence_alert){ 0 });
+    advance(w, KAP_HOUR);
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL");
+}
+
+WORLD_TEST(a_hand_over_that_fails_returns_to_the_steps_at_once)
+{
+    w->refusing = "cyd/";
+    page(w, KAP_LEVEL_CRITICAL);
+    hand_over_to_cyd(w);
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL cyd/pager:CRITICAL ann/chat:CRITICAL");
+}
+
+WORLD_TEST(the_next_step_can_be_asked_for_during_a_hand_over)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    hand_over_to_cyd(w);
+    ask_for_next_step(w);
+    SENT(w, "ann/chat:CRITICAL cyd/chat:CRITICAL bob/chat:CRITICAL");
+}
+
+WORLD_TEST(a_higher_level_ends_the_wait_for_a_hand_over)
+{
+    page(w, KAP_LEVEL_WARNING);
+    hand_over_to_cyd(w);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "ann/chat:WARNING cyd/chat:WARNING ann/chat:CRITICAL cyd/chat:CRITICAL");
+}
+
+/* The next three tests have handovers of release 0.6.0, which are acknowledgements too. */
 WORLD_TEST(each_contact_is_notified_of_a_hand_over_once)
 {
     page(w, KAP_LEVEL_CRITICAL);
@@ -598,6 +817,83 @@ WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)
     submit(w, event_now(w, "t", "z", KAP_LEVEL_CRITICAL));
     advance(w, 3 * KAP_MINUTE);
     SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL");
+}
+
+/* --- senders that never close --- */
+
+static void post_open_ended(struct world *w)
+{
+    struct kap_event *ev = kap_open_ended_event_new(&(struct kap_open_ended_alert){ .origin = KAP_ORIGIN_OPSGENIE,
+                                                                                    .topic = KAP_STR("t"),
+                                                                                    .key = KAP_STR("db"),
+                                                                                    .name = KAP_STR("DbDown"),
+                                                                                    .level = KAP_LEVEL_CRITICAL,
+                                                                                    .time_ns = w->now_ns,
+                                                                                    .since_ns = w->now_ns,
+                                                                                    .summary = KAP_STR("It is down") });
+    struct kap_buf command = { 0 };
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+/* Opens the alert for a schedule that has only Ann, who acknowledges it if `is_answered`. */
+static void begin_open_ended(struct world *w, int64_t new_outage_after_ns, bool is_answered)
+{
+    leader(w)->opts.new_outage_after_ns = new_outage_after_ns;
+    set_steps(w, make_step_of_ann);
+    w->contacts[0][1]->disabled = true;
+    add_handler(w, "oncall", "");
+    post_open_ended(w);
+    SENT(w, "ann/chat:CRITICAL");
+    if (is_answered)
+        acknowledge(w, row_of("t", "opsgenie:db"), "ann", (struct kap_silence_alert){ 0 });
+}
+
+WORLD_TEST(repetitions_wake_nobody_until_the_acknowledgement_is_twelve_hours_old)
+{
+    begin_open_ended(w, 12 * KAP_HOUR, true);
+    for (int minute = 1; minute < 12 * 60; minute++) {
+        jump(w, KAP_MINUTE);
+        post_open_ended(w);
+    }
+    SENT(w, "");
+    jump(w, 2 * KAP_MINUTE);
+    SENT(w, "");
+    post_open_ended(w);
+    SENT(w, "ann/chat:CRITICAL");
+    acknowledge(w, row_of("t", "opsgenie:db"), "ann", (struct kap_silence_alert){ 0 });
+    jump(w, KAP_HOUR);
+    post_open_ended(w);
+    SENT(w, "");
+}
+
+WORLD_TEST(repetitions_never_page_if_that_is_turned_off)
+{
+    begin_open_ended(w, 0, true);
+    jump(w, 1000 * KAP_HOUR);
+    post_open_ended(w);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_late_repetition_does_not_end_a_silence)
+{
+    begin_open_ended(w, 12 * KAP_HOUR, true);
+    silence(w, "{id: s, until: ok, alerts: [{topic: t, event: 'opsgenie:db'}]}");
+    jump(w, 13 * KAP_HOUR);
+    post_open_ended(w);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_late_repetition_pages_again_if_nobody_has_ever_answered)
+{
+    begin_open_ended(w, 12 * KAP_HOUR, false);
+    jump(w, 11 * KAP_HOUR);
+    post_open_ended(w);
+    SENT(w, "");
+    jump(w, 2 * KAP_HOUR);
+    post_open_ended(w);
+    SENT(w, "ann/chat:CRITICAL");
 }
 
 int main(void)
