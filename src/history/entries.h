@@ -25,6 +25,15 @@ struct kap_recorded_change {
     bool silenced; /* The alert was muted, so no notification was sent. */
 };
 
+/* What a person has done about an alert: an acknowledgement, or a handover. */
+struct kap_recorded_response {
+    int64_t at_ns; /* Wall-clock time of the response. */
+    /* Who has responded, and with which note. */
+    struct kap_str by, note;
+    /* The person to whom the alert was handed over. It is empty for an acknowledgement. */
+    struct kap_str to;
+};
+
 /* The result of one attempt to deliver an event to a handler. */
 struct kap_attempt_result {
     /* Wall-clock time at which the attempt ended, and its duration. */

@@ -12,6 +12,7 @@
 #include "history/message_texts.h"
 #include "history/blocks.h"
 #include "history/locator.h"
+#include "history/responses.h"
 
 #include "base/containers/map.h"
 #include "base/logging/log.h"
@@ -35,12 +36,13 @@ enum { LONG_STRING = 255 };
  * - NOTE: a line of the server's log about the cluster.
  * - ALERT_COUNTS: one part of the saved statistics of tasks (alert_counts.h).
  * - LOCATED_ALERT: an open alert with the locations of its host, which are tag values such as site=ams (locator.h).
- * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people. */
-enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6 };
-enum { NOTES_MAX = 256 }; /* Maximum number of log lines that wait to be written. Further ones are dropped. */
+ * - NOTIFIED_TASK: the ID of a task about which a notification was sent to people.
+ * - RESPONSE: the JSON text of an acknowledgement or a handover (responses.h). */
+enum record { NOTE = 3, ALERT_COUNTS = 4, LOCATED_ALERT = 5, NOTIFIED_TASK = 6, RESPONSE = 7 };
+enum { NOTES_MAX = 256 }; /* Maximum number of records that wait to be written. Further ones are dropped. */
 
-/* Log lines about the cluster that are not in the journal yet. They are queued because the thread that logs must not
- * wait. */
+/* Log lines about the cluster and responses that are not in the journal yet. They are queued because the threads that
+ * report them must not wait. */
 struct notes {
     kap_mutex lock;
     struct kap_buf lines; /* The `n` encoded records, each prefixed with its length as a size_t. */
@@ -325,6 +327,17 @@ static void add_value(struct kap_json *j, const struct kap_kv *kv)
     }
 }
 
+static void queue_record(struct kap_history *h, const struct kap_buf *record)
+{
+    kap_lock(&h->notes.lock);
+    if (h->notes.n < NOTES_MAX) {
+        kap_buf_addn(&h->notes.lines, &record->n, sizeof record->n);
+        kap_buf_add(&h->notes.lines, kap_buf_str(record));
+        h->notes.n++;
+    }
+    kap_unlock(&h->notes.lock);
+}
+
 /* Queues a log line for the journal if it is from the service "cluster", "run" or "load", or says that this member has
  * become the leader. It is called on the thread that logs, which must not wait. */
 static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
@@ -352,16 +365,10 @@ static void on_log_line(void *ctx, enum kap_log_level level, int64_t time_ns, co
     put_string(&w, kap_str(levels[level]));
     put_string(&w, kap_str(msg));
     put_string(&w, kap_buf_str(&fields));
-    kap_lock(&h->notes.lock);
-    if (h->notes.n < NOTES_MAX) {
-        kap_buf_addn(&h->notes.lines, &record.n, sizeof record.n);
-        kap_buf_add(&h->notes.lines, kap_buf_str(&record));
-        h->notes.n++;
-    }
-    kap_unlock(&h->notes.lock);
+    queue_record(h, &record);
 }
 
-/* Moves the queued log lines to the journal. It may wait, so on_log_line() must not call it. */
+/* Moves the queued records to the journal. It may wait, so on_log_line() must not call it. */
 static void write_notes(struct kap_history *h)
 {
     kap_lock(&h->notes.lock);
@@ -383,6 +390,37 @@ void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const s
     write_notes(h);
     if (h->journal)
         kap_journal_read_newest(&h->journal, 1, 0, read_note, &(struct note_reader){ ctx, fn });
+}
+
+/* --- What people have done --- */
+
+void kap_history_add_response(struct kap_history *h, struct kap_str definition)
+{
+    if (!kap_response_is_defined_by(definition))
+        return;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, RESPONSE);
+    kap_buf_add(&record, definition);
+    queue_record(h, &record);
+}
+
+static bool read_response(void *search, int64_t time_ns, struct kap_str record)
+{
+    struct kap_snap r;
+    if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&r) == RESPONSE)
+        kap_response_search_examine(search, r.in);
+    return true;
+}
+
+void kap_history_read_responses(struct kap_history *h, const struct kap_history_query *q,
+                                void (*fn)(void *ctx, const struct kap_recorded_response *r), void *ctx)
+{
+    struct kap_response_search search = { q, fn, ctx, kap_map_new() };
+    write_notes(h);
+    if (h->journal)
+        kap_journal_read_newest(&h->journal, 1, q->from_ns, read_response, &search);
+    kap_map_free(search.reported);
 }
 
 /* --- Live updates for the web console --- */

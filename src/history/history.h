@@ -59,6 +59,9 @@ void kap_history_add_test(struct kap_history *h, struct kap_str topic, struct ka
                           const char *error);
 /* Records a receipt (see struct kap_recorded_delivery). It changes no statistics, since the handler has worked. */
 void kap_history_add_receipt(struct kap_history *h, const struct kap_recorded_delivery *d);
+/* Records a silence that was stored on this or another member, if it is an acknowledgement or a handover. `definition`
+ * is its JSON text. It does not wait. */
+void kap_history_add_response(struct kap_history *h, struct kap_str definition);
 /* Discards the statistics of a handler that was removed. */
 void kap_history_forget_handler(struct kap_history *h, struct kap_str topic, struct kap_str handler);
 
@@ -84,6 +87,9 @@ void kap_history_get_record_sets(struct kap_history *h, struct kap_record_set se
 void kap_history_read(struct kap_history *h, const struct kap_history_query *q, void *ctx,
                       bool (*change)(void *ctx, const struct kap_recorded_change *c),
                       bool (*delivery)(void *ctx, const struct kap_recorded_delivery *d));
+/* Calls `fn` with the responses to the alert with the query's event ID, topic and range, newest first. */
+void kap_history_read_responses(struct kap_history *h, const struct kap_history_query *q,
+                                void (*fn)(void *ctx, const struct kap_recorded_response *r), void *ctx);
 /* Calls `fn` with the stored log lines about the cluster, newest first, until it returns false. */
 void kap_history_read_notes(struct kap_history *h, bool (*fn)(void *ctx, const struct kap_history_note *n), void *ctx);
 /* Calls `fn` with the texts of the notifications that match the query, newest first, until it returns false. */

@@ -7,4 +7,5 @@ sources += files(
     'message_texts.c',
     'point_rate.c',
     'record_pages.c',
+    'responses.c',
 )

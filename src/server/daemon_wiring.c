@@ -24,6 +24,8 @@ static void on_definition_changed(void *ctx, const struct kap_catalog_entry *e, 
 {
     struct kap_daemon *d = ctx;
     kap_catalog_definitions_changed(d->catalog, e, local);
+    if (e->kind == KAP_CATALOG_SILENCE && !e->deleted)
+        kap_history_add_response(d->history, e->blob);
     kap_history_report_definition(d->history, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
 }
 

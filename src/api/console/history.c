@@ -1,6 +1,7 @@
 /* GET /alerts/history: lists the past level changes of alerts, newest first, with filters and paging. This member's
  * changes come from its history on disk (history/history.h). They are merged with those of the other members, and a
- * change that several members have is listed once. The route runs in the `http call` pool and may wait. */
+ * change that several members have is listed once. For one alert, the response also lists what people have done. The
+ * route runs in the `http call` pool and may wait. */
 #include "api/v1/forwarding/merged_list.h"
 #include "api/console/alerts/alert_select.h"
 #include "api/v1/resource.h"
@@ -63,6 +64,19 @@ static bool add_change(void *ctx, const struct kap_recorded_change *c)
     return true;
 }
 
+static void write_response(void *j, const struct kap_recorded_response *r)
+{
+    kap_json_object(j);
+    kap_json_member_time(j, "time", r->at_ns);
+    kap_json_member_cstr(j, "what", r->to.n ? "handed-over" : "acknowledged");
+    kap_json_member_str(j, "by", r->by);
+    if (r->to.n)
+        kap_json_member_str(j, "to", r->to);
+    if (r->note.n)
+        kap_json_member_str(j, "note", r->note);
+    kap_json_object_end(j);
+}
+
 /* Handles GET /alerts/history. */
 static void list_changes(void *ctx, struct kap_request *rq)
 {
@@ -94,6 +108,11 @@ static void list_changes(void *ctx, struct kap_request *rq)
     kap_history_read(api->history, &q, &l, add_change, NULL);
     kap_json_array_end(&l.j);
     kap_json_member_u64(&l.j, "total", l.n);
+    if (q.event.n) {
+        kap_json_member_array(&l.j, "responses");
+        kap_history_read_responses(api->history, &q, write_response, &l.j);
+        kap_json_array_end(&l.j);
+    }
     kap_json_object_end(&l.j);
     kap_alert_filter_free(filter);
     json_auto_t *response = kap_json_tree_done(&l.j);

@@ -1,0 +1,26 @@
+/* Reads what people have done about an alert from the history. Acknowledgements and handovers are silences
+ * (alerts/silences/silence.h), which are deleted with their alerts. So history.c keeps the JSON text of each.
+ *
+ * Threads: a search is used by one thread. */
+#ifndef KAP_HISTORY_RESPONSES_H
+#define KAP_HISTORY_RESPONSES_H
+
+#include "history/entries.h"
+
+#include "base/containers/map.h"
+
+/* A search for the responses to one alert. */
+struct kap_response_search {
+    const struct kap_history_query *q;
+    void (*fn)(void *ctx, const struct kap_recorded_response *r);
+    void *ctx;
+    /* The responses that were reported. A silence is stored again whenever one of its alerts is removed from it. */
+    struct kap_map *reported;
+};
+
+/* Returns whether the JSON text is that of an acknowledgement or a handover. */
+bool kap_response_is_defined_by(struct kap_str definition);
+/* Reports the response with this JSON text, if it matches the search and was not reported yet. */
+void kap_response_search_examine(const struct kap_response_search *search, struct kap_str definition);
+
+#endif
