@@ -397,7 +397,7 @@ class Receivers(Page):
         self.b.until('!document.body.innerText.includes("ben in ")', 10)  # the steps and the history are two responses
         self.choose('to', 'eva')
         self.click('Hand over to')
-        self.b.sees('db-1 is handed over to eva', 'acknowledged by eva')
+        self.b.sees('db-1 is handed over to eva', 'not acknowledged, handed to eva by ann', 'ann handed it to eva.')
 
     @soak_only
     def test_an_incident_is_escalated_and_handed_over(self):
@@ -421,8 +421,8 @@ class Receivers(Page):
         wait_for('the second step', lambda: all_alerts(lambda _, told: told == {'ann/post', 'ben/post'}))
         self.choose('to', 'eva')
         self.click('Hand over to')
-        self.b.sees('is handed over to eva', 'acknowledged by eva', 'The escalation of ops is paused')
-        wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['by']['name'] == 'eva'))
+        self.b.sees('is handed over to eva', 'handed to eva', 'The escalation of ops is paused')
+        wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['handover']['to'] == 'eva'))
 
     # --- teams that work in the console only ---
 

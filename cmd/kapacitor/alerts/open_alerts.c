@@ -100,6 +100,13 @@ static char *format_message(const json_t *alert, const char *label)
     const char *condition = kap_json_get_cstr(alert, "condition");
     if (*since)
         kap_buf_addf(&text, "(no data since %s) ", kap_command_shorten_time(since, &time));
+    const json_t *handover = json_object_get(alert, "handover");
+    const char *repeated = kap_json_get_cstr(alert, "last-repeated");
+    if (handover)
+        kap_buf_addf(&text, "(handed to %s by %s) ", kap_json_get_cstr(handover, "to"),
+                     kap_json_get_cstr(handover, "by"));
+    if (*repeated)
+        kap_buf_addf(&text, "(repeated %s) ", kap_command_shorten_time(repeated, &time));
     if (json_is_true(json_object_get(alert, "expired")))
         kap_buf_adds(&text, "(no longer reported) ");
     kap_buf_adds(&text, kap_json_get_cstr(alert, "message"));

@@ -167,7 +167,8 @@ export function ScheduleDialog({
   const newScheduleDefaults = {
     id: isFirstSchedule ? 'ops' : '',
     zone,
-    rotations: [{ people: isFirstSchedule ? people : [], ...defaultRotation }]
+    rotations: [{ people: isFirstSchedule ? people : [], ...defaultRotation }],
+    repeat: '30m'
   }
   const draft: ScheduleDraft = { ...(existing ? stored.value : newScheduleDefaults), ...editedValues }
   const steps = draft.steps ?? DEFAULT_STEPS
@@ -258,7 +259,7 @@ export function ScheduleDialog({
         <TextField
           {...getFieldProps(scheduleFields, 'repeat')}
           label="Repeat the steps after"
-          help="Such as 30m, from the last step."
+          help="Such as 30m, from the last step. Without it, an alert that nobody answers falls silent."
           placeholder="never"
         />
       </Collapsible>

@@ -48,7 +48,8 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
   const [note, setNote] = useState('')
 
   const isOpen = alert.level !== 'OK'
-  const status = alert.by ? `acknowledged by ${alert.by.name}` : alert['silenced-by']?.length ? 'silenced' : 'not acknowledged'
+  const handover = alert.handover ? `, handed to ${alert.handover.to} by ${alert.handover.by}` : ''
+  const status = alert.by ? `acknowledged by ${alert.by.name}` : alert['silenced-by']?.length ? 'silenced' : `not acknowledged${handover}`
   const levelSince = isOpen ? alert['level-since'] : alert.ended
   return (
     <div class={`padded alert-header is-${alert.level}`}>
@@ -65,6 +66,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
         {linkify(text)} {isOpen && !alert.fold && <CurrentValue alert={alert} />}
       </p>
       {alert.expired && <p class="muted">Its sender no longer reports it, so it has expired. The problem may still exist.</p>}
+      {alert['last-repeated'] && <p class="muted">Its sender last repeated it {formatAge(alert['last-repeated'])} ago.</p>}
       {alert.condition && <p class="muted">The rule {alert.condition}.</p>}
       <ResponderNotes alert={alert} />
       {isOpen && mayRespond() && (

@@ -1,8 +1,9 @@
-/* The section "What happened": an alert's changes of level in the last 30 days, each with its notifications. */
+/* The section "What happened": an alert's changes of level in the last 30 days, each with its notifications, and what people did. */
 
 import { mayChange } from '../../api/session'
 import type { AlertChange, AlertHistory, AlertRow, Delivery } from '../../api/types'
 import { useResponse } from '../../api/use_response'
+import { Avatar } from '../../components/avatar'
 import { ErrorBanner } from '../../components/banners'
 import { LevelIcon } from '../../components/level_icon'
 import { isReceipt } from '../../deliveries/receipt'
@@ -54,10 +55,15 @@ function describeChange(change: AlertChange, deliveries: Delivery[], hasGenerate
   return text + (change.silenced ? ' Silenced.' : outcomes.length ? ` ${outcomes.join(', ')}.` : '')
 }
 
+type Response = NonNullable<AlertHistory['responses']>[number]
+
+const describeResponse = ({ by, to, note }: Response): string =>
+  `${by} ${to ? `handed it to ${to}` : 'acknowledged it'}${note ? `: ${quoteNote(note)}` : ''}.`
+
 export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id' | 'summary'> & { topics?: string[] } }) {
   const from = new Date(Math.floor(now() / DAY) * DAY - 30 * DAY).toISOString()
   const query = { topic: alert.topic, event: alert.id, limit: '12' }
-  const history = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ ...query, from })}`, 'alerts deliveries')
+  const history = useResponse<AlertHistory>(`/alerts/history?${new URLSearchParams({ ...query, from })}`, 'alerts deliveries silences')
   const deliveries = useResponse<{ deliveries: Delivery[] }>(
     `/alerts/deliveries?${new URLSearchParams({ event: alert.id, done: 'true', limit: '50' })}`,
     'deliveries'
@@ -74,6 +80,16 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
     (delivery, i) =>
       delivery.state !== 'sent' && !isReceipt(delivery) && alertDeliveries.findIndex((other) => other.handler === delivery.handler) === i
   )
+  const lines = [
+    ...(changes ?? []).map((change) => ({
+      time: change.time,
+      icon: <LevelIcon level={change.level} size={13} />,
+      text: describeChange(change, alertDeliveries, alert.summary !== undefined)
+    })),
+    ...(history.value?.responses ?? [])
+      .slice(0, Number(query.limit))
+      .map((response) => ({ time: response.time, icon: <Avatar name={response.by} />, text: describeResponse(response) }))
+  ].sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
   return (
     <div class="section">
       <h2>
@@ -81,11 +97,11 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
       </h2>
       <ErrorBanner error={history.error} />
       <div class="log events">
-        {changes?.map((change) => (
-          <div key={change.time + change.level}>
-            <time dateTime={change.time}>{formatTime(change.time, { withSeconds: true })}</time>
-            <LevelIcon level={change.level} size={13} />
-            <span>{describeChange(change, alertDeliveries, alert.summary !== undefined)}</span>
+        {lines.map(({ time, icon, text }) => (
+          <div key={time + text}>
+            <time dateTime={time}>{formatTime(time, { withSeconds: true })}</time>
+            {icon}
+            <span>{text}</span>
           </div>
         ))}
       </div>

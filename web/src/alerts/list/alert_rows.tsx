@@ -37,6 +37,7 @@ function describeStatus(alert: AlertRow): ComponentChildren {
         {alert.by.name} <time class="block row-detail">{formatAge(alert.by.since)} ago</time>
       </>
     )
+  if (alert.handover && alert.state === 'free') return `handed to ${alert.handover.to}`
   return alert.state === 'silenced' ? (alert.inhibited ? 'inhibited' : 'silenced') : describeNotification(alert)
 }
 
@@ -112,6 +113,11 @@ function AlertListItem({ alert, values, search, selected, marked, withSparkline 
             {alert['no-data-since'] && (
               <>
                 <span class="badge">no data since {formatTime(alert['no-data-since'])}</span>{' '}
+              </>
+            )}
+            {alert['last-repeated'] && (
+              <>
+                <span class="badge">repeated {formatTime(alert['last-repeated'])}</span>{' '}
               </>
             )}
             {alert.expired && (
