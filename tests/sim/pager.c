@@ -1,5 +1,6 @@
 /* Checks the guarantees of docs/guides/oncall.md in random nights. Alerts of eight rules begin, change, flap and end,
  * singly and in storms. Rules are silenced, the shift changes, people acknowledge or sleep, and Twilio fails.
+ * Longer nights have small teams that sleep deeply, handovers, edits of contacts, and senders that never close.
  *
  * The oracle knows these inputs, what each phone has received, what each person has pressed, and whether the server
  * lists a problem. pager_server.h has the server. With KAP_SEEDS=1 the night is printed. */
@@ -12,6 +13,7 @@
 
 #define START_NS (20000 * (24 * KAP_HOUR))
 #define NIGHT_NS (15 * KAP_MINUTE)
+#define LONG_NIGHT_NS (35 * KAP_MINUTE)
 #define TICK_NS (250 * KAP_MS)
 
 enum fault { NO_FAULT, UNAVAILABLE, RATE_LIMITED, UNAUTHORIZED, NO_RECEPTION, FAULTS };
@@ -19,7 +21,7 @@ enum fault { NO_FAULT, UNAVAILABLE, RATE_LIMITED, UNAUTHORIZED, NO_RECEPTION, FA
 /* What an alert does, or a person or Twilio does about a message, at a later time. */
 struct action {
     int64_t at_ns;
-    enum { RAISE, SILENCE, PRESS, NO_ANSWER, UNDELIVERED } kind;
+    enum { RAISE, POST, SILENCE, HAND_OVER, DELETE_CONTACTS, PRESS, NO_ANSWER, UNDELIVERED, COMPLETED } kind;
     int alert;
     enum kap_level level;
     struct message *message; /* It is owned. */
@@ -37,19 +39,30 @@ struct alert {
     bool was_sent[PEOPLE];
     /* Somebody has acknowledged the critical alert, and a problem has said why it is late. */
     bool is_acknowledged, is_explained;
+    /* A handover or a late repetition has ended the acknowledgement, also one that the alert had from its incident. */
+    bool is_reopened;
+    /* Until when the person to whom it was handed over has time to answer. */
+    int64_t handover_end_ns;
+    /* Since when the alert has been critical and unanswered without a page or a problem, or 0. */
+    int64_t quiet_ns;
+    /* The person on call was called since the alert last needed an answer anew, and has missed any call about it. */
+    bool is_ringing, was_missed;
+    /* When that person missed the first call, or 0 if no further call is owed. */
+    int64_t missed_ns;
 };
 
 struct night {
     struct kap_random *random;
     struct kap_clock clock;
-    int64_t now_ns;
+    int64_t now_ns, end_ns;
     struct server_options options;
     struct server *server;
     /* The actions to come, with the earliest at the end. */
     struct action *actions;
     size_t nactions, actions_cap;
-    /* People acknowledge each message within 25 s. Otherwise they often miss one. */
+    /* People acknowledge each message within 25 s. Otherwise they answer one in `messages_per_answer`. */
     bool are_attentive;
+    int messages_per_answer;
     enum fault fault;
     int64_t fault_ns, fault_end_ns;
     struct alert alerts[ALERTS];
@@ -94,6 +107,55 @@ static int get_person_on_call(const struct night *n)
 static bool is_silenced(const struct night *n, int alert)
 {
     return n->now_ns < n->silenced_until_ns[get_rule(alert)];
+}
+
+static bool needs_answer(const struct night *n, int a)
+{
+    const struct alert *alert = &n->alerts[a];
+    return alert->level == KAP_LEVEL_CRITICAL && !is_silenced(n, a) && !alert->is_acknowledged &&
+           (alert->is_reopened || !n->is_covered[get_rule(a)][get_site(a)]);
+}
+
+/* Notes that Twilio has accepted a message. */
+static void note_sent(struct night *n, const struct message *m)
+{
+    for (int a = 0; a < ALERTS; a++) {
+        struct alert *alert = &n->alerts[a];
+        if (m->levels[a] == KAP_LEVEL_OK || alert->level == KAP_LEVEL_OK)
+            continue;
+        alert->was_sent[m->person] = true;
+        alert->quiet_ns = 0;
+        if (m->person == get_person_on_call(n)) { /* An SMS means that the person's turn has begun again. */
+            alert->is_ringing = m->is_call && m->levels[a] == KAP_LEVEL_CRITICAL;
+            alert->missed_ns = 0;
+        }
+        if (m->is_call && n->now_ns < n->options.shift_ns && server_get_ack_time(n->server, a))
+            fail_msg("somebody is called about the acknowledged alert %d", a);
+    }
+}
+
+/* Notes that a call has ended. Whether it has rung out or a voicemail has taken it, only the key is an answer. */
+static void note_end_of_call(struct night *n, const struct message *m)
+{
+    for (int a = 0; a < ALERTS; a++) {
+        struct alert *alert = &n->alerts[a];
+        if (m->levels[a] == KAP_LEVEL_OK || m->person != get_person_on_call(n))
+            continue;
+        if (alert->is_ringing && !alert->was_missed)
+            alert->missed_ns = n->now_ns;
+        alert->was_missed = true;
+    }
+}
+
+/* A repetition of an alert is a new outage if the acknowledgement is old enough. */
+static void note_post(struct night *n, int a)
+{
+    const int64_t ack_ns = server_get_ack_time(n->server, a);
+    if (ack_ns && n->now_ns - ack_ns > n->options.new_outage_after_ns && !is_silenced(n, a)) {
+        TRACE(n, "alert %d is a new outage", a);
+        n->alerts[a] = (struct alert){ .is_reopened = true };
+    }
+    n->alerts[a].level = KAP_LEVEL_CRITICAL;
 }
 
 static void note_received(struct night *n, const struct message *m)
@@ -161,13 +223,50 @@ static void check_owed_alert(struct night *n, int a)
         fail_msg("the person on call is not tried again for the alert %d after a temporary failure", a);
 }
 
+/* Returns the schedule's longest pause. In a team of one, the step `next` has nobody. */
+static int64_t get_longest_pause(const struct night *n)
+{
+    return KAP_MAX(n->options.step_ns * (n->options.team == 1 ? 2 : 1), n->options.repeat_ns);
+}
+
+/* Checks that an alert which needs an answer keeps paging, or that a problem says why it does not. */
+static void check_next_page(struct night *n, int a)
+{
+    struct alert *alert = &n->alerts[a];
+    const int64_t limit_ns = get_longest_pause(n) + 3 * KAP_MINUTE;
+    const bool looks_at_status = n->now_ns / TICK_NS % 40 == 0 && n->now_ns - alert->quiet_ns > KAP_MINUTE;
+    if (!alert->quiet_ns || (looks_at_status && server_has_problem(n->server, get_rule(a))))
+        alert->quiet_ns = n->now_ns;
+    if (n->now_ns - alert->quiet_ns > limit_ns)
+        fail_msg("the unanswered alert %d has not paged for %d s, and no problem says why", a, (int)(limit_ns / KAP_S));
+}
+
+/* Checks that a first call without the key is made again after a minute, plus the time in the queue. */
+static void check_second_call(struct night *n, int a)
+{
+    const int64_t missed_ns = n->alerts[a].missed_ns;
+    const bool has_shift_changed = missed_ns - KAP_MINUTE < n->options.shift_ns && n->options.shift_ns <= n->now_ns;
+    if (missed_ns && n->fault == NO_FAULT && !has_shift_changed && n->now_ns - missed_ns > KAP_MINUTE + 90 * KAP_S)
+        fail_msg("the person on call is not called again for the alert %d after a call without the key", a);
+}
+
 static void check_alerts(struct night *n)
 {
     const int person = get_person_on_call(n);
     for (int a = 0; a < ALERTS; a++) {
         struct alert *alert = &n->alerts[a];
-        if (alert->level != KAP_LEVEL_CRITICAL || alert->received[person] == KAP_LEVEL_CRITICAL || is_silenced(n, a) ||
-            alert->is_acknowledged || n->is_covered[get_rule(a)][get_site(a)]) {
+        const bool is_unanswered = needs_answer(n, a);
+        if (is_unanswered)
+            check_next_page(n, a);
+        else
+            alert->quiet_ns = 0;
+        if (!is_unanswered || n->now_ns < alert->handover_end_ns) {
+            alert->owed_ns = alert->missed_ns = 0;
+            alert->is_ringing = false;
+            continue;
+        }
+        check_second_call(n, a);
+        if (alert->received[person] == KAP_LEVEL_CRITICAL) {
             alert->owed_ns = 0;
             continue;
         }
@@ -197,18 +296,33 @@ static int receive_request(void *ctx, const struct message *m)
         n->called_ns[m->person] = n->now_ns;
         n->ncalls++;
     }
-    for (int a = 0; a < ALERTS; a++)
-        n->alerts[a].was_sent[m->person] |= m->levels[a] != KAP_LEVEL_OK && n->alerts[a].level != KAP_LEVEL_OK;
+    note_sent(n, m);
     if (fault == NO_RECEPTION) {
         plan_response(n, m, UNDELIVERED, KAP_S);
         return 201;
     }
     note_received(n, m);
-    if (n->are_attentive || draw(n, 3) == 0)
+    const bool answers = n->are_attentive || draw(n, n->messages_per_answer) == 0;
+    if (answers)
         plan_response(n, m, PRESS, 5 * KAP_S + draw_time(n, 20 * KAP_S));
-    else if (m->is_call && draw(n, 2)) /* Otherwise a voicemail answers. */
-        plan_response(n, m, NO_ANSWER, 30 * KAP_S);
+    if (m->is_call) /* A voicemail completes a call just as a person does. */
+        plan_response(n, m, answers || draw(n, 2) ? COMPLETED : NO_ANSWER, 30 * KAP_S);
     return 201;
+}
+
+/* Hands a critical alert over to anybody, whether or not it is acknowledged. */
+static void hand_over(struct night *n, int a)
+{
+    struct alert *alert = &n->alerts[a];
+    const int person = draw(n, PEOPLE);
+    if (alert->level != KAP_LEVEL_CRITICAL || alert->received[get_person_on_call(n)] != KAP_LEVEL_CRITICAL)
+        return;
+    TRACE(n, "alert %d is handed over to person %d", a, person);
+    alert->is_acknowledged = false;
+    alert->is_reopened = true;
+    alert->handover_end_ns = n->now_ns + n->options.step_ns;
+    alert->quiet_ns = 0;
+    server_hand_over(n->server, a, person);
 }
 
 static void perform(struct night *n, struct action a)
@@ -217,6 +331,15 @@ static void perform(struct night *n, struct action a)
         TRACE(n, "alert %d is %s", a.alert, kap_level_name(a.level));
         note_level(n, a.alert, a.level);
         server_raise(n->server, a.alert, a.level);
+    } else if (a.kind == POST) {
+        note_post(n, a.alert);
+        server_post(n->server, a.alert);
+    } else if (a.kind == HAND_OVER) {
+        hand_over(n, a.alert);
+    } else if (a.kind == DELETE_CONTACTS) {
+        TRACE(n, "each person deletes the first of the contacts %d", n->options.contacts);
+        n->options.contacts = ONLY_CALL;
+        server_delete_first_contacts(n->server);
     } else if (a.kind == SILENCE) {
         const int seconds = 10 + draw(n, 200);
         TRACE(n, "rule %d is silenced for %d s", get_rule(a.alert), seconds);
@@ -227,8 +350,13 @@ static void perform(struct night *n, struct action a)
         note_press(n, a.message);
         server_acknowledge(n->server, a.message);
     } else {
-        TRACE(n, "person %d is not reached", a.message->person);
-        server_report_failure(n->server, a.message, a.kind == UNDELIVERED);
+        const enum kap_miss miss = a.kind == COMPLETED     ? KAP_MISS_NO_KEY
+                                   : a.kind == UNDELIVERED ? KAP_MISS_UNDELIVERABLE
+                                                           : KAP_MISS_NO_ANSWER;
+        TRACE(n, "person %d %s", a.message->person, a.kind == COMPLETED ? "or a voicemail hangs up" : "is not reached");
+        if (a.message->is_call)
+            note_end_of_call(n, a.message);
+        server_report_outcome(n->server, a.message, miss);
     }
     kap_free(a.message);
 }
@@ -242,9 +370,15 @@ static int64_t read_clock(void *ctx)
 
 static void init_night(struct night *n, struct kap_random *random)
 {
-    *n = (struct night){ random, { read_clock, read_clock, n }, START_NS, .are_attentive = true };
+    *n = (struct night){ random,
+                         { read_clock, read_clock, n },
+                         START_NS,
+                         START_NS + NIGHT_NS,
+                         .are_attentive = true,
+                         .messages_per_answer = 3 };
     n->is_traced = kap_str_is(kap_str(getenv("KAP_SEEDS")), "1");
     n->options = (struct server_options){ &n->clock, .shift_ns = INT64_MAX, .on_request = receive_request, .ctx = n };
+    n->options.team = PEOPLE;
     n->options.seed = (uint64_t)draw(n, INT32_MAX);
     n->options.contacts = (enum contacts)draw(n, CONTACT_CHOICES);
     n->options.step_ns = (draw(n, 2) ? 5 : 1) * KAP_MINUTE;
@@ -256,8 +390,9 @@ static void play(struct night *n)
     TRACE(n, "contacts %d, steps of %d s, first one repeated: %d, shift at %lld, attentive: %d", n->options.contacts,
           (int)(n->options.step_ns / KAP_S), n->options.repeats_first_step,
           (long long)((n->options.shift_ns - START_NS) / KAP_S), n->are_attentive);
+    TRACE(n, "team of %d, repeat after %d s", n->options.team, (int)(n->options.repeat_ns / KAP_S));
     n->server = server_new(&n->options);
-    for (; n->now_ns < START_NS + NIGHT_NS; n->now_ns += TICK_NS) {
+    for (; n->now_ns < n->end_ns; n->now_ns += TICK_NS) {
         for (; n->nactions && n->actions[n->nactions - 1].at_ns <= n->now_ns; n->now_ns += KAP_US)
             perform(n, n->actions[--n->nactions]);
         server_run(n->server);
@@ -311,6 +446,44 @@ static void play_random_night(struct kap_random *random)
     play(&n);
 }
 
+/* Plans a sender that never closes its alert, and repeats it each minute or only now and then. */
+static void plan_sender(struct night *n, int alert, int64_t at_ns)
+{
+    const bool is_regular = draw(n, 2);
+    for (; at_ns < n->end_ns; at_ns += is_regular ? KAP_MINUTE : KAP_S + draw_time(n, 15 * KAP_MINUTE))
+        plan(n, (struct action){ at_ns, POST, alert });
+}
+
+/* Each alert has a rule of its own, so that the problem of another alert excuses nothing. */
+static void play_long_night(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.end_ns = START_NS + LONG_NIGHT_NS;
+    n.are_attentive = false;
+    n.messages_per_answer = draw(&n, 2) ? 4 : 40;
+    n.options.team = 1 + draw(&n, PEOPLE);
+    n.options.repeat_ns = draw(&n, 2) ? 5 * KAP_MINUTE : 0;
+    n.options.new_outage_after_ns = 8 * KAP_MINUTE;
+    if (n.options.team > 1 && draw(&n, 4) == 0)
+        n.options.shift_ns = START_NS + draw_time(&n, LONG_NIGHT_NS);
+    if ((n.options.contacts == SMS_THEN_CALL || n.options.contacts == TWO_CALLS) && draw(&n, 2))
+        plan(&n, (struct action){ START_NS + draw_time(&n, NIGHT_NS), DELETE_CONTACTS });
+    for (int rule = draw(&n, 4); rule >= 0; rule--) {
+        const int alert = rule * HOSTS + draw(&n, HOSTS);
+        const int64_t at_ns = START_NS + draw_time(&n, NIGHT_NS);
+        if (draw(&n, 2))
+            plan_sender(&n, alert, at_ns);
+        else
+            plan_alert(&n, alert, KAP_LEVEL_CRITICAL, at_ns, 1, LONG_NIGHT_NS);
+        if (draw(&n, 2))
+            plan(&n, (struct action){ at_ns + draw_time(&n, 10 * KAP_MINUTE), HAND_OVER, alert });
+        if (draw(&n, 6) == 0)
+            plan(&n, (struct action){ at_ns + draw_time(&n, NIGHT_NS), SILENCE, alert });
+    }
+    play(&n);
+}
+
 static void play_storm(struct kap_random *random)
 {
     struct night n;
@@ -326,6 +499,11 @@ static void play_storm(struct kap_random *random)
 TEST(random_nights_reach_the_person_on_call_and_let_the_next_one_sleep)
 {
     for_seeds(40, play_random_night);
+}
+
+TEST(random_long_nights_keep_paging_until_a_person_answers)
+{
+    for_seeds(60, play_long_night);
 }
 
 TEST(random_storms_of_200_alerts_in_eight_topics_are_at_most_three_calls)

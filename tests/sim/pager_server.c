@@ -3,6 +3,7 @@
 
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/dispatcher/dispatch_impl.h"
+#include "alerts/state/events/posted_event.h"
 #include "api/v1/health/problem_checks.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -27,6 +28,9 @@ struct server {
     void *twilio_config;
     struct kap_handler *contacts[PEOPLE][2];
     size_t ncontacts;
+    /* The `after` of the first contact, and the number of changes of the contacts. */
+    int64_t first_after_ns;
+    uint64_t revision;
     struct kap_row_name rows[ALERTS];
     /* The position of each open alert in the order of their beginnings, and 0 for the others. */
     uint64_t began[ALERTS];
@@ -58,7 +62,8 @@ static void queue_notification(void *ctx, struct kap_event *ev, struct kap_str h
     while (*at)
         at = &(*at)->next;
     *at = KAP_NEW(struct pending);
-    (*at)->delivery = (struct kap_dispatch_delivery){ kap_event_ref(ev), handler, ++s->counter, 0, get_time(s) };
+    (*at)->delivery = (struct kap_dispatch_delivery){ kap_event_ref(ev), kap_sym_str(kap_sym(handler)), ++s->counter, 0,
+                                                      get_time(s) };
     s->has_outbox_changed = true;
 }
 
@@ -144,19 +149,43 @@ static void put_silence(struct server *s, json_t *definition)
     kap_silences_put(s->silences, &silence);
 }
 
+/* Stores an acknowledgement or a handover in place of the row's earlier one. `like` has the flags of its entry. */
+static void put_response(struct server *s, struct kap_row_name row, struct kap_str by, struct kap_silence_alert like)
+{
+    struct kap_listing *listing = kap_listing_new(s->topics);
+    json_t *entries = json_array();
+    kap_listed_alert_add_to_silence(kap_listing_find(listing, row.topic, row.id), like, entries);
+    kap_listing_free(listing);
+    put_silence(s, json_pack("{s:s%, s:s, s:s, s:s%, s:o}", "id", row.id.p, row.id.n, "kind", "on-it", "until", "ok",
+                             "author", by.p, by.n, "alerts", entries));
+}
+
 /* With `sent_to`, the acknowledgement covers the incident. */
 static void acknowledge_row(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note,
                             struct kap_str sent_to, int64_t expires_ns)
 {
-    struct server *s = ctx;
-    struct kap_listing *listing = kap_listing_new(s->topics);
-    json_t *entries = json_array();
-    kap_listed_alert_add_to_silence(kap_listing_find(listing, row.topic, row.id),
-                                    (struct kap_silence_alert){ .covers_incident = sent_to.n > 0, .sent_to = sent_to },
-                                    entries);
-    kap_listing_free(listing);
-    put_silence(s, json_pack("{s:s%, s:s, s:s, s:s%, s:o}", "id", row.id.p, row.id.n, "kind", "on-it", "until", "ok",
-                             "author", by.p, by.n, "alerts", entries));
+    put_response(ctx, row, by, (struct kap_silence_alert){ .covers_incident = sent_to.n > 0, .sent_to = sent_to });
+}
+
+void server_hand_over(struct server *s, int alert, int person)
+{
+    put_response(s, s->rows[alert], kap_str(names[person]),
+                 (struct kap_silence_alert){ .notifies = true, .handed_by = KAP_STR("a user") });
+}
+
+static void read_ack_time(void *ret_ns, const struct kap_silence *silence, const struct kap_silence_alert *a)
+{
+    *(int64_t *)ret_ns = silence->created_ns;
+}
+
+int64_t server_get_ack_time(struct server *s, int alert)
+{
+    const struct kap_row_name row = s->rows[alert];
+    struct kap_alert_timestamps timestamps;
+    int64_t ack_ns = 0;
+    if (kap_topics_get_timestamps(s->topics, row, &timestamps))
+        (void)kap_silences_find_ack(s->silences, row.topic, row.id, &timestamps, get_time(s), read_ack_time, &ack_ns);
+    return ack_ns;
 }
 
 void server_silence(struct server *s, int rule, int seconds)
@@ -214,7 +243,7 @@ void server_acknowledge(struct server *s, const struct message *m)
                             m->link.is_incident ? m->link.contact : KAP_STR(""), 0);
 }
 
-void server_report_failure(struct server *s, const struct message *m, bool is_undeliverable)
+void server_report_outcome(struct server *s, const struct message *m, enum kap_miss miss)
 {
     bool is_linked[ALERTS] = { false };
     find_linked_alerts(s, m, true, is_linked);
@@ -222,7 +251,7 @@ void server_report_failure(struct server *s, const struct message *m, bool is_un
         KAP_AUTO_BUF struct kap_buf command = { 0 };
         if (!is_linked[a])
             continue;
-        kap_command_unanswered(s->rows[a], m->link.contact, m->link.made_ns + KAP_S, is_undeliverable, &command);
+        kap_command_unanswered(s->rows[a], m->link.contact, m->link.made_ns + KAP_S, miss, &command);
         kap_topics_execute(s->topics, kap_buf_str(&command));
     }
 }
@@ -261,13 +290,13 @@ static struct kap_step_people *add_step(const struct server *s, struct kap_steps
 {
     struct kap_step_people *step = &steps->v[steps->n];
     *step = (struct kap_step_people){ .after_ns = (int64_t)steps->n++ * s->options.step_ns,
-                                      .v = KAP_ARENA_ARRAY(steps->arena, struct kap_step_person, n),
+                                      .v = KAP_ARENA_ARRAY(steps->arena, struct kap_step_person, n + 1),
                                       .n = n };
     for (size_t i = 0; i < n; i++) {
         struct kap_step_contact *contacts = KAP_ARENA_ARRAY(steps->arena, struct kap_step_contact, s->ncontacts);
         for (size_t k = 0; k < s->ncontacts; k++)
             contacts[k] = (struct kap_step_contact){ kap_handler_ref(s->contacts[first + i][k]),
-                                                     (int64_t)k * 2 * KAP_MINUTE };
+                                                     k ? 2 * KAP_MINUTE : s->first_after_ns };
         step->v[i] = (struct kap_step_person){ kap_str(names[first + i]), contacts, s->ncontacts };
     }
     return step;
@@ -276,14 +305,23 @@ static struct kap_step_people *add_step(const struct server *s, struct kap_steps
 static struct kap_steps *get_steps(void *ctx, struct kap_str schedule, int64_t now_ns)
 {
     const struct server *s = ctx;
-    const size_t on_call = now_ns >= s->options.shift_ns;
+    const size_t on_call = now_ns >= s->options.shift_ns, team = (size_t)s->options.team;
     struct kap_steps *steps = kap_steps_new();
     for (int i = 0; i <= s->options.repeats_first_step; i++)
         add_step(s, steps, on_call, 1)->selection = KAP_PEOPLE_ON_CALL;
-    add_step(s, steps, on_call + 1, 1)->selection = KAP_PEOPLE_NEXT;
-    add_step(s, steps, 0, PEOPLE)->selection = KAP_PEOPLE_FIXED;
-    steps->v[1].repeats = s->options.repeats_first_step;
+    add_step(s, steps, (on_call + 1) % team, team > 1)->selection = KAP_PEOPLE_NEXT;
+    add_step(s, steps, 0, team)->selection = KAP_PEOPLE_FIXED;
+    steps->repeat_ns = s->options.repeat_ns;
     steps->until_ns = on_call ? INT64_MAX : s->options.shift_ns;
+    return steps;
+}
+
+static struct kap_steps *get_person(void *ctx, struct kap_str id)
+{
+    struct kap_steps *steps = kap_steps_new();
+    for (size_t i = 0; i < PEOPLE; i++)
+        if (kap_str_is(id, names[i]))
+            (void)add_step(ctx, steps, i, 1);
     return steps;
 }
 
@@ -299,7 +337,7 @@ static struct kap_handler *find_contact(void *ctx, struct kap_str id)
 
 static uint64_t get_revision(void *ctx)
 {
-    return 1;
+    return ((const struct server *)ctx)->revision;
 }
 
 static void add_contact(struct server *s, bool is_call)
@@ -318,6 +356,24 @@ static void add_contact(struct server *s, bool is_call)
                          KAP_OK);
     }
     s->ncontacts++;
+}
+
+static void delete_contacts(struct server *s)
+{
+    for (size_t i = 0; i < PEOPLE; i++)
+        for (size_t k = 0; k < s->ncontacts; k++)
+            kap_handler_unref(s->contacts[i][k]);
+    s->ncontacts = 0;
+}
+
+/* The second contact always makes calls. As in the server, it gets the ID of the deleted one. */
+void server_delete_first_contacts(struct server *s)
+{
+    assert_int_equal(s->ncontacts, 2);
+    delete_contacts(s);
+    add_contact(s, true);
+    s->first_after_ns = 2 * KAP_MINUTE;
+    s->revision++;
 }
 
 /* --- Starting, running and stopping --- */
@@ -364,6 +420,17 @@ static void add_rule(struct server *s, int rule)
     }
 }
 
+static void apply_event(void *ctx, struct kap_event *ev)
+{
+    struct server *s = ctx;
+    struct kap_decision decision = { 0 };
+    const int alert = parse_alert(ev->id);
+    s->counter++;
+    s->began[alert] = ev->level == KAP_LEVEL_OK ? 0 : s->began[alert] ? s->began[alert] : s->counter;
+    kap_topics_apply(s->topics, ev, get_time(s), &decision);
+    kap_decision_done(&decision);
+}
+
 struct server *server_new(const struct server_options *options)
 {
     struct server *s = KAP_NEW(struct server);
@@ -377,12 +444,15 @@ struct server *server_new(const struct server_options *options)
         .env_ctx = s,
         .clock = options->clock,
         .silences = s->silences,
+        .new_outage_after_ns = options->new_outage_after_ns,
         .driver = { .ctx = s,
                     .notify = queue_notification,
+                    .raise = apply_event,
                     .find_earlier_alerts = find_earlier_alerts,
                     .copy_acknowledgement = acknowledge_row },
     });
-    kap_topics_set_schedules(s->topics, &(struct kap_schedules){ s, get_revision, get_steps, NULL, find_contact });
+    kap_topics_set_schedules(s->topics,
+                             &(struct kap_schedules){ s, get_revision, get_steps, get_person, find_contact });
     add_contact(s, options->contacts == ONLY_CALL || options->contacts == TWO_CALLS);
     if (options->contacts == SMS_THEN_CALL || options->contacts == TWO_CALLS)
         add_contact(s, true);
@@ -410,9 +480,7 @@ void server_free(struct server *s)
             remove_pending(&s->outbox[alert]);
     kap_topics_free(s->topics);
     kap_silences_free(s->silences);
-    for (size_t i = 0; i < PEOPLE; i++)
-        for (size_t k = 0; k < s->ncontacts; k++)
-            kap_handler_unref(s->contacts[i][k]);
+    delete_contacts(s);
     kap_free(s->twilio_config);
     kap_free(s);
 }
@@ -420,7 +488,6 @@ void server_free(struct server *s)
 void server_raise(struct server *s, int alert, enum kap_level level)
 {
     struct kap_event *ev = kap_event_new();
-    struct kap_decision decision = { 0 };
     ev->topic = ev->task = ev->name = s->rows[alert].topic;
     ev->id = ev->group = ev->message = s->rows[alert].id;
     ev->details = ev->category = KAP_STR("");
@@ -430,10 +497,26 @@ void server_raise(struct server *s, int alert, enum kap_level level)
     ev->nth = (uint32_t)++s->counter;
     ev->level = level;
     ev->recoverable = true;
-    s->began[alert] = level == KAP_LEVEL_OK ? 0 : s->began[alert] ? s->began[alert] : s->counter;
-    kap_topics_apply(s->topics, ev, get_time(s), &decision);
-    kap_decision_done(&decision);
+    apply_event(s, ev);
     kap_event_unref(ev);
+}
+
+void server_post(struct server *s, int alert)
+{
+    const struct kap_row_name row = s->rows[alert];
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    struct kap_event *ev = kap_open_ended_event_new(&(struct kap_open_ended_alert){ .origin = KAP_ORIGIN_OPSGENIE,
+                                                                                    .topic = row.topic,
+                                                                                    .key = row.id,
+                                                                                    .name = row.topic,
+                                                                                    .level = KAP_LEVEL_CRITICAL,
+                                                                                    .time_ns = get_time(s),
+                                                                                    .since_ns = get_time(s),
+                                                                                    .summary = row.id });
+    ev->id = row.id;
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+    kap_event_unref(ev);
+    kap_topics_execute(s->topics, kap_buf_str(&command));
 }
 
 /* Passes the dispatcher's next request to the provider instead of libcurl. Returns false if there is none. */

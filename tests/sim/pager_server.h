@@ -46,8 +46,12 @@ struct server_options {
     const struct kap_clock *clock;
     uint64_t seed;
     enum contacts contacts;
+    /* The schedule has this many people, beginning with person 0. The others can only be handed an alert. */
+    int team;
     /* The steps notify the person on call, the next one and everybody, this far apart. */
     int64_t step_ns;
+    /* The schedule's `repeat`, and `[alert] new-outage-after`. Both may be 0. */
+    int64_t repeat_ns, new_outage_after_ns;
     /* A further step after the first notifies the person on call again. */
     bool repeats_first_step;
     /* Person 0 is on call until this time, and then person 1. */
@@ -62,11 +66,18 @@ void server_free(struct server *s);
 /* Does all that is due at the present time. */
 void server_run(struct server *s);
 void server_raise(struct server *s, int alert, enum kap_level level);
+/* Posts the alert as critical through Opsgenie's API, which opens or repeats it. */
+void server_post(struct server *s, int alert);
+void server_hand_over(struct server *s, int alert, int person);
+/* Deletes the first contact of each person, who must have two. The other one keeps its `after`. */
+void server_delete_first_contacts(struct server *s);
 void server_silence(struct server *s, int rule, int seconds);
 /* Presses 1 in a call, or follows the link of an SMS. */
 void server_acknowledge(struct server *s, const struct message *m);
-/* Posts Twilio's receipt that the message has not reached its person. */
-void server_report_failure(struct server *s, const struct message *m, bool is_undeliverable);
+/* Posts Twilio's receipt that the message has not reached its person, or that a call was completed. */
+void server_report_outcome(struct server *s, const struct message *m, enum kap_miss miss);
+/* Returns the time of the acknowledgement that the list of alerts would show, or 0 if there is none. */
+int64_t server_get_ack_time(struct server *s, int alert);
 /* Returns whether the server would list a problem about the rule's topic. */
 bool server_has_problem(struct server *s, int rule);
 
