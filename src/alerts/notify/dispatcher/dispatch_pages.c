@@ -116,11 +116,20 @@ bool dispatch_can_share_job(const struct kap_dispatch *d, const struct handler_q
     return ret;
 }
 
+/* A contact that is missing in such a queue was deleted after its page was queued. Retrying that page would hold back
+ * all others to the same phone, so it is dropped, and the table notifies the person's remaining contacts. */
+static bool is_for_phone_contact(const struct handler_queue *hq)
+{
+    return hq->send_queue->is_for_phone && kap_is_contact(kap_str(hq->handler));
+}
+
 static enum kap_page_state check_page(const struct kap_dispatch *d, const struct id_queue *q)
 {
     if (kap_topics_is_queued_again(d->opts.topics, q->first->ev, kap_str(q->handler_queue->handler)))
         return KAP_PAGE_REPLACED;
     struct kap_handler *h = dispatch_find_handler(d, q->handler_queue);
+    if (!h && is_for_phone_contact(q->handler_queue))
+        return KAP_PAGE_OBSOLETE;
     const enum kap_page_state state = kap_pages_are_checked(h) ? kap_page_check(d->opts.topics, q->first->ev, h,
                                                                                 dispatch_now(d) - q->first->arrived_ns)
                                                                : KAP_PAGE_DUE;
@@ -132,7 +141,8 @@ void dispatch_check_pages(struct kap_dispatch *d, struct job *j)
 {
     struct send_queue *sq = j->send_queue;
     bool are_all_due = true, has_replaced = false;
-    if (!kap_pages_are_checked(j->handler) && (!j->handler || j->handler->rules.deliver < KAP_DELIVER_NEWEST))
+    if (j->handler ? !kap_pages_are_checked(j->handler) && j->handler->rules.deliver < KAP_DELIVER_NEWEST
+                   : !sq->is_for_phone)
         return; /* The handler gets every event. */
     for (size_t i = 0; i < j->n; i++) {
         j->attempts[i].state = check_page(d, j->attempts[i].queue);

@@ -250,12 +250,12 @@ static void keep_handle(struct kap_dispatch *d, struct job *j)
 
 bool dispatch_build_request(struct kap_dispatch *d, struct job *j)
 {
-    if (!j->handler) {
-        fail_missing_handler(d, j);
-        return false;
-    }
     if (!dispatch_is_due(j)) {
         finish_all(d, j, KAP_SENT, "", false);
+        return false;
+    }
+    if (!j->handler) {
+        fail_missing_handler(d, j);
         return false;
     }
     struct kap_handler_env env;
