@@ -123,7 +123,7 @@ class Spellings(WithServer):
                                  ('alert list level=critcal', 0, 'there is no level "critcal"'), ('task define a a.tick', 2, 'Put -tick'),
                                  (f'handler define {handler}', 3, '"team" == \'db\''), ('member remove SERVERA', 3, 'is alone')):
             self.assertIn(said, self.run_client(*line.split(), code=code))
-        self.assertNotIn('warning', self.run_client('alert', 'list', 'level=Info', 'level=w*'))
+        self.assertNotIn('there is no level', self.run_client('alert', 'list', 'level=Info', 'level=w*'))
 
     def test_control_characters_are_escaped_only_on_a_terminal(self):
         text = 'a\x1b[2J\x07\x9b\N{DEGREE SIGN}b'
