@@ -8,7 +8,7 @@ from faults import RANKS, choose, steps_of
 from .stories import FAULT_BEGINS, FAULT_ENDS
 
 KINDS = ('kill', 'stop', 'freeze', 'dark', 'deafen', 'split', 'part', 'roll', 'all', 'unfed')
-TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay', 'named')
+TRAITS = ('redundancy', 'balancer', 'subscription', 'fill', 'skew', 'delay', 'named', 'removal')
 INSTEAD = {'fill': 'unfed', 'free': 'fed'}      # no disk gets full here
 LAST = 60       # the tick by which all faults are over
 
@@ -55,6 +55,7 @@ NAMED = {
     'no-writes': Case(feed='none', steps='20.5 split second; 48.5 heal', extras='rows'),
     'wrong-clock': Case(steps='20.5 clock 300 first; 50.5 clock 0 first'),
     'corrected-clocks': Case(steps='1.5 clock 0', ahead=20),
+    'removed': Case(feed='list', steps=f'{FAULT_BEGINS} remove second; 28.5 stop second; 29.5 start second', extras='senders'),
     'added-again': Case(steps='20.5 remove second; 44.5 add second'),
     'large-state': Case(steps='10.5 roll stop 2', extras='ballast'),
     'backup': Case(feed='backup', steps='20.3 split second; 40.3 heal'),
@@ -109,8 +110,17 @@ def vary_named(random: Random, seed: int) -> Case:
     return replace(case, members=random.choice((2, 3)), steps=steps, data=seed)
 
 
+def vary_removal(random: Random, seed: int) -> Case:
+    """The leader or a follower is removed, is stopped or killed and started again, and stays in its clients' lists."""
+    rank, how, down = random.choice(RANKS[:2]), random.choice(('stop', 'kill')), round(random.uniform(FAULT_BEGINS + 4, 45), 1)
+    return replace(NAMED['removed'], members=random.choice((2, 3)), feed=random.choice(('list', 'list', 'telegraf', 'subscription')), data=seed,
+                   steps=f'{FAULT_BEGINS} remove {rank}; {down} {how} {rank}; {down + random.choice((1, 10)):.1f} start {rank}')
+
+
 def random_case(seed: int, without: set[str]) -> Case:
     random = Random(seed)
+    if seed % 5 == 0 and 'removal' not in without:
+        return vary_removal(random, seed)
     if seed % 3 == 0 and 'named' not in without:
         return vary_named(random, seed)
     members = random.choice((2, 3, 3, 5))
