@@ -66,6 +66,7 @@ class Member(Host):
         self.trouble = DOWN  # why it takes no data, or ''
         self.is_removed = False  # An operator has removed it from the cluster, but it may still run.
         self.strikes: list[float] = []  # when it was killed, frozen or cut off
+        self.kills = 0  # how often it was killed
         self.freezes: list[tuple[float, float]] = []  # when it was frozen, and thawed
         self.environment: list[str] = []  # NAME=VALUE
 
@@ -136,6 +137,7 @@ class Member(Host):
 
     def kill(self) -> None:
         self.strikes.append(time.monotonic())
+        self.kills += 1
         self.end(signal.SIGKILL)
 
     def end(self, how: signal.Signals) -> None:

@@ -159,6 +159,13 @@ class PlantedFaults(unittest.TestCase):
                                'incidents': '{"incidents": [{"id": "1"}]}'}
         self.assertEqual(list_findings(facts), {'list of alerts', 'list of incidents'})
 
+    def test_an_alert_about_kills_that_have_not_happened(self):
+        row = {'topic': 'kapacitor', 'id': 'ServerKilled{host="serverA"}', 'level': 'WARNING', 'state': 'free'}
+        for kills, findings in ((3, 0), set()), ((2, 3), {'list of alerts'}):
+            facts = make_facts('kill', EXACT[0], make_stream(), kills=dict(zip(('serverA', 'serverB'), kills)))
+            facts['lists']['b']['events?limit=1000'] = json.dumps({'events': [row]})
+            self.assertEqual(list_findings(facts), findings)
+
     def test_a_lost_acknowledgement_or_a_refused_request(self):
         facts = make_facts('partition', OF_SENDERS[0], make_stream())
         list_open(facts, 'CRITICAL', 'taken', (SINGLE, 'a', 'b', 'c'))
@@ -198,9 +205,11 @@ class Allowances(unittest.TestCase):
         self.check_repeats('partition', 30, [('a', 31), ('a', 32)], False)
         self.check_repeats('partition', 30, [('b', 31), ('c', 32)], False)
         self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], False)
+        self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], True, case=vars(Case(members=5)))
         self.check_repeats('partition', 4, [('b', 31)], False)
         self.check_repeats('partition', 4, [('a', 58)], False)
         self.check_repeats('partition', 30, [('a', 40)], True, **{'poor links': [(BEGIN, END)]})
+        self.check_repeats('partition', 30, [('a', 40), ('a', 50)], False, **{'poor links': [(BEGIN, END)]})
 
     def test_only_the_two_sides_overtake_each_other(self):
         right = make_stream()

@@ -408,6 +408,7 @@ class Both(ImpairingStage):
                 'slowdowns': [since(times) for times in self.slowdowns],
                 'gaps': [(name, *since(times)) for name, *times in self.gaps()],
                 'suspensions': [(name, *since([at])) for name, at in self.suspensions],
+                'kills': {member.name: member.kills for member in self.everyone},
                 'returns': since(self.returns), 'refusals': since(self.refusals), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
