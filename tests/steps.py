@@ -28,7 +28,7 @@ JUDGE = f'{PYTHON} tests/judges/run'
 # so seed 8 runs with the default.
 JUDGED = {'rig.balancer': '1 --untimed', 'rig.subscription': '4 --untimed', 'rig.telegraf': '94 --untimed',
           'twin.telegraf': '7 --untimed', 'twin.subscription': '8 --untimed --without redundancy',
-          'twin.unplugged': 'unplugged --untimed', 'twin.backup': 'backup --untimed',
+          'twin.unplugged': 'unplugged --untimed', 'twin.backup': 'backup --untimed', 'twin.senders': 'senders-unplugged --untimed',
           'night.oncall': '100', 'night.restarts': '101 --without oncall', 'night.calls': '1 --calls',
           'site': 'short --hosts 60 --behind 200 --untimed', 'year': '1 --weeks 4'}
 # This case runs by itself, because it fails if a pause is longer than the manual promises.
