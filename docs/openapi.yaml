@@ -1877,6 +1877,7 @@ paths:
                         result: {type: string, enum: [sent, retrying, refused, not reached, not sent]}
                         time: {type: string, format: date-time, description: When it was sent or tried last.}
                         reason: {type: string, description: 'Why it was not sent, or where `publish` or `aggregate` has sent it.'}
+                        named-reason: {type: string, description: 'For people: the reason with the name of the inhibiting alert in place of its ID.'}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2309,6 +2310,7 @@ paths:
                           incident: {type: string}
                           topic: {type: string}
                           handler: {type: string}
+                          handler-name: {type: string, description: 'For people: the handler, or a contact as in "call to ann".'}
                           kind: {type: string}
                           to: {type: string, enum: [people, on-call, programs]}
                           first: {type: string, format: date-time}
@@ -5773,6 +5775,7 @@ components:
           properties:
             tag: {type: string}
             value: {type: string}
+        device-tag: {type: string, description: 'Another tag that is needed to name one thing to retire, such as url beside the host that polls it.'}
         name: {type: string, description: 'For people, as in "DiskFull on web1". Several alerts can have one name.'}
     Alert:
       type: object

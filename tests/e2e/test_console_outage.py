@@ -94,6 +94,19 @@ class Outage(Page):
             self.assertEqual(self.read_texts('.choices[class~=group] button')[:1 + len(wider)], [f'only {name}', *wider])
             self.assertNotIn('cluster=prod', self.read_texts('.form-row')[0])
 
+    def test_retiring_selects_a_polled_device_and_not_all_that_its_host_polls(self):
+        self.start_task('probe', 'dbrp "telegraf"."autogen"\n'
+                                 "stream|from().groupBy(*)|alert().id('{{ .Name }}').crit(lambda: TRUE).topic('ops')")
+        self.member.write('shop,host=poller,url=shop v=1\nblog,host=poller,url=blog v=1\ndisk,host=db1,path=var v=1', db='telegraf')
+        wait_for('all are open', lambda: len(self.member.get('/alerts/events')['events']) == 3)
+        self.open('/')
+        self.b.eval('localStorage.setItem("name", "ann")')
+        for alert, button in ('shop', 'Retire shop, poller'), ('disk', 'Retire db1'):
+            self.open(f'/alerts/ops/{alert}', 'Retire…')
+            self.click('Retire…')
+            self.b.sees('This retires 1 series')
+            self.assertEqual(self.read_texts('.retire .primary'), [button])
+
     def test_the_form_for_missing_data_groups_by_the_subject_or_asks_for_a_tag(self):
         self.member.write('cpu,instance=a:9100,job=node v=1\nqueue,broker=b1,site=ams v=1', db='telegraf')
         wait_for('the data are known', lambda: self.member.get('/input/schema?measurement=queue')['databases'])

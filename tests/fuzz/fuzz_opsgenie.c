@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kap_event *ev = kap_open_ended_event_new(&request.alert), *back;
     kap_event_encode(ev, &encoded);
     if (kap_event_decode(kap_buf_str(&encoded), &back, &err) != KAP_OK || !kap_str_eq(back->id, ev->id) ||
-        back->level == KAP_LEVEL_OK || !kap_event_get_origin(back))
+        back->level == KAP_LEVEL_OK || !kap_event_is_open_ended(back))
         abort();
     kap_event_unref(back);
     kap_event_unref(ev);

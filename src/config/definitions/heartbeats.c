@@ -42,11 +42,19 @@ static enum kap_status read_interval(struct kap_heartbeat_rule *rule, json_t *va
     return KAP_OK;
 }
 
+/* Reads the name of a team or a person. Its spaces become hyphens, which finds the same recipient
+ * (alerts/state/topics/recipients.h). The name is then a valid topic, which members of 0.6.0 require. */
 static enum kap_status read_topic(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
 {
     KAP_TRY(read_text(rule, value, &rule->topic, err));
+    const struct kap_str typed = kap_str_trim(rule->topic);
+    char *name = kap_arena_printf(rule->arena, "%.*s", KAP_STR_ARG(typed));
+    for (char *space = name; (space = strchr(space, ' '));)
+        *space = '-';
+    rule->topic = kap_str(name);
     if (!kap_id_valid(rule->topic) && !kap_id_valid(kap_topic_get_schedule(rule->topic)))
-        return kap_fail(err, KAP_EINVAL, "must be the name of a topic, or schedule:NAME for an on-call schedule");
+        return kap_fail(err, KAP_EINVAL,
+                        "must be the name of a topic, or schedule:NAME for an on-call schedule, or the ID of a person");
     return KAP_OK;
 }
 

@@ -179,6 +179,18 @@ struct kap_subject kap_identity_find_subject(const struct kap_event *ev)
     return (struct kap_subject){ .tag = kap_sym_empty, .value = KAP_STR(""), .space = KAP_STR("") };
 }
 
+/* Returns the tag that names the most specific thing that can be retired, or NULL. The `host` of a polled URL or a
+ * container is the machine that watches it, so the subject alone would select all the things that this watches. */
+static const char *find_device_tag(const struct kap_tags *tags)
+{
+    static const char *const names[] = { "agent_host",     "source", "server",   "url",
+                                         "container_name", "pod",    "instance", "host" };
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        if (get_tag(tags, kap_str(names[i])).n)
+            return names[i];
+    return NULL;
+}
+
 /* --- Name --- */
 
 static void write_shortened(struct kap_str text, size_t max_bytes, struct kap_buf *out)
@@ -253,6 +265,9 @@ void kap_identity_write_json(const struct kap_event *ev, struct kap_json *j)
         kap_json_member_str(j, "value", subject.value);
         kap_json_object_end(j);
     }
+    const char *device_tag = find_device_tag(ev->tags);
+    if (device_tag && !kap_str_is(kap_sym_str(subject.tag), device_tag))
+        kap_json_member_cstr(j, "device-tag", device_tag);
     kap_json_member_str(j, "name", kap_buf_str(&name));
     kap_json_object_end(j);
 }

@@ -134,13 +134,11 @@ struct kap_event *kap_open_ended_event_new(const struct kap_open_ended_alert *al
     return ev;
 }
 
-const char *kap_event_get_origin(const struct kap_event *ev)
+bool kap_event_is_open_ended(const struct kap_event *ev)
 {
-    static const char *const origins[] = { KAP_ORIGIN_PERSON, KAP_ORIGIN_OPSGENIE, KAP_ORIGIN_HEARTBEAT };
-    for (size_t i = 0; i < KAP_COUNT(origins) && kap_event_is_posted(ev); i++)
-        if (kap_str_is(ev->run, origins[i]))
-            return origins[i];
-    return NULL;
+    return kap_event_is_posted(ev) &&
+           (kap_str_is(ev->run, KAP_ORIGIN_PERSON) || kap_str_is(ev->run, KAP_ORIGIN_OPSGENIE) ||
+            kap_str_is(ev->run, KAP_ORIGIN_HEARTBEAT));
 }
 
 /* --- How an alert has ended --- */
@@ -157,7 +155,7 @@ bool kap_event_is_closed(const struct kap_event *ev)
 bool kap_event_has_expired(const struct kap_event *ev)
 {
     if (ev->level != KAP_LEVEL_OK || !kap_event_is_posted(ev) || ev->nrows == 0 || ev->rows[0]->nvalues == 0 ||
-        ev->rows[0]->ncolumns == 0 || kap_event_get_origin(ev) || kap_event_is_closed(ev))
+        ev->rows[0]->ncolumns == 0 || kap_event_is_open_ended(ev) || kap_event_is_closed(ev))
         return false;
     int64_t ends_ns;
     return kap_time_parse_rfc3339(kap_labels_find_annotation(ev, "endsAt"), &ends_ns, NULL) == KAP_OK &&

@@ -49,8 +49,8 @@ struct kap_open_ended_alert {
 struct kap_event *kap_open_ended_event_new(const struct kap_open_ended_alert *alert);
 /* Returns the event ID of an open-ended alert, such as "heartbeat:backup". The result is in the arena. */
 struct kap_str kap_open_ended_make_id(const char *origin, struct kap_str key, struct kap_arena *arena);
-/* Returns the KAP_ORIGIN_ name of an open-ended alert's event, or NULL for any other event. */
-const char *kap_event_get_origin(const struct kap_event *ev);
+/* Returns whether the event is that of an open-ended alert. identity.h says which origin it has. */
+bool kap_event_is_open_ended(const struct kap_event *ev);
 
 /* Returns whether the event is a recovery that the server has made without data, because a user has ended the alert or
  * deleted its task, for example. It has the message "ID: REASON", and still the fields of the open alert. */

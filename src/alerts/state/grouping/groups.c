@@ -12,6 +12,7 @@
 #include "alerts/state/grouping/groups.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/events/identity.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -61,7 +62,7 @@ const struct kap_tags *kap_group_select_labels(const struct kap_handler *h, cons
     return ret;
 }
 
-/* Returns the address that the event's group has if the handler's ID is `handler_id`. */
+/* Returns the address that the event's labels select if the handler's ID is `handler_id`. */
 static uint64_t hash_group(const struct kap_handler *h, struct kap_str handler_id, const struct kap_event *ev)
 {
     const struct kap_tags *labels = kap_group_select_labels(h, ev);
@@ -72,9 +73,18 @@ static uint64_t hash_group(const struct kap_handler *h, struct kap_str handler_i
     return hash;
 }
 
+/* Returns whether the alert needs an incident of its own. A paging service pages only for the first alert of an
+ * incident, and alerts without a rule are unrelated although they share an `alertname`. */
+static bool needs_own_incident(const struct kap_handler *h, const struct kap_event *ev)
+{
+    return h->destination.options && kap_identity_is_named_after_route(ev) &&
+           is_group_label(&h->rules.group, ev, kap_sym_c("alertname"));
+}
+
 uint64_t kap_group_find_address(const struct kap_handler *h, const struct kap_event *ev)
 {
-    return hash_group(h, h->id, ev);
+    const uint64_t address = hash_group(h, h->id, ev);
+    return needs_own_incident(h, ev) ? mix_hash(address, kap_str_hash(ev->id)) : address;
 }
 
 struct kap_str kap_group_write_id(uint64_t address, char out[KAP_GROUP_ID_BYTES])
@@ -293,6 +303,16 @@ static bool has_entry_without_handler(const struct kap_active_alert *o)
     return false;
 }
 
+/* Returns the address of the group that the row joins. Releases up to 0.6.0 put all alerts without a rule into one
+ * incident. An alert that is open there stays, because a new incident would page again for it. */
+static uint64_t choose_group(const struct kap_active_alert *o, const struct kap_handler *h, const struct kap_event *ev)
+{
+    const struct kap_nflog_entry *shared = needs_own_incident(h, ev)
+                                               ? kap_nflog_find(o, h->name, hash_group(h, h->id, ev))
+                                               : NULL;
+    return shared && shared->is_open ? shared->destination.address : kap_group_find_address(h, ev);
+}
+
 /* Gives the row an entry in the handler's group for its labels, if the handler matches it or was sent it in another
  * group. */
 static void join_group(struct kap_reconcile *v, struct kap_handler *h)
@@ -304,7 +324,7 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
     if (!matches && !has_group_entry(o, h))
         return;
     const struct kap_event ev = borrow_event(v);
-    const struct kap_destination to = { kap_group_find_address(h, &ev), h->destination.options };
+    const struct kap_destination to = { choose_group(o, h, &ev), h->destination.options };
     const enum kap_level sent = leave_other_groups(o, h, to.address);
     struct kap_nflog_entry *r = kap_nflog_find(o, h->name, to.address);
     if (r)

@@ -8,7 +8,7 @@ static void annotate_row(struct kap_topics *ts, struct kap_active_alert *o, cons
                          struct kap_effects *effects)
 {
     struct kap_event *ev = kap_row_decode_event(o, kap_state_get_event(ts, o->topic, o->state));
-    if (kap_event_get_origin(ev) && kap_posted_event_set_annotation(ev, a->name, a->text)) {
+    if (kap_event_is_open_ended(ev) && kap_posted_event_set_annotation(ev, a->name, a->text)) {
         (void)kap_state_set(ts, o->topic, ev, o->state->sent_level, kap_clock_mono(ts->opts.clock));
         kap_effects_add_change(ts, effects, o);
     }

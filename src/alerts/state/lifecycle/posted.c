@@ -279,7 +279,7 @@ void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct ka
 {
     struct kap_active_alert *o = kap_row_find(ts, p->ev->topic, p->ev->id);
     const bool is_open = o && o->level != KAP_LEVEL_OK, ends = p->ev->level == KAP_LEVEL_OK;
-    const bool fires = !ends && !is_resolved(ts, o, p), is_open_ended = kap_event_get_origin(p->ev) != NULL;
+    const bool fires = !ends && !is_resolved(ts, o, p), is_open_ended = kap_event_is_open_ended(p->ev);
     if (is_open && is_of_other_origin(ts, o, p)) {
         /* The server makes the IDs of open-ended alerts, so an alert that has taken one must not swallow the page. */
         if (fires && is_open_ended)

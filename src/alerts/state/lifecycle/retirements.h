@@ -14,7 +14,9 @@
 
 /* The tag that names a host. */
 #define KAP_HOST_TAG "host"
-/* The elements of an array of the tags that may name a host. The first one that a series has does. */
+/* The elements of an array of the tags that may name a host. The first one that a series has does. These are
+ * not the tags of a subject (alerts/state/events/identity.h): replicas decide by them whether a series continues
+ * another, so they must not depend on a member's configuration. */
 #define KAP_HOST_TAGS KAP_HOST_TAG, "instance", "node", "pod"
 /* The reason with which the alerts of a host end when it has moved. Handlers are not sent such a recovery. */
 #define KAP_MOVED_REASON "its host has moved to another cell"

@@ -3,6 +3,7 @@
  * lock after each batch. The latest copy of the whole list is cached, and shared between readers. */
 #include "alerts/state/listing/list.h"
 
+#include "alerts/state/events/identity.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/table/table_internal.h"
 #include "base/memory/mem.h"
@@ -229,13 +230,16 @@ static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to
     const struct kap_active_alert *rows[KAP_LISTED_TOPICS];
     const size_t n = find_alert_rows(ts, o, now_ns, rows);
     const struct kap_sym **topics = KAP_ARENA_ARRAY(to->arena, const struct kap_sym *, n);
+    enum kap_level *levels = KAP_ARENA_ARRAY(to->arena, enum kap_level, n);
     struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
     kap_listed_alert_init(&c->alert, o);
     c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
     c->alert.topics = topics;
     c->alert.ntopics = n;
+    c->alert.topic_levels = levels;
     for (size_t i = 0; i < n; i++) {
         topics[i] = rows[i]->topic->name;
+        levels[i] = rows[i]->level != KAP_LEVEL_OK && kap_rows_are_parts(o, rows[i]) ? rows[i]->level : o->level;
         add_row(&c->alert, rows[i], to->arena);
     }
     combine_parts(&c->alert, rows, n);
@@ -262,7 +266,7 @@ void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_even
     a->name = ev->name;
     a->message = kap_utf8_cut(ev->message, KAP_LISTED_MESSAGE);
     a->has_expired = kap_event_has_expired(ev);
-    a->origin = kap_event_get_origin(ev);
+    a->origin = kap_event_is_open_ended(ev) ? kap_origin_get_name(kap_identity_get_origin(ev)) : NULL;
     a->from_labels = ev->from_labels;
     a->fields = ev->fields;
     a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
@@ -271,12 +275,12 @@ void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_even
 void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries)
 {
     like.event = a->id;
-    like.level = a->level;
     like.seen_ns = a->changed_ns;
     for (size_t i = 0; i < a->ntopics; i++) {
         struct kap_json_tree tree;
         struct kap_json j;
         like.topic = kap_sym_str(a->topics[i]);
+        like.level = a->topic_levels ? a->topic_levels[i] : a->level;
         kap_json_tree_init(&j, &tree);
         kap_silence_alert_json(&like, &j);
         json_array_append_new(entries, kap_json_tree_done(&j));

@@ -78,6 +78,8 @@ struct kap_listed_alert {
     /* Topics of the alert. The main one is first, which is the named topic of its node if it has one. */
     const struct kap_sym *const *topics;
     size_t ntopics;
+    /* The level in each topic. It is below `level` only for an open part. NULL unless the alert is from a listing. */
+    const enum kap_level *topic_levels;
     /* If the alert has several open parts, the number of those with its level, whose topics come first. It is 0
      * otherwise. */
     size_t nworst_parts;
@@ -117,7 +119,7 @@ const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct ka
 /* Sets the fields of `a` that come from its event. They borrow from `ev`. */
 void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev);
 /* Appends the entries by which a silence refers to the alert to the JSON array, one for each of its topics. `like`
- * supplies their flags. */
+ * supplies their flags. Each entry has the level in its topic, so a part that gets worse is notified again. */
 void kap_listed_alert_add_to_silence(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries);
 
 #endif

@@ -138,7 +138,7 @@ static int64_t get_alert_start(const struct kap_event *ev)
 static void apply_posted_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                int64_t wall_ns)
 {
-    const bool is_open_ended = kap_event_get_origin(ev) != NULL;
+    const bool is_open_ended = kap_event_is_open_ended(ev);
     if (ev->level != KAP_LEVEL_OK && o->level != KAP_LEVEL_OK && o->nsources && !is_open_ended)
         return;
     for (size_t i = o->nsources, kept = 0; i-- > 0;)

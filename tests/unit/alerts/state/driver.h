@@ -10,8 +10,10 @@
 #include "test.h"
 #include "sample.h"
 
+#include "alerts/state/events/posted_event.h"
 #include "alerts/state/events/rule.h"
 #include "alerts/state/grouping/group_event.h"
+#include "alerts/state/lifecycle/posted.h"
 #include "alerts/state/topics/topics.h"
 #include "base/encoding/yaml.h"
 
@@ -664,6 +666,17 @@ static inline void drop_silence(struct world *w, const char *id)
 {
     kap_silences_drop(w->silences, kap_str(id));
     settle(w);
+}
+
+static inline void post_open_ended(struct world *w, struct kap_open_ended_alert alert)
+{
+    struct kap_buf command = { 0 };
+    alert.time_ns = alert.since_ns = w->now_ns;
+    alert.summary = alert.key;
+    struct kap_event *ev = kap_open_ended_event_new(&alert);
+    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
 }
 
 /* The silence has the ID "TOPIC-ID". `like`: see kap_listed_alert_add_to_silence(). */

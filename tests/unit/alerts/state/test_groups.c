@@ -1,6 +1,8 @@
 /* Handlers with `group`: examples for the rules of alerts/state/grouping/groups.c and group_flush.c. */
 #include "driver.h"
 
+#include "alerts/state/grouping/groups.h"
+
 #define GROUP ", group: {by: [alertname], wait: 30s, interval: 5m}"
 #define INTERVAL_NS (5 * KAP_MINUTE)
 
@@ -74,6 +76,66 @@ WORLD_TEST(a_handler_without_recoveries_gets_none)
     raise_each(w, "z", KAP_LEVEL_INFO);
     advance(w, INTERVAL_NS);
     SENT(w, "chat:INFO(z)");
+}
+
+static void post_alias(struct world *w, const char *alias, const char *alertname)
+{
+    post_open_ended(w, (struct kap_open_ended_alert){ .origin = KAP_ORIGIN_OPSGENIE,
+                                                      .topic = KAP_STR("t"),
+                                                      .key = kap_str(alias),
+                                                      .name = kap_str(alertname),
+                                                      .level = KAP_LEVEL_CRITICAL });
+}
+
+WORLD_TEST(an_alert_without_a_rule_has_its_own_incident)
+{
+    add_handler(w, "pager", GROUP);
+    post_alias(w, "a", "Opsgenie");
+    advance(w, KAP_S);
+    post_alias(w, "b", "Opsgenie");
+    advance(w, KAP_S);
+    post_alias(w, "c", "DiskFull");
+    post_alias(w, "d", "DiskFull");
+    advance(w, KAP_MINUTE);
+    SENT(w, "pager:CRITICAL(opsgenie:a) pager:CRITICAL(opsgenie:b) pager:CRITICAL(opsgenie:c opsgenie:d)");
+}
+
+WORLD_TEST(alerts_without_a_rule_share_a_message_and_an_incident_by_other_labels)
+{
+    add_handler(w, "chat", GROUP);
+    add_handler(w, "pager", ", group: {by: [severity], wait: 40s}");
+    post_alias(w, "a", "Opsgenie");
+    post_alias(w, "b", "Opsgenie");
+    advance(w, KAP_MINUTE);
+    SENT(w, "chat:CRITICAL(opsgenie:a opsgenie:b) pager:CRITICAL(opsgenie:a opsgenie:b)");
+}
+
+WORLD_TEST(an_alert_without_a_rule_stays_in_the_incident_of_0_6_0_and_resolves_it)
+{
+    const struct kap_row_name row = row_of("t", "opsgenie:a");
+    struct kap_buf end = { 0 };
+    add_handler(w, "pager", GROUP);
+    post_alias(w, "a", "Opsgenie");
+    advance(w, KAP_MINUTE);
+    SENT(w, "pager:CRITICAL(opsgenie:a)");
+    /* That release gave the alert the address of any other with this `alertname`. */
+    struct kap_event *namesake = event_now(w, "t", "x", KAP_LEVEL_CRITICAL);
+    namesake->task = KAP_STR("Opsgenie");
+    for (size_t i = 0; i < MEMBERS; i++) {
+        kap_lock(&w->members[i]->lock);
+        struct kap_active_alert *o = kap_row_find(w->members[i], row.topic, row.id);
+        o->nflog[0].destination.address = kap_group_find_address(kap_topic_handler_at(o->topic, 0), namesake);
+        kap_unlock(&w->members[i]->lock);
+    }
+    kap_event_unref(namesake);
+    restart(w, w->leader);
+    post_alias(w, "b", "Opsgenie");
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "pager:CRITICAL(opsgenie:b)");
+    kap_command_end(row, w->now_ns, KAP_STR("ann"), &end);
+    execute(w, &end);
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "pager:OK(-opsgenie:a)");
 }
 
 WORLD_TEST(an_incident_stays_open_for_a_silenced_alert_and_closes_with_it)

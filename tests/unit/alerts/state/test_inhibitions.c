@@ -48,17 +48,6 @@ WORLD_TEST(a_new_leader_sends_a_target_when_its_last_source_stops_matching)
     SENT(w, "chat:WARNING");
 }
 
-static void post_open_ended(struct world *w, struct kap_open_ended_alert alert)
-{
-    struct kap_buf command = { 0 };
-    alert.time_ns = alert.since_ns = w->now_ns;
-    alert.summary = alert.key;
-    struct kap_event *ev = kap_open_ended_event_new(&alert);
-    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
-    kap_event_unref(ev);
-    execute(w, &command);
-}
-
 /* Returns whether a critical alert inhibits a warning that has the same origin and `alertname`, but another key. */
 static bool inhibits_its_namesake(struct world *w, const char *origin, const char *alertname, const char *inhibition)
 {

@@ -169,6 +169,17 @@ WORLD_TEST_WITH(an_acknowledgement_covers_a_lower_part_that_came_later, setup, t
     SENT(w, "db:WARNING");
 }
 
+WORLD_TEST_WITH(a_lower_part_that_gets_worse_after_the_acknowledgement_is_sent, setup, teardown)
+{
+    define(w, "db", "chat", "chat", "db", ", repeat: 10m");
+    post_part(w, "web", KAP_LEVEL_CRITICAL, 0);
+    post_part(w, "db", KAP_LEVEL_WARNING, 10);
+    acknowledge(w, row_of("web", "x"), "ann", (struct kap_silence_alert){ 0 });
+    SENT(w, "db:WARNING");
+    post_part(w, "db", KAP_LEVEL_CRITICAL, 20);
+    SENT(w, "db:CRITICAL");
+}
+
 WORLD_TEST_WITH(a_list_keeps_no_details, setup, teardown)
 {
     enum { ALERTS = 200, DETAILS_BYTES = 60000 };

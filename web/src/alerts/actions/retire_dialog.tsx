@@ -14,8 +14,8 @@ import { formatNumber, formatShortList, pluralize } from '../../lib/format'
 
 export function RetireDialog({ alert, author, onClose }: { alert: AlertRow; author: { by?: string }; onClose: () => void }) {
   const tags = alert.tags ?? {}
-  const subject = alert.identity?.subject
-  const [chosenTags, setChosenTags] = useState(subject ? [subject.tag] : [])
+  /* The subject alone may be the machine that polls many devices. */
+  const [chosenTags, setChosenTags] = useState([alert.identity?.['device-tag'], alert.identity?.subject?.tag].flatMap((tag) => tag ?? []))
   const [runAction, error] = useAction()
   const body = { tags: [Object.fromEntries(chosenTags.map((tag) => [tag, tags[tag]]))], ...author }
   const dryRun = useResponse<Responses['retireHosts']>(chosenTags.length ? '/alerts/retire' : '', '', 60_000, { ...body, 'dry-run': true })
