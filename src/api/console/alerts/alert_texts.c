@@ -7,6 +7,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/events/identity.h"
 #include "alerts/state/events/labels.h"
+#include "alerts/state/inhibition/inhibitions.h"
 #include "alerts/state/listing/listed_event.h"
 #include "alerts/state/topics/topics.h"
 #include "base/encoding/json_member.h"
@@ -120,4 +121,27 @@ void alert_add_names(const struct kap_api *api, json_t *notifications)
         if (json_object_get(one, "event"))
             add_event_name(api, one);
     }
+}
+
+void alert_name_inhibitor(const struct kap_api *api, const struct kap_listed_alert *a, json_t *receivers)
+{
+    const struct kap_event ev = kap_listed_alert_as_event(a);
+    struct kap_event *source = a->is_inhibited ? kap_topics_find_inhibitor(api->topics, &ev) : NULL;
+    if (!source)
+        return;
+    KAP_AUTO_BUF struct kap_buf start = { 0 }, text = { 0 };
+    kap_buf_addf(&start, "%.*s inhibits it", KAP_STR_ARG(source->id));
+    for (size_t i = 0; i < json_array_size(receivers); i++) {
+        json_t *receiver = json_array_get(receivers, i);
+        const struct kap_str reason = kap_json_get_str(receiver, "reason");
+        if (!kap_str_has_prefix(reason, kap_buf_str(&start)))
+            continue;
+        /* The level is given because both alerts often have the same name. */
+        kap_buf_reset(&text);
+        kap_buf_addf(&text, "the %s alert \"", kap_level_name(source->level));
+        kap_identity_write_name(source, &text);
+        kap_buf_addf(&text, "\"%s", reason.p + source->id.n);
+        json_object_set_new(receiver, "named-reason", kap_json_tree_str(kap_buf_str(&text)));
+    }
+    kap_event_unref(source);
 }

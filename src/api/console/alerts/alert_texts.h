@@ -31,5 +31,8 @@ struct kap_str alert_make_receiver_name(const struct kap_api *api, struct kap_st
 /* Adds "handler-name" to each object of the array, which must have "topic" and "handler". Adds "event-name" too if it
  * has an "event" that the topic still knows. The caller must not hold the lock of the topics. */
 void alert_add_names(const struct kap_api *api, json_t *notifications);
+/* Adds "named-reason" to each of the alert's receivers whose "reason" begins with the ID of the alert that inhibits it.
+ * The caller must not hold the lock of the topics. */
+void alert_name_inhibitor(const struct kap_api *api, const struct kap_listed_alert *a, json_t *receivers);
 
 #endif

@@ -20,6 +20,7 @@ import { navigate, route } from '../../lib/router'
 import { getNewSilenceUrl } from '../../silences/terms'
 import { acknowledge, unacknowledge } from '../actions/acknowledge'
 import { EndButtons } from '../actions/end_buttons'
+import { getReceiverName } from '../alert_names'
 import { formatAlertName, quoteNote } from '../history_texts'
 import { AlertRows } from '../list/alert_rows'
 import { describeAcknowledgedShare } from '../list/headline'
@@ -51,8 +52,8 @@ const describeEvent = (event: IncidentEvent, alerts: AlertRow[]): string =>
 const describeSent = (sent: IncidentDetails['sent'][number]): string =>
   [
     sent.messages &&
-      `${sent.handler}: ${pluralize(sent.messages, 'message')}${sent.alerts > sent.messages ? ` about ${pluralize(sent.alerts, 'alert')}` : ''}`,
-    sent.failed && `${sent.messages ? '' : `${sent.handler}: `}${pluralize(sent.failed, 'notification')} failed`
+      `${getReceiverName(sent)}: ${pluralize(sent.messages, 'message')}${sent.alerts > sent.messages ? ` about ${pluralize(sent.alerts, 'alert')}` : ''}`,
+    sent.failed && `${sent.messages ? '' : `${getReceiverName(sent)}: `}${pluralize(sent.failed, 'notification')} failed`
   ]
     .filter(Boolean)
     .join(', ')

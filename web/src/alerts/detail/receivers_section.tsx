@@ -16,7 +16,9 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
   )
   if (!value) return null
   // A receiver without a time was not notified.
-  const skipped = value.receivers.filter((receiver) => !receiver.time)
+  const skipped = value.receivers
+    .filter((receiver) => !receiver.time)
+    .map((receiver) => ({ ...receiver, reason: receiver['named-reason'] ?? receiver.reason }))
   return (
     <div class="section">
       <h2>Who was notified?</h2>
