@@ -24,11 +24,10 @@ static const struct kap_syntax responding[] = {
       "<alerts>", ALERT_NAMES },
     { "alert escalate", "Notify the next people now.", "ALERT...", "disk/db-07", "alerts escalate", "", "<alerts>",
       ALERT_NAMES },
-    { "alert raise", "Page a topic or a schedule by hand.", "TOPIC|SCHEDULE MESSAGE [TAG=VALUE...]",
+    { "alert raise", "Page a team or a person by hand.", "TOPIC|SCHEDULE MESSAGE [TAG=VALUE...]",
       "db 'The shop cannot write orders'", "alerts raise", "by level details json", "<paged> level=",
-      "The alert stays open until somebody runs 'alert end'. If a topic and a schedule have the same name, "
-      "schedule:NAME "
-      "means the schedule. The exit code is 3 if nobody is notified." },
+      "The alert stays open until somebody runs 'alert end'. A name means both the topic and the schedule, or "
+      "else a person, and schedule:NAME only the schedule. The exit code is 3 if nobody is notified." },
     { "alert end", "End alerts that will not recover by themselves.", "ALERT... | FILTER... | -no-data [FILTER...]",
       "disk/db-07", "alerts end", "by state no-data", "<alerts>",
       ALERT_NAMES " A FILTER needs a term such as host=db-07, and ends the alerts that 'alert list' shows for it." },

@@ -9,6 +9,7 @@
 #include "client/names.h"
 
 #include <ctype.h>
+#include <unistd.h>
 
 static void add_parameter(struct kap_buf *path, const char *name, const char *value)
 {
@@ -107,7 +108,8 @@ static json_t *extend_name(const json_t *alert, const json_t *differing)
     return values.n ? json_sprintf("%s (%s)", name, values.p) : json_string(name);
 }
 
-json_t *kap_alerts_make_names(const json_t *alerts)
+/* Returns a new array with a name for each alert that none of the others has. */
+static json_t *make_unique_names(const json_t *alerts)
 {
     json_auto_t *by_name = compare_namesakes(alerts), *counts = json_object();
     json_t *names = json_array();
@@ -122,6 +124,34 @@ json_t *kap_alerts_make_names(const json_t *alerts)
         if (kap_json_get_int(counts, json_string_value(json_array_get(names, i))) > 1)
             json_array_set(names, i, json_object_get(json_array_get(alerts, i), "id"));
     return names;
+}
+
+json_t *kap_alerts_fetch_names(struct kap_client *c)
+{
+    json_auto_t *all = NULL;
+    struct kap_error err;
+    size_t total;
+    if (!isatty(STDOUT_FILENO) ||
+        kap_alerts_fetch(c, (struct kap_alert_search){ .states = KAP_OPEN_STATES }, &all, &total, &err) != KAP_OK)
+        return NULL;
+    json_auto_t *unique_names = make_unique_names(all);
+    json_t *by_full_id = json_object();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const json_t *alert = json_array_get(all, i), *topics = json_object_get(alert, "topics");
+        for (size_t k = 0; k < json_array_size(topics); k++) {
+            KAP_AUTO_FREE char *full_id = kap_asprintf("%s/%s", kap_json_text(json_array_get(topics, k)).p,
+                                                       kap_json_get_cstr(alert, "id"));
+            json_object_set(by_full_id, full_id, json_array_get(unique_names, i));
+        }
+    }
+    return by_full_id;
+}
+
+const char *kap_alerts_get_name(const json_t *names, const char *topic, const char *id, const char *fallback)
+{
+    KAP_AUTO_FREE char *full_id = kap_asprintf("%s/%s", topic, id);
+    const char *name = json_string_value(json_object_get(names, full_id));
+    return name ? name : fallback;
 }
 
 /* --- Finding the alerts that a user names --- */
@@ -143,15 +173,15 @@ static void index_alert(json_t *index, const char *text, json_t *alert)
         json_object_set(index, kap_buf_str(&shown).p, json_object_get(index, text));
 }
 
-/* Adds the IDs of the alerts in these states to `ids`, and their names to `names`. Both map a text to the array of its
- * alerts. Texts that they already have stay as they are. */
+/* Adds the IDs of the alerts in these states to `ids`, and their names and titles to `names`. Both map a text to the
+ * array of its alerts. Texts that they already have stay as they are. */
 static enum kap_status index_alerts(struct kap_client *c, const char *states, json_t *ids, json_t *names,
                                     struct kap_error *err)
 {
     json_auto_t *all = NULL;
     size_t total;
     KAP_TRY(kap_alerts_fetch(c, (struct kap_alert_search){ .states = states }, &all, &total, err));
-    json_auto_t *unique_names = kap_alerts_make_names(all), *new_ids = json_object(), *new_names = json_object();
+    json_auto_t *unique_names = make_unique_names(all), *new_ids = json_object(), *new_names = json_object();
     for (size_t i = 0; i < json_array_size(all); i++) {
         const json_t *item = json_array_get(all, i);
         const char *topic = kap_json_get_cstr(item, "topic"), *id = kap_json_get_cstr(item, "id");
@@ -163,6 +193,10 @@ static enum kap_status index_alerts(struct kap_client *c, const char *states, js
         index_alert(new_ids, full_id, alert);
         if (strcmp(name, id) != 0)
             index_alert(new_names, name, alert);
+        /* The console shows a title in place of a generated ID. That of an open-ended alert is its message. */
+        const char *title = kap_json_get_cstr(item, "title");
+        if (*title && !json_object_get(item, "origin") && strcmp(title, name) != 0)
+            index_alert(new_names, title, alert);
         if (is_extended) {
             index_alert(new_names, unique_name, alert);
             json_object_set_new(alert, "name", json_string(unique_name));
@@ -232,16 +266,27 @@ static enum kap_status probe_event(struct kap_client *c, const char *name, const
     return slash == name || !slash[1] ? KAP_ENOTFOUND : kap_client_call(c, "GET", path.p, NULL, NULL, err);
 }
 
+/* Returns a text of the index that has `words` as its first words, or NULL. */
+static const char *find_longer_name(json_t *index, const char *words)
+{
+    const size_t n = strlen(words);
+    for (void *it = json_object_iter(index); it; it = json_object_iter_next(index, it))
+        if (strncmp(json_object_iter_key(it), words, n) == 0 && json_object_iter_key(it)[n] == ' ')
+            return json_object_iter_key(it);
+    return NULL;
+}
+
 /* Reports that no alert has the name, or that several have it. Returns the exit code. */
 static int report_unresolved(json_t *index, const char *name)
 {
     enum { SHOWN_MAX = 5 };
     KAP_AUTO_BUF struct kap_buf what = { 0 };
     const json_t *alerts = json_object_get(index, name);
-    const char *meant = alerts ? NULL : kap_names_find_closest(index, name);
+    const char *longer = alerts ? NULL : find_longer_name(index, name);
+    const char *meant = alerts || longer ? longer : kap_names_find_closest(index, name);
     kap_buf_addf(&what, "%s \"%s\"", alerts ? "There are several alerts" : "There is no alert", name);
     if (meant)
-        kap_buf_addf(&what, ", did you mean \"%s\"?", meant);
+        kap_buf_addf(&what, ", did you mean \"%s\"?%s", meant, longer ? " Put it in quotes" : "");
     for (size_t i = 0; i < json_array_size(alerts) && i < SHOWN_MAX; i++) {
         const json_t *alert = json_array_get(alerts, i);
         kap_buf_adds(&what, i ? " or " : ": write ");

@@ -15,16 +15,20 @@ struct kap_alert_search {
  * which is greater than the array's size if the list changed while it was read. */
 enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search search, json_t **ret, size_t *ret_total,
                                  struct kap_error *err);
-/* Returns a new array with the name of each of the fetched alerts, which is the one that the server has sent. If
- * several alerts have that name, it is followed by the values of the tags in which they differ. If that does not help
- * either, or the server is too old to send names, it is the ID. */
-json_t *kap_alerts_make_names(const json_t *alerts);
+/* Fetches the names of the open alerts for kap_alerts_get_name(), if the standard output is a terminal. Returns NULL
+ * otherwise, because scripts get IDs, and if the request fails. The caller owns the result.
+ *
+ * A name is the one that the server has sent. If several open alerts have it, it is followed by the values of the tags
+ * in which they differ, even if a list shows only one of them. If that does not help either, it is the ID. */
+json_t *kap_alerts_fetch_names(struct kap_client *c);
+/* Returns the name of an open alert, or `fallback` if it is not among the `names`, which may be NULL. */
+const char *kap_alerts_get_name(const json_t *names, const char *topic, const char *id, const char *fallback);
 /* Returns whether the words are a filter. That is so if one of them is a term such as host=db1, and no alert has that
  * term as its ID or name. */
 enum kap_status kap_alerts_is_filter(struct kap_client *c, char **words, size_t n, bool *ret, struct kap_error *err);
-/* Appends {"topic": .., "id": ..} to the array `alerts` for each of the `n` names that is TOPIC/ID, or an ID or a name
- * that only one alert has. Appends the IDs of incidents to `incidents`. Returns 0, or else reports the failure and
- * returns the exit code. */
+/* Appends {"topic": .., "id": ..} to the array `alerts` for each of the `n` names that is TOPIC/ID, or an ID, name or
+ * title that only one alert has. Appends the IDs of incidents to `incidents`. Returns 0, or else reports the failure
+ * and returns the exit code. */
 int kap_alerts_resolve_names(struct kap_client *c, char **names, size_t n, json_t *alerts, json_t *incidents);
 /* Returns KAP_OK if the server has an incident with this ID. */
 enum kap_status kap_alerts_probe_incident(struct kap_client *c, const char *id, struct kap_error *err);

@@ -83,10 +83,28 @@ static void write_filter(char **words, size_t n, struct kap_buf *filter)
         kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
 }
 
-/* Returns whether tables show the names of alerts and contacts. Scripts, which read from a pipe, get their IDs. */
-static bool shows_names(void)
+/* Returns the member `named_key` of the object if it has one and the output is a terminal. Scripts, which read from a
+ * pipe, get the member `key`, which has IDs in place of names. */
+static const char *choose_text(const json_t *object, const char *named_key, const char *key)
 {
-    return isatty(STDOUT_FILENO);
+    return kap_json_get_cstr(object, isatty(STDOUT_FILENO) && json_object_get(object, named_key) ? named_key : key);
+}
+
+/* Returns the text that stands for the alert in a list. `names` is from kap_alerts_fetch_names(). */
+static const char *get_label(const json_t *names, const json_t *alert)
+{
+    const char *id = kap_json_get_cstr(alert, "id"),
+               *name = kap_json_get_cstr(json_object_get(alert, "identity"), "name");
+    if (json_object_get(alert, "ended"))
+        return names && *name ? name : id;
+    return kap_alerts_get_name(names, kap_json_get_cstr(alert, "topic"), id, id);
+}
+
+/* Returns whether the alert's row has a name as its `label`, to which the message would add nothing. */
+static bool repeats_name(const json_t *alert, const char *label)
+{
+    const struct kap_str id = kap_json_get_str(alert, "id"), message = kap_json_get_str(alert, "message");
+    return !kap_str_is(id, label) && (kap_str_eq(message, id) || kap_str_has_prefix(kap_str(label), message));
 }
 
 /* Returns the alert's message with a note if it has no data. A default message is followed by the value and the limit,
@@ -109,7 +127,7 @@ static char *format_message(const json_t *alert, const char *label)
         kap_buf_addf(&text, "(repeated %s) ", kap_command_shorten_time(repeated, &time));
     if (json_is_true(json_object_get(alert, "expired")))
         kap_buf_adds(&text, "(no longer reported) ");
-    kap_buf_adds(&text, kap_json_get_cstr(alert, "message"));
+    kap_buf_adds(&text, repeats_name(alert, label) ? "" : kap_json_get_cstr(alert, "message"));
     if (json_object_get(alert, "origin") && !strstr(label, subject) &&
         !strstr(kap_json_get_cstr(alert, "message"), subject))
         kap_buf_addf(&text, " (%s)", subject);
@@ -135,10 +153,12 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
         warn_of_impossible_filter(kap_buf_str(&filter));
     if (kap_command_json)
         return kap_command_print_json(all);
-    json_auto_t *names = shows_names() ? kap_alerts_make_names(all) : NULL;
+    json_auto_t *names = kap_alerts_fetch_names(c);
     bool has_only_ids = true;
-    for (i = 0; i < json_array_size(names); i++)
-        has_only_ids &= json_equal(json_array_get(names, i), json_object_get(json_array_get(all, i), "id")) != 0;
+    json_array_foreach(all, i, alert)
+    {
+        has_only_ids &= kap_str_is(kap_json_get_str(alert, "id"), get_label(names, alert));
+    }
     const struct kap_text_column columns[] = {
         { .title = "Topic" }, { .title = has_only_ids ? "ID" : "Alert" },
         { .title = "Level" }, { .title = "Since" },
@@ -147,7 +167,7 @@ static int list_alerts(struct kap_client *c, const char *incident, char **words,
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(all, i, alert)
     {
-        const char *label = names ? json_string_value(json_array_get(names, i)) : kap_json_get_cstr(alert, "id");
+        const char *label = get_label(names, alert);
         KAP_AUTO_FREE char *message = format_message(alert, label);
         const json_t *who = json_object_get(alert, "by");
         const char *const cells[] = { kap_json_get_cstr(alert, "topic"),
@@ -218,6 +238,30 @@ static int change_alerts(struct kap_client *c, const char *path, char **names, s
     return code;
 }
 
+/* Returns whether the filter selects all alerts that lack its tags, as team!=db does. */
+static bool matches_untagged(struct kap_str text)
+{
+    struct kap_alert_filter *filter = NULL;
+    struct kap_error err;
+    const bool matches = kap_alert_filter_new(text, &filter, &err) == KAP_OK &&
+                         kap_alert_filter_matches_untagged(filter);
+    kap_alert_filter_free(filter);
+    return matches;
+}
+
+/* Prints how many alerts match the filter, but stay open because `alert list` hides them by default. */
+static void warn_of_muted_alerts(struct kap_client *c, const char *filter)
+{
+    json_auto_t *muted = NULL;
+    struct kap_error err;
+    size_t total = 0;
+    if (kap_alerts_fetch(c, (struct kap_alert_search){ .filter = filter, .states = "silenced" }, &muted, &total,
+                         &err) == KAP_OK &&
+        total)
+        fprintf(stderr, "warning: this leaves %zu silenced or inhibited %s open; -state silenced selects those\n",
+                total, total == 1 ? "alert" : "alerts");
+}
+
 /* Ends the alerts that `alert list` shows for the filter made of `words`, and prints their number. */
 static int end_matching_alerts(struct kap_client *c, char **words, size_t n)
 {
@@ -228,6 +272,11 @@ static int end_matching_alerts(struct kap_client *c, char **words, size_t n)
     size_t total, count = 0;
     int code = 0;
     write_filter(words, n, &filter);
+    if (matches_untagged(kap_buf_str(&filter)))
+        return kap_command_usage_error("This filter would end all alerts that lack its tags: add a term such as TAG=?* "
+                                       "to require a tag, or topic=NAME");
+    if (!state)
+        warn_of_muted_alerts(c, filter.p);
     if (kap_alerts_fetch(c, (struct kap_alert_search){ .filter = filter.p, .states = state }, &all, &total, &err) !=
         KAP_OK)
         return kap_program_report_error(&err);
@@ -243,7 +292,8 @@ static int end_matching_alerts(struct kap_client *c, char **words, size_t n)
         }
     }
     if (count == 0 && code == 0) {
-        kap_buf_addf(&out, "There is no alert with the name \"%s\", and no open one matches it as a filter", filter.p);
+        kap_buf_addf(&out, "There is no alert with the name \"%s\", and 'alert list' shows none for it as a filter",
+                     filter.p);
         return kap_command_usage_error(out.p);
     }
     if (count == 0)
@@ -369,10 +419,11 @@ static int explain_notifications(struct kap_client *c, const char *topic, const 
     {
         const bool has_time = *kap_command_shorten_time(kap_json_get_cstr(receiver, "time"), &when);
         add_endpoint_response(c, receiver, json_object_get(response, "id"), &when);
-        const char *label_key = shows_names() && json_object_get(receiver, "handler-name") ? "handler-name" : "handler";
-        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, label_key),
+        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"),
+                                      choose_text(receiver, "handler-name", "handler"),
                                       kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
-                                      has_time ? kap_buf_str(&when).p : kap_json_get_cstr(receiver, "reason") };
+                                      has_time ? kap_buf_str(&when).p
+                                               : choose_text(receiver, "named-reason", "reason") };
         kap_text_table_add_row(t, cells);
     }
     kap_text_table_print(t, &out);
@@ -438,6 +489,8 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
         return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run });
     if (n == 2 && strcmp(args[0], "why") == 0)
         return explain_named_alert(c, args[1]);
+    if (n > 2 && strcmp(args[0], "why") == 0)
+        return kap_command_usage_error("Must specify ALERT and no further argument; put a name with spaces in quotes");
     if (n > 1 && strcmp(args[0], "route") == 0)
         return kap_alerts_show_route(c, args[1], args + 2, n - 2);
     if (n > 2 && strcmp(args[0], "raise") == 0)

@@ -25,6 +25,8 @@ struct response {
     const struct kap_listed_alert *alert;
     /* The topic whose receivers are being written. */
     const struct kap_sym *topic;
+    /* The alert's level in that topic. */
+    enum kap_level topic_level;
     /* Description of the silences that match the alert; empty if there are none. */
     const struct kap_buf *silences;
     struct kap_json j;
@@ -117,12 +119,19 @@ static void write_receiver(void *ctx, const struct kap_topic_receiver *r)
     };
     struct response *a = ctx;
     const struct kap_listed_result *result = find_result(a, r->id);
-    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    KAP_AUTO_BUF struct kap_buf time = { 0 }, lower_level = { 0 };
+    struct kap_topic_receiver receiver = *r;
+    if (r->reason == KAP_UNSENT_NO_REASON && a->topic_level < a->alert->level) {
+        kap_buf_addf(&lower_level, "in this topic the alert is only %s", kap_level_name(a->topic_level));
+        receiver.reason = KAP_UNSENT_MATCH;
+        receiver.mismatch = lower_level.p;
+    }
     if (result)
         kap_time_rfc3339nano(&time, result->time_ns);
     const char *word = !result ? "" : result->is_unanswered ? "not reached" : results[result->result];
     const struct kap_alert_notified notified = { kap_str(word), kap_buf_str(&time) };
-    kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), r, result ? &notified : NULL, kap_buf_str(a->silences));
+    kap_alert_explain_receiver(&a->j, kap_sym_str(a->topic), &receiver, result ? &notified : NULL,
+                               kap_buf_str(a->silences));
 }
 
 /* The question to a task why its alert does not end, and the text that it appends. */
@@ -199,12 +208,14 @@ static void reply_explanation(struct kap_request *rq, const struct kap_api *api,
     kap_json_member_array(&a.j, "receivers");
     for (size_t i = 0; i < alert->ntopics; i++) {
         a.topic = alert->topics[i];
+        a.topic_level = alert->topic_levels[i];
         kap_topics_each_receiver(api->topics, kap_sym_str(a.topic), alert->id, write_receiver, &a);
     }
     kap_json_array_end(&a.j);
     kap_json_object_end(&a.j);
     json_auto_t *response = kap_json_tree_done(&a.j);
     alert_add_names(api, json_object_get(response, "receivers"));
+    alert_name_inhibitor(api, alert, json_object_get(response, "receivers"));
     kap_reply_tree(rq, response);
 }
 

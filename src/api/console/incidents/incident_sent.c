@@ -4,6 +4,7 @@
 #include "api/console/incidents/incident_sent.h"
 
 #include "api/console/incidents/page_finder.h"
+#include "api/console/alerts/alert_texts.h"
 #include "api/v1/forwarding/merged_list.h"
 #include "alerts/state/topics/topics.h"
 #include "base/encoding/json_member.h"
@@ -201,6 +202,8 @@ json_t *kap_incident_count_sent(const struct kap_api *api, struct kap_request *r
     kap_free(r.v);
     kap_free(r.pages);
     json_t *sent = kap_json_tree_done(&j);
+    if (incident_id.n)
+        alert_add_names(api, sent);
     if (r.n == DELIVERIES_MAX && incident_id.n == 0)
         json_array_append_new(sent, json_pack("{s:b}", "is-incomplete", true));
     return sent;
