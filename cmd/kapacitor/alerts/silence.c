@@ -4,6 +4,7 @@
  * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alerts list`, or by both. A "window"
  * is a recurring range of hours in which it applies. After adding a silence, the command shows its "hits", which are
  * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
+#include "alerts/alert_names.h"
 #include "alerts/silences/mistakes.h"
 #include "alerts/silences/time_window.h"
 #include "base/encoding/json_member.h"
@@ -411,8 +412,9 @@ static void add_text(struct kap_buf *b, const json_t *silence, const char *key)
         kap_buf_addf(b, "%s%s=%s", b->n ? " " : "", key, text);
 }
 
-/* Appends a summary of what the silence matches, such as "topic=cpu tag=host=web* level=CRITICAL". */
-static void describe_matching(struct kap_buf *b, json_t *silence)
+/* Appends a summary of what the silence matches, such as "topic=cpu tag=host=web* level=CRITICAL". `names` is from
+ * kap_alerts_fetch_names(). */
+static void describe_matching(struct kap_buf *b, json_t *silence, const json_t *names)
 {
     const char *key;
     json_t *value;
@@ -438,9 +440,12 @@ static void describe_matching(struct kap_buf *b, json_t *silence)
                      json_string_value(json_object_get(value, "value")));
     }
     const json_t *alerts = json_object_get(silence, "alerts"), *first = json_array_get(alerts, 0);
-    if (first)
-        kap_buf_addf(b, "%s%s/%s", b->n ? " " : "", json_string_value(json_object_get(first, "topic")),
-                     json_string_value(json_object_get(first, "event")));
+    const char *first_topic = kap_json_get_cstr(first, "topic"), *first_id = kap_json_get_cstr(first, "event");
+    const char *name = kap_alerts_get_name(names, first_topic, first_id, first_id);
+    if (strcmp(name, first_id) != 0)
+        kap_buf_addf(b, "%s%s", b->n ? " " : "", name);
+    else if (first)
+        kap_buf_addf(b, "%s%s/%s", b->n ? " " : "", first_topic, first_id);
     if (json_array_size(alerts) > 1)
         kap_buf_addf(b, " and %zu more", json_array_size(alerts) - 1);
 }
@@ -462,12 +467,13 @@ static int list_silences(struct kap_client *c)
         json_decref(response);
         return kap_command_print_json(all);
     }
+    json_auto_t *names = kap_alerts_fetch_names(c);
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(response, "silences"), i, silence)
     {
         KAP_AUTO_BUF struct kap_buf matches = { 0 }, start = { 0 }, end = { 0 }, hours = { 0 };
         write_windows(silence, &hours);
-        describe_matching(&matches, silence);
+        describe_matching(&matches, silence, names);
         const char *why = json_string_value(json_object_get(silence, "comment"));
         const char *expires = json_string_value(json_object_get(silence, "expires"));
         const char *const cells[] = { json_string_value(json_object_get(silence, "id")),
