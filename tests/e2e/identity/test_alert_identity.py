@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import pty
+import re
 import shutil
 import subprocess
 import sys
@@ -163,6 +164,8 @@ class Sources(unittest.TestCase):
         wait_for('the delivery', lambda: (name, 'call to ann') in [
             (d.get('event-name'), d['handler-name']) for d in site.server.get('/alerts/deliveries?done=true')['deliveries']])
         wait_for('the explanation', lambda: 'sent' in site.run_on_terminal('alert', 'why', name).partition('call to ann')[2].split()[:2])
+        incident, = [i['id'] for i in site.server.get('/alerts/incidents')['incidents'] if i['name'] == source.incident]
+        wait_for('the incident', lambda: 'call to ann' in [s['handler-name'] for s in site.server.get(f'/alerts/incidents/{incident}')['sent']])
         call.press('1')
         wait_equal('the key acknowledges', lambda: site.list_names(state='acknowledged'), [name])
         site.run('alert', 'unack', name)
@@ -206,6 +209,33 @@ class Names(unittest.TestCase):
         site.run('alert', 'ack', '-by', 'ann', 'DiskFull on db1 (/var)')
         wait_equal('one is acknowledged', lambda: [a['tags']['mountpoint'] for a in site.list_alerts(state='acknowledged')], ['/var'])
 
+    def test_a_listed_name_is_accepted_although_a_hidden_alert_has_the_same(self):
+        site = Site(self)
+        site.inhibit('usual', 'severity=critical', 'severity=warning', 'alertname')
+        for level in 'critical', 'warning':
+            site.post('DiskFull', instance='db1', severity=level)
+        wait_equal('the warning is inhibited', lambda: site.list_names(state='silenced'), ['DiskFull on db1'])
+        name, warning = 'DiskFull on db1 (critical)', 'DiskFull on db1 (warning)'
+        self.assertRegex(site.run_on_terminal('alert', 'list'), rf'\nalertmanager {re.escape(name)} CRITICAL \S+Z *\r\n')
+        site.run('alert', 'ack', '-by', 'ann', name)
+        self.assertIn(f'until OK {name}', site.run_on_terminal('silence', 'list'))
+        self.assertIn('until OK alertmanager/DiskFull{', site.run('silence', 'list'))
+        self.assertIn('the CRITICAL alert "DiskFull on db1" inhibits it (inhibition usual)', site.run_on_terminal('alert', 'why', warning))
+        self.assertIn('severity="critical"} inhibits it (inhibition usual)', site.run('alert', 'why', warning))
+        for verb in 'why', 'unack':
+            code, text = site.server.client('kapacitor', 'alert', verb, *name.split(), check=False)
+            self.assertEqual((code, 'in quotes' in text), (2, True), text)
+
+    def test_commands_accept_the_title_of_a_generated_id(self):
+        site = Site(self)
+        site.server.define('silent', "stream|from().groupBy('host')|deadman(0.0, 1s).topic('alertmanager')")
+        wait_for('the task runs', site.server.running)
+        site.server.write('cpu,host=web7 used=1')
+        title = 'silent (host=web7)'
+        wait_for('the alert', lambda: title in [a.get('title') for a in site.list_alerts()])
+        site.run('alert', 'ack', '-by', 'ann', title)
+        wait_equal('it is acknowledged', lambda: [a['title'] for a in site.list_alerts(state='acknowledged')], [title])
+
     def test_the_subject_tags_can_be_configured_and_an_alert_may_have_none(self):
         site = Site(self, '[alert]\nsubject-tags = ["queue", "host"]\n')
         site.post('Lag', host='broker', queue='orders')
@@ -241,6 +271,32 @@ class Commands(unittest.TestCase):
         self.assertEqual(site.run('alert', 'end', 'team=db', 'job'), 'Ended 2 alerts.\n')
         site.run('alert', 'end', 'team=web')
         wait_equal('the others stay open', site.list_names, ['Job c fails'])
+
+    def test_end_needs_a_specific_filter_and_mentions_what_it_leaves_open(self):
+        site = Site(self)
+        for alias, details in ('a', {'team': 'db'}), ('b', {'team': 'db'}), ('c', {}):
+            site.create(alias, f'Job {alias} fails', **details)
+        site.run('silence', 'add', 'event=opsgenie:b', '1h')
+        wait_equal('the silence', lambda: site.list_names(state='silenced'), ['Job b fails'])
+        for term in 'team!=shop', 'team=*', 'team=~.*':
+            code, text = site.server.client('kapacitor', 'alert', 'end', term, check=False)
+            self.assertEqual((code, 'all alerts that lack its tags' in text), (2, True), text)
+        self.assertIn('leaves 1 silenced or inhibited alert open', site.run('alert', 'end', 'team=db'))
+        site.run('alert', 'end', '-state', 'silenced', 'team=db')
+        wait_equal('the other stays open', site.list_names, ['Job c fails'])
+
+    def test_why_gives_the_level_of_a_lower_part(self):
+        site = Site(self)
+        site.server.post('/alerts/topics/db/handlers', {'id': 'chat', 'kind': 'post', 'options': {'url': site.chat.url}})
+        site.create('queue', 'The queue is long', 'P4')
+        site.send('POST', '/v2/alerts', {'alias': 'queue', 'message': 'The queue is dead', 'responders': [{'name': 'db'}]})
+        wait_for('the explanation', lambda: 'in this topic the alert is only WARNING' in site.run('alert', 'why', 'opsgenie:queue'))
+
+    def test_a_heartbeat_finds_a_team_whose_name_has_a_space(self):
+        site = Site(self)
+        site.server.post('/alerts/topics/platform_team/handlers', {'id': 'chat', 'kind': 'post', 'options': {'url': site.chat.url}})
+        site.send('PUT', '/kapacitor/v1/alerts/heartbeats/sync', {'interval': '1s', 'topic': 'Platform Team '})
+        wait_equal('the topic', lambda: [a['topic'] for a in site.list_alerts('heartbeat=sync')], ['platform_team'])
 
     def test_why_escapes_notes_authors_and_comments(self):
         site = Site(self)
