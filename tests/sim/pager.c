@@ -129,7 +129,8 @@ static void note_sent(struct night *n, const struct message *m)
             alert->is_ringing = m->is_call && m->levels[a] == KAP_LEVEL_CRITICAL;
             alert->missed_ns = 0;
         }
-        if (m->is_call && n->now_ns < n->options.shift_ns && server_get_ack_time(n->server, a))
+        if (m->is_call && n->now_ns < n->options.shift_ns && alert->is_acknowledged &&
+            server_get_ack_time(n->server, a))
             fail_msg("somebody is called about the acknowledged alert %d", a);
     }
 }
@@ -147,15 +148,19 @@ static void note_end_of_call(struct night *n, const struct message *m)
     }
 }
 
-/* A repetition of an alert is a new outage if the acknowledgement is old enough. */
-static void note_post(struct night *n, int a)
+/* Posts an alert. A repetition is a new outage if the acknowledgement is old enough, and otherwise must not end it. */
+static void post_alert(struct night *n, int a)
 {
     const int64_t ack_ns = server_get_ack_time(n->server, a);
-    if (ack_ns && n->now_ns - ack_ns > n->options.new_outage_after_ns && !is_silenced(n, a)) {
+    const bool is_new_outage = ack_ns && n->now_ns - ack_ns > n->options.new_outage_after_ns && !is_silenced(n, a);
+    if (is_new_outage) {
         TRACE(n, "alert %d is a new outage", a);
         n->alerts[a] = (struct alert){ .is_reopened = true };
     }
     n->alerts[a].level = KAP_LEVEL_CRITICAL;
+    server_post(n->server, a);
+    if (!is_new_outage && server_get_ack_time(n->server, a) != ack_ns)
+        fail_msg("an early repetition has ended the acknowledgement of the alert %d", a);
 }
 
 static void note_received(struct night *n, const struct message *m)
@@ -332,8 +337,7 @@ static void perform(struct night *n, struct action a)
         note_level(n, a.alert, a.level);
         server_raise(n->server, a.alert, a.level);
     } else if (a.kind == POST) {
-        note_post(n, a.alert);
-        server_post(n->server, a.alert);
+        post_alert(n, a.alert);
     } else if (a.kind == HAND_OVER) {
         hand_over(n, a.alert);
     } else if (a.kind == DELETE_CONTACTS) {
