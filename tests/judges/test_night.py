@@ -135,6 +135,17 @@ class Allowances(unittest.TestCase):
     def test_the_slower_side_of_a_partition_may_send_a_level_of_that_time_late(self):
         self.assertEqual(Night('partition', 88).add(make_message('post', 50, 41, 'b'), make_message('post', 90, 2, 'b')).list_promises(), [])
 
+    def test_a_step_repeats_a_message_once_and_only_for_the_person_on_call(self):
+        def list_promises(is_on_call, *delays):
+            night = Night().add(*(make_message('ben', 50, delay) for delay in delays))
+            night.record.shifts += [Span(45, what='ben')] * is_on_call
+            return night.list_promises()
+
+        self.assertEqual(list_promises(True, STEPS['ben']), [])
+        self.assertEqual(list_promises(False, STEPS['ben']), [6])
+        self.assertEqual(list_promises(True, STEPS['ben'], 5), [6])
+        self.assertEqual(list_promises(True, 30), [6])
+
     def test_a_renamed_handler_excuses_only_its_own_repetition(self):
         for to, promises in ('slack', []), ('post', [6]):
             night = Night().add(make_message(to, 50, 21))

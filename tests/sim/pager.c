@@ -343,6 +343,8 @@ static void perform(struct night *n, struct action a)
     } else if (a.kind == DELETE_CONTACTS) {
         TRACE(n, "each person deletes the first of the contacts %d", n->options.contacts);
         n->options.contacts = ONLY_CALL;
+        for (int alert = 0; alert < ALERTS; alert++) /* The manual promises no repetition of a call in progress. */
+            n->alerts[alert].is_ringing = false;
         server_delete_first_contacts(n->server);
     } else if (a.kind == SILENCE) {
         const int seconds = 10 + draw(n, 200);
