@@ -2200,6 +2200,7 @@ paths:
                         groups: {type: integer}
                         tasks: {type: array, items: {type: string}}
                         alerts: {type: integer, description: The number of open alerts.}
+                        matched: {type: boolean, description: 'A name or value with the wildcards * and ? has matched this. Each match has an element.'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}

@@ -129,6 +129,17 @@ class Noise(unittest.TestCase):
         self.assertEqual(list_levels('input_stopped', lines, (hold(10, '') + [disk]) * 3 + hold(10, disk)), ['CRITICAL', 'OK'])
         self.assertEqual(list_levels('input_stopped', lines, hold(10, disk) + hold(30, None) + hold(10, disk)), [])
 
+    def test_error_count(self):
+        burst = '\n'.join(f'errors,host=a,request={number} value=1' for number in range(200))
+        self.assertEqual(list_levels('error_count', '{}', [burst] + hold(10, None) + ['other value=1']), ['CRITICAL', 'OK'])
+
+    def test_autoscaling(self):
+        fixed, first, second = (f'system,{tags} load1=1\n' for tags in ('host=db1', 'host=ci1,pool=ci', 'host=ci2,pool=ci'))
+        replaced = hold(25, fixed + first) + hold(25, fixed + second)
+        self.assertEqual(list_levels('autoscaling', '{}', replaced), [])
+        self.assertEqual(list_levels('autoscaling', '{}', replaced + hold(25, fixed)), ['CRITICAL'])
+        self.assertEqual(list_levels('autoscaling', '{}', replaced + hold(25, second)), ['CRITICAL'])
+
     def test_anomaly(self):
         """The unusual value of one host is the usual one of another."""
         lines = 'cpu,host=a,cpu=cpu-total usage_user={:.2f}\ncpu,host=b,cpu=cpu-total usage_user=80'

@@ -16,6 +16,7 @@
 #include "alerts/report.h"
 #include "alerts/retire.h"
 #include "alerts/routes.h"
+#include "alerts/state/lifecycle/no_data.h"
 #include "alerts/state/lifecycle/succession.h"
 #include "alerts/state/listing/filter.h"
 
@@ -33,7 +34,7 @@ static const struct kap_flag flags[] = {
       "With ack: hands the alerts over to this person, who is notified. With report: the end. Default: now." },
     { KAP_FLAG_STRING, "for", &ack_duration,
       "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
-      "not bring the host back. Default: 10m." },
+      "not bring the host back. Default: 10m. With -no-data: only alerts that have had no data for this long." },
     { KAP_FLAG_STRING, "note", &note, "A note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
@@ -78,7 +79,7 @@ static void warn_of_impossible_filter(struct kap_str text)
 static void write_filter(char **words, size_t n, struct kap_buf *filter)
 {
     if (no_data)
-        kap_buf_adds(filter, "no-data=true");
+        kap_buf_addf(filter, "no-data=%s", ack_duration ? ack_duration : "true");
     for (size_t i = 0; i < n; i++)
         kap_buf_addf(filter, "%s%s", filter->n ? " " : "", words[i]);
 }
@@ -345,7 +346,8 @@ static void add_decision(const json_t *response, struct kap_buf *out)
     KAP_AUTO_FREE char *prefix = kap_asprintf("%s: ", kap_json_get_cstr(response, "id"));
     const char *message = kap_json_get_cstr(response, "message");
     const bool has_ended = kap_str_is(kap_json_get_str(response, "level"), "OK");
-    if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
+    if (has_ended ? kap_str_has_prefix(kap_str(message), kap_str(prefix)) || strstr(message, KAP_NO_ROWS_NOTE)
+                  : strstr(message, KAP_TAKEOVER_NOTE) != NULL)
         add_line(out, "", message);
 }
 

@@ -69,6 +69,12 @@ static enum kap_status post_in_parts(struct kap_client *c, const char *key, cons
     return KAP_OK;
 }
 
+/* Returns whether an entry of the response stems from a pattern. */
+static bool is_matched(const json_t *retired)
+{
+    return json_is_true(json_object_get(retired, "matched"));
+}
+
 /* Appends a line that says what one retirement affects, unless it affects nothing. */
 static void describe_retirement(const json_t *retired, bool is_dry_run, struct kap_buf *out)
 {
@@ -130,8 +136,9 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
         kap_client_call_json(c, "GET", "/alerts/retire?from=2200-01-01T00:00:00Z", NULL, NULL, &err) != KAP_OK)
         return kap_program_report_error(&err);
     const json_t *retired = json_object_get(all, "retired"), *unknown = json_object_get(all, "unknown");
-    if (post_in_parts(c, "hosts", hosts, flags, all, &err) != KAP_OK ||
-        post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {
+    const enum kap_status status = post_in_parts(c, "hosts", hosts, flags, all, &err);
+    const size_t nhosts = json_array_size(retired);
+    if (status != KAP_OK || post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {
         if (json_array_size(retired) && !flags.is_dry_run)
             (void)kap_wrap(&err, "only %zu of %zu were retired", json_array_size(retired), n);
         return kap_program_report_error(&err);
@@ -139,10 +146,12 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
     if (kap_command_json)
         return kap_command_print_json(json_incref(all));
     /* Scripts may rely on it that retiring hosts by their names prints nothing. */
-    for (size_t i = flags.is_dry_run ? 0 : json_array_size(hosts); i < json_array_size(retired); i++)
-        describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
+    for (size_t i = 0; i < json_array_size(retired); i++)
+        if (flags.is_dry_run || i >= nhosts || is_matched(json_array_get(retired, i)))
+            describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
     for (size_t i = 0, k = 0; i < json_array_size(retired); i++) /* Both lists have the order of the request. */
-        if (json_integer_value(json_object_get(json_array_get(retired, i), "groups")) == 0)
+        if (json_integer_value(json_object_get(json_array_get(retired, i), "groups")) == 0 &&
+            !is_matched(json_array_get(retired, i)))
             warn_of_unknown(kap_json_text(json_array_get(unknown, k++)), json_array_get(retired, i), flags.is_dry_run,
                             &out);
     return out.n ? kap_command_print(&out) : 0;

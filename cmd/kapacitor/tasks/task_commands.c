@@ -9,6 +9,7 @@
 #include "base/memory/mem.h"
 #include "client/names.h"
 #include "commands.h"
+#include "base/encoding/json_member.h"
 
 #include <stdio.h>
 
@@ -129,22 +130,37 @@ static enum kap_status change_task(struct kap_client *c, const char *verb, const
     return KAP_OK;
 }
 
+/* Warns if a task that was running until now has a deadman. */
+static void warn_of_forgotten_hosts(const json_t *task)
+{
+    if (kap_str_is(kap_json_get_str(task, "status"), "enabled") &&
+        strstr(kap_json_get_cstr(task, "script"), "|deadman("))
+        fprintf(stderr,
+                "warning: the deadman of %s forgets its hosts, and may not report one that stops before you enable it "
+                "again. For maintenance, use 'kapacitor silence' instead\n",
+                kap_json_get_cstr(task, "id"));
+}
+
 /* Runs `enable`, `disable` or `reload`. Nothing is changed if a task that is named by its ID does not exist. */
 static int change_tasks(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     enum kap_status st = KAP_OK;
     json_t *all = NULL;
+    const bool disables = strcmp(self->name, "disable") == 0;
     if (n == 0)
         return kap_command_usage_error("Must pass at least one task ID");
     for (size_t i = 0; i < n && st == KAP_OK; i++)
         st = require_task(c, args[i], &err);
     if (st == KAP_OK)
-        st = kap_command_list(c, "/tasks", "tasks", args, n, "&fields=link", &all, &err);
+        st = kap_command_list(c, "/tasks", "tasks", args, n, disables ? "&fields=status&fields=script" : "&fields=link",
+                              &all, &err);
     for (size_t i = 0; i < json_array_size(all) && st == KAP_OK; i++) {
         const char *id = json_string_value(json_object_get(json_array_get(all, i), "id"));
         if (id && id[0])
             st = change_task(c, self->name, id, &err);
+        if (st == KAP_OK && disables)
+            warn_of_forgotten_hosts(json_array_get(all, i));
     }
     json_decref(all);
     return st == KAP_OK ? 0 : kap_program_report_error(&err);

@@ -143,14 +143,17 @@ KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "with [`from().rare()`](../nodes/from.md).")
 KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Tasks [have/had] received no data",
-     "Stream tasks have had no points since their start, for 75 s.",
+     "Stream tasks have had no points since their start, for 75 s. With `[task] fill-absent-counts`, the same "
+     "holds for an InfluxQL query that has never had a row, unless it counts, has a limit in its `WHERE`, or has "
+     "`fillAbsent()`.",
      "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
      "them with [`from().rare()`](../nodes/from.md). If a [subscription](../guides/influxdb.md#subscriptions) has never "
      "delivered, read InfluxDB's log: for HTTPS it needs `ca-certs` in its section `[subscriber]`.")
 KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
      "The task {subject} [keeps/kept] groups without data",
      "The task uses more and more memory for groups that get no data any more.",
-     "Set `[task] forget-groups-after`.")
+     "[Retire](../guides/hosts.md) what is gone, or group by fewer tags. With an edition, the groups of an alerting rule "
+     "expire unless they have an open alert.")
 KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0,
      "Files of the load directory [are/were] refused",
      "A file of the [load directory](../guides/definitions.md#the-load-directory) cannot be loaded. Its former "

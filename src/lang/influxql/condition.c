@@ -1,7 +1,9 @@
-/* Draws conclusions from the WHERE clause of a query without running it. influxql.h describes the functions. */
+/* Draws conclusions from the columns and the WHERE clause of a query without running it. influxql.h describes the
+ * functions. */
 #include "lang/influxql/ast.h"
 
 #include "base/data/tags.h"
+#include "base/memory/mem.h"
 #include "lang/lambda/regex.h"
 
 /* Returns true if `e` compares a tag of the set with a text or a regular expression, and the result is false. */
@@ -40,4 +42,71 @@ static bool is_condition_false(const struct ql_expr *e, const struct kap_tags *t
 bool kap_influxql_excludes_tags(const struct kap_influxql *q, const struct kap_tags *tags)
 {
     return q->select->condition && is_condition_false(q->select->condition, tags);
+}
+
+/* Returns the duration in now() - DURATION, or 0 for another expression. */
+static int64_t read_age(const struct ql_expr *e)
+{
+    const bool is_age = e->kind == QL_EXPR_BINARY && e->op == QL_SUB && e->left->kind == QL_EXPR_CALL &&
+                        kap_str_is_nocase(e->left->text, "now") && e->right->kind == QL_EXPR_DURATION;
+    return is_age ? e->right->i : 0;
+}
+
+static void summarize_condition(const struct ql_expr *e, struct kap_influxql_summary *ret)
+{
+    if (e->kind == QL_EXPR_PAREN) {
+        summarize_condition(e->right, ret);
+    } else if (e->kind == QL_EXPR_BINARY && (e->op == QL_AND || e->op == QL_OR)) {
+        summarize_condition(e->left, ret);
+        summarize_condition(e->right, ret);
+    } else if (e->kind == QL_EXPR_BINARY && e->left->kind == QL_EXPR_VAR && kap_str_is_nocase(e->left->text, "time")) {
+        *(e->op == QL_LT || e->op == QL_LTE ? &ret->min_age_ns : &ret->max_age_ns) = read_age(e->right);
+    } else if (e->kind == QL_EXPR_BINARY) {
+        ret->has_filter = true;
+        ret->has_numeric_filter |= e->op >= QL_LT || e->right->kind == QL_EXPR_INT ||
+                                   e->right->kind == QL_EXPR_NUMBER || e->right->kind == QL_EXPR_BOOL;
+    }
+}
+
+static void summarize_column(const struct ql_expr *e, struct kap_influxql_summary *ret)
+{
+    static const char *const aggregates[] = { "count", "sum",  "mean",   "median", "mode",       "min",     "max",
+                                              "first", "last", "spread", "stddev", "percentile", "integral" };
+    if (!e)
+        return;
+    for (size_t i = 0; e->kind == QL_EXPR_CALL && i < KAP_COUNT(aggregates); i++)
+        ret->is_aggregated |= kap_str_is(e->text, aggregates[i]);
+    ret->adds_points |= e->kind == QL_EXPR_CALL && (kap_str_is(e->text, "count") || kap_str_is(e->text, "sum"));
+    for (size_t i = 0; i < e->nargs; i++)
+        summarize_column(e->args[i], ret);
+    summarize_column(e->left, ret);
+    summarize_column(e->right, ret);
+}
+
+struct kap_influxql_summary kap_influxql_summarize(const struct kap_influxql *q)
+{
+    struct kap_influxql_summary summary = { 0 };
+    for (size_t i = 0; i < q->select->nfields; i++)
+        summarize_column(q->select->fields[i].expr, &summary);
+    if (q->select->condition)
+        summarize_condition(q->select->condition, &summary);
+    return summary;
+}
+
+static bool has_argument(const struct ql_expr *e, struct kap_str name)
+{
+    if (!e)
+        return false;
+    if (e->nargs > 0 && e->args[0]->kind == QL_EXPR_VAR)
+        return kap_str_eq(e->args[0]->text, name);
+    return (e->nargs > 0 && has_argument(e->args[0], name)) || has_argument(e->left, name) ||
+           has_argument(e->right, name);
+}
+
+bool kap_influxql_computes_with(const struct kap_influxql *q, struct kap_str name)
+{
+    for (size_t i = 0; i < q->select->nfields; i++)
+        if (has_argument(q->select->fields[i].expr, name))
+            return true;
+    return false;
 }

@@ -66,6 +66,20 @@ bool kap_influxql_is_grouped_by_time(const struct kap_influxql *q);
 bool kap_influxql_has_into(const struct kap_influxql *q);
 /* Returns true if every selected column is a count(). */
 bool kap_influxql_has_only_counts(const struct kap_influxql *q);
+/* What the text of a query says about its rows. */
+struct kap_influxql_summary {
+    /* A column is an aggregate or selector, so a series has one row, or one for each interval of GROUP BY time(). */
+    bool is_aggregated;
+    /* A column is a count() or a sum(), which grows with the length of the interval. */
+    bool adds_points;
+    /* The WHERE clause has a condition that is not about the time, and one that compares with a number. */
+    bool has_filter, has_numeric_filter;
+    /* The durations in "time < now() - 1d" and "time > now() - 1d", or 0 if the WHERE clause has no such condition. */
+    int64_t min_age_ns, max_age_ns;
+};
+struct kap_influxql_summary kap_influxql_summarize(const struct kap_influxql *q);
+/* Returns true if a function in the SELECT clause has this name as an argument, which is therefore a field. */
+bool kap_influxql_computes_with(const struct kap_influxql *q, struct kap_str name);
 /* Returns true if the WHERE clause is false for all points with these tags, whatever their other tags and fields. */
 bool kap_influxql_excludes_tags(const struct kap_influxql *q, const struct kap_tags *tags);
 /* Returns the time zone in the query's tz() clause, or an empty string. It is borrowed from `q`. */

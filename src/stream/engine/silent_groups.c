@@ -110,3 +110,29 @@ struct kap_found_groups kap_engine_find_groups(struct kap_engine *e, const struc
         kap_worker_call(&e->workers[i], search_tasks, &search);
     return search.found;
 }
+
+/* The arguments of kap_engine_each_group(). */
+struct group_visitor {
+    void (*fn)(void *ctx, const struct kap_tags *tags);
+    void *ctx;
+};
+
+static void visit_groups_of_task(struct kap_task *t, void *ctx)
+{
+    const struct group_visitor *visitor = ctx;
+    struct kap_group *g;
+    for (size_t i = 0; i < kap_instance_count_nodes(t->instance); i++)
+        for (uint32_t at = 0; kap_node_next_group(&t->instance->nodes[i], &at, &g, NULL);)
+            visitor->fn(visitor->ctx, g->tags);
+}
+
+static void visit_groups_of_worker(struct kap_worker *w, void *visitor)
+{
+    visit_tasks(w, visit_groups_of_task, visitor);
+}
+
+void kap_engine_each_group(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags), void *ctx)
+{
+    for (unsigned i = 0; i < e->nworkers; i++)
+        kap_worker_call(&e->workers[i], visit_groups_of_worker, &(struct group_visitor){ fn, ctx });
+}

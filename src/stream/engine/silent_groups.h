@@ -11,5 +11,8 @@ void kap_engine_check_retirements(struct kap_engine *e);
  * called with `ctx` for each task that has such groups, by one worker at a time. */
 struct kap_found_groups kap_engine_find_groups(struct kap_engine *e, const struct kap_tags *tags,
                                                void (*on_task)(void *ctx, struct kap_str task), void *ctx);
+/* Calls `fn` with the tags of each group of each task, on one worker at a time, and waits for all workers. It may be
+ * called several times for a group. */
+void kap_engine_each_group(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags), void *ctx);
 
 #endif

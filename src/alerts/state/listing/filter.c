@@ -6,6 +6,8 @@
 #include "alerts/state/listing/listed_event.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
+#include "base/time/clock.h"
+#include "base/time/duration.h"
 
 #include <ctype.h>
 
@@ -18,6 +20,8 @@ struct term {
     const struct kap_sym *tag;
     /* Operator and pattern. For ANY, only its `value` is set, to the text in lower case. */
     struct kap_matcher matcher;
+    /* For NO_DATA with an age, the data must have stopped by this time. Otherwise it is 0. */
+    int64_t silent_before_ns;
 };
 
 struct kap_alert_filter {
@@ -101,8 +105,14 @@ static enum kap_status parse_term(struct term *term, struct kap_str text, size_t
     term->matcher.is_loose = true;
     term->subject = parse_subject(key);
     if (term->subject == NO_DATA && !kap_str_is(term->matcher.value, "true") &&
-        !kap_str_is(term->matcher.value, "false"))
-        return kap_fail(err, KAP_EINVAL, "filter: write no-data=true or no-data=false");
+        !kap_str_is(term->matcher.value, "false")) {
+        int64_t age_ns;
+        if (is_regex || !term->matcher.is_equal ||
+            kap_duration_parse_influx(term->matcher.value, &age_ns, NULL) != KAP_OK || age_ns < 0)
+            return kap_fail(err, KAP_EINVAL,
+                            "filter: write no-data=true or no-data=false, or an age such as no-data=24h");
+        term->silent_before_ns = KAP_MAX(kap_clock_wall(&kap_clock_system) - age_ns, 1);
+    }
     enum kap_level level;
     if (term->subject == LEVEL && !is_regex && kap_level_parse(term->matcher.value, &level))
         term->matcher.value = kap_str(kap_level_name(level));
@@ -196,7 +206,10 @@ static bool term_matches(const struct term *term, const struct kap_listed_alert 
     case TASK: return kap_matcher_matches_value(m, a->task);
     case EVENT: return kap_matcher_matches_value(m, a->id);
     case LEVEL: return kap_matcher_matches_value(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
-    case NO_DATA: return kap_matcher_matches_value(m, kap_str(a->no_data_ns ? "true" : "false"));
+    case NO_DATA:
+        if (term->silent_before_ns)
+            return a->no_data_ns && a->no_data_ns <= term->silent_before_ns;
+        return kap_matcher_matches_value(m, kap_str(a->no_data_ns ? "true" : "false"));
     case TOPIC: return topics_match(m, a);
     case TAG: break;
     }

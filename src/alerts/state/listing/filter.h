@@ -5,7 +5,8 @@
  * Terms are separated by spaces, and all of them must match. KEY=PATTERN matches a tag, or one of task, topic, level
  * and event. A tag with one of these names is written "tag.topic". '*' matches any text and '?' any character, and the
  * operators =~ and !~ take a regular expression. Any other term is searched for in the ID, the message, the task and
- * the tags. Case is ignored. no-data=true selects the open alerts whose data have stopped. `alertname` and `severity`
+ * the tags. Case is ignored. no-data=true selects the open alerts whose data have stopped, and no-data=24h those
+ * whose data stopped at least that long before the filter was created. `alertname` and `severity`
  * also match the labels that Alertmanager's API shows (alerts/silences/matcher.h).
  *
  * Ownership: the caller owns a filter. Threads: a filter is read-only once it is created. */

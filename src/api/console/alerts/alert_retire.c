@@ -1,7 +1,9 @@
 /* The route POST /alerts/retire, which removes *subjects* from all rules until they write again, and alert_retire.h. A
- * subject is a host, or anything else that tags name. */
+ * subject is a host, or anything else that tags name. A *pattern* has wildcards in its values, and stands for all
+ * subjects that match it and are known to a task or an open alert. */
 #include "api/console/alerts/alert_retire.h"
 
+#include "alerts/silences/matcher.h"
 #include "alerts/state/events/labels.h"
 #include "alerts/state/table/table.h"
 #include "api/console/routes.h"
@@ -23,7 +25,8 @@
 /* A host counts as silent if no task has had its data for this long, or since its deadman's alert began. */
 #define SILENT_NS (5 * KAP_MINUTE)
 
-enum { SUBJECTS_MAX = 100, TAGS_MAX = 16, NAME_BYTES_MAX = 255 };
+/* A request has at most NAMES_MAX names, whose patterns may match SUBJECTS_MAX subjects. */
+enum { NAMES_MAX = 100, SUBJECTS_MAX = 2000, TAGS_MAX = 16, NAME_BYTES_MAX = 255 };
 /* The first protocols whose members know retirements, and those of only a part of a host. */
 enum { RETIREMENT_PROTOCOL = 7, PART_OF_HOST_PROTOCOL = 8 };
 
@@ -93,6 +96,8 @@ struct subject {
     const struct kap_tags *tags;
     /* The name in "hosts", or an empty string if the request has given the tags. */
     struct kap_str host;
+    /* A pattern has matched the subject. */
+    bool is_matched;
     /* The affected groups, alerts and tasks. The keys of the object `tasks` are the IDs of the tasks. */
     size_t ngroups, nalerts;
     json_t *tasks;
@@ -105,8 +110,8 @@ struct retire_request {
     struct kap_str by;
     int64_t for_ns;
     bool is_dry_run;
-    struct subject subjects[SUBJECTS_MAX];
-    size_t n;
+    struct subject *subjects;
+    size_t n, cap;
     /* The commands that end the alerts which no task will end. */
     struct kap_buf *ends;
     size_t nends, ends_cap;
@@ -117,17 +122,95 @@ static bool is_valid_name(struct kap_str name)
     return name.n > 0 && name.n <= NAME_BYTES_MAX;
 }
 
+/* Adds a subject, and takes over the reference to its tags. */
+static void add_subject(struct retire_request *r, struct subject subject)
+{
+    KAP_GROW(r->subjects, r->cap, r->n + 1);
+    r->subjects[r->n++] = subject;
+}
+
+/* The search for the subjects that match a pattern. */
+struct pattern_search {
+    const struct kap_tags *pattern;
+    /* Maps the values of each match to a reference to its tags. */
+    struct kap_map *matches;
+    /* A group or an alert has the very values of the pattern, which is then an ordinary name. */
+    bool is_literal;
+};
+
+static void match_tags(void *ctx, const struct kap_tags *tags)
+{
+    struct pattern_search *search = ctx;
+    struct kap_tag found[TAGS_MAX];
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    for (uint32_t i = 0; i < search->pattern->n; i++) {
+        const struct kap_tag *wanted = &search->pattern->v[i];
+        const struct kap_str *value = kap_tags_get(tags, wanted->key);
+        if (!value || !is_valid_name(*value) || !kap_wildcard_matches(wanted->val, *value))
+            return;
+        found[i] = (struct kap_tag){ wanted->key, *value };
+        kap_buf_addf(&key, "%zu:%.*s", value->n, KAP_STR_ARG(*value));
+    }
+    search->is_literal |= kap_retirement_has_all_tags(tags, search->pattern);
+    if (kap_map_len(search->matches) <= SUBJECTS_MAX && !kap_map_get(search->matches, kap_buf_str(&key)))
+        (void)kap_map_put(search->matches, kap_buf_str(&key),
+                          (void *)(uintptr_t)kap_tags_new(found, search->pattern->n));
+}
+
+static void match_alert(void *search, const struct kap_listed_alert *a)
+{
+    if (!a->ended_ns)
+        match_tags(search, a->tags);
+}
+
+static bool has_wildcard(const struct kap_tags *tags)
+{
+    for (const struct kap_tag *tag = tags->v; tag < tags->v + tags->n; tag++)
+        if (memchr(tag->val.p, '*', tag->val.n) || memchr(tag->val.p, '?', tag->val.n))
+            return true;
+    return false;
+}
+
+/* Adds the subjects that match the tags, and returns true if these are a pattern with matches. */
+static bool add_matches(struct retire_request *r, const struct kap_tags *pattern)
+{
+    if (!has_wildcard(pattern) || r->n > SUBJECTS_MAX)
+        return false;
+    struct pattern_search search = { pattern, kap_map_new() };
+    struct kap_listing *listing = kap_listing_new(r->api->topics);
+    kap_listing_each(listing, match_alert, &search);
+    kap_listing_free(listing);
+    kap_engine_each_group(r->api->engine, match_tags, &search);
+    const bool has_matches = kap_map_len(search.matches) > 0 && !search.is_literal;
+    void *tags;
+    for (size_t i = 0; kap_map_next(search.matches, &i, NULL, &tags);) {
+        if (has_matches)
+            add_subject(r, (struct subject){ .tags = tags, .is_matched = true });
+        else
+            kap_tags_unref(tags);
+    }
+    kap_map_free(search.matches);
+    return has_matches;
+}
+
 /* Adds a host. The name is that of the first of the usual tags for hosts under which a task knows it. */
 static enum kap_status add_host(struct retire_request *r, struct kap_str name, struct kap_error *err)
 {
     static const char *const keys[] = { KAP_HOST_TAGS };
     if (!is_valid_name(name))
         return kap_fail(err, KAP_EINVAL, "the name of a host must be a text of 1 to %d bytes", NAME_BYTES_MAX);
+    for (size_t k = 0; k < KAP_COUNT(keys); k++) {
+        const struct kap_tags *pattern = kap_tags_new(&(struct kap_tag){ kap_sym_c(keys[k]), name }, 1);
+        const bool has_matches = add_matches(r, pattern);
+        kap_tags_unref(pattern);
+        if (has_matches)
+            return KAP_OK;
+    }
     size_t i = 0;
     while (i < KAP_COUNT(keys) && find_groups_by_tag(r->api, keys[i], name).count == 0)
         i++;
     const struct kap_tag tag = { kap_sym_c(i < KAP_COUNT(keys) ? keys[i] : KAP_HOST_TAG), name };
-    r->subjects[r->n++] = (struct subject){ .tags = kap_tags_new(&tag, 1), .host = name };
+    add_subject(r, (struct subject){ .tags = kap_tags_new(&tag, 1), .host = name });
     return KAP_OK;
 }
 
@@ -143,7 +226,11 @@ static enum kap_status add_tags(struct retire_request *r, json_t *object, struct
                         TAGS_MAX, NAME_BYTES_MAX);
     if (json_object_size(object) > 1 && json_object_get(object, KAP_HOST_TAG))
         KAP_TRY(check_members(r->api, PART_OF_HOST_PROTOCOL, err));
-    r->subjects[r->n++] = (struct subject){ .tags = kap_retirement_read_tags(object) };
+    const struct kap_tags *tags = kap_retirement_read_tags(object);
+    if (add_matches(r, tags))
+        kap_tags_unref(tags);
+    else
+        add_subject(r, (struct subject){ .tags = tags });
     return KAP_OK;
 }
 
@@ -152,10 +239,9 @@ static enum kap_status read_request(struct retire_request *r, const json_t *body
     const json_t *hosts = json_object_get(body, "hosts"), *tags = json_object_get(body, "tags");
     const json_t *dry_run = json_object_get(body, "dry-run");
     const size_t count = json_array_size(hosts) + json_array_size(tags);
-    if (count == 0 || count > SUBJECTS_MAX || (hosts && !json_is_array(hosts)) || (tags && !json_is_array(tags)))
+    if (count == 0 || count > NAMES_MAX || (hosts && !json_is_array(hosts)) || (tags && !json_is_array(tags)))
         return kap_fail(err, KAP_EINVAL,
-                        "\"hosts\" must be a list of 1 to %d names, or \"tags\" a list of as many objects",
-                        SUBJECTS_MAX);
+                        "\"hosts\" must be a list of 1 to %d names, or \"tags\" a list of as many objects", NAMES_MAX);
     if (json_object_get(body, "for") &&
         (kap_duration_parse_influx(kap_json_get_str(body, "for"), &r->for_ns, NULL) != KAP_OK || r->for_ns < 0 ||
          r->for_ns > SHUTDOWN_MAX_NS))
@@ -168,6 +254,8 @@ static enum kap_status read_request(struct retire_request *r, const json_t *body
         KAP_TRY(add_host(r, kap_str_trim(kap_json_text(json_array_get(hosts, i))), err));
     for (size_t i = 0; i < json_array_size(tags); i++)
         KAP_TRY(add_tags(r, json_array_get(tags, i), err));
+    if (r->n > SUBJECTS_MAX)
+        return kap_fail(err, KAP_EINVAL, "the patterns match more than %d things; retire them in parts", SUBJECTS_MAX);
     return check_members(r->api, RETIREMENT_PROTOCOL, err);
 }
 
@@ -306,7 +394,7 @@ static void write_response(const struct retire_request *r, struct kap_request *r
     kap_json_object(&j);
     kap_json_member_array(&j, "unknown");
     for (const struct subject *s = r->subjects; s < r->subjects + r->n; s++)
-        if (s->ngroups == 0)
+        if (s->ngroups == 0 && !s->is_matched)
             kap_json_str(&j, s->host.n ? s->host : format_tags(s, &name));
     kap_json_array_end(&j);
     kap_json_member_array(&j, "retired");
@@ -319,6 +407,8 @@ static void write_response(const struct retire_request *r, struct kap_request *r
             kap_json_str(&j, kap_str(json_object_iter_key(it)));
         kap_json_array_end(&j);
         kap_json_member_u64(&j, "alerts", s->nalerts);
+        if (s->is_matched)
+            kap_json_member_bool(&j, "matched", true);
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);
@@ -347,6 +437,7 @@ static void handle_retire(void *ctx, struct kap_request *rq)
         json_decref(r.subjects[i].tasks);
         json_decref(r.subjects[i].host_tasks);
     }
+    kap_free(r.subjects);
 }
 
 /* Handles GET /alerts/retire, from which cells copy the retirements of their top. */

@@ -20,6 +20,8 @@
 #include "tasks/failing.h"
 #include "tasks/task.h"
 #include "stream/runtime/failing_hosts.h"
+#include "stream/nodes/sources/query.h"
+#include "stream/runtime/plan.h"
 
 /* How long a task may get no data if its input has no known rhythm. Some senders write only once a minute. */
 #define IRREGULAR_GAP_NS (75 * KAP_S)
@@ -43,6 +45,8 @@ enum {
     ERRORS_MIN = 3,
     /* The number of messages without a match from which a join is reported. */
     UNMATCHED_MIN = 6,
+    /* The number of responses without a row from which a query is reported. */
+    EMPTY_RESPONSES_MIN = 2,
     /* The maximum number of tasks that the text of one problem names. */
     NAMED_MAX = 3,
     /* The maximum number of error texts that one check fetches, because each fetch waits for a worker thread. */
@@ -74,6 +78,8 @@ struct watched_task {
     const struct watched_node *reason_node;
     /* The result of fetch_reason(), owned, or NULL. */
     char *reason;
+    /* The run of a batch task in which check_queries() has found nothing to report, or 0. */
+    int64_t checked_run_ns;
     /* The current check has seen the task. Tasks that it has not seen are forgotten at its end. */
     bool is_seen;
 };
@@ -89,6 +95,8 @@ struct idle_tasks {
     size_t n;
     /* The longest time that one of them has been without data. */
     int64_t longest_ns;
+    /* One of them is a batch task. */
+    bool has_query;
 };
 
 /* The state of one run of the check. */
@@ -315,6 +323,44 @@ static void check_input(struct check *c, const struct kap_task_input *in, const 
         add_idle_task(&c->stopped, in->id, silent_ns);
 }
 
+/* Returns whether a healthy site has rows for the query. That is not so if it counts points or selects them by a limit,
+ * or if the script says with fillAbsent() that series may be absent. */
+static bool expects_rows(const struct kap_graph_node *node)
+{
+    const struct kap_query *q = node->config;
+    struct kap_influxql *influxql;
+    if (q->absent.fill != KAP_ABSENT_UNSET || !kap_serves_only_alerts(node) ||
+        kap_absent_default_for_counts(node).fill != KAP_ABSENT_NONE || kap_query_parse(q, &influxql, NULL) != KAP_OK)
+        return false;
+    const struct kap_influxql_summary summary = kap_influxql_summarize(influxql);
+    const bool is_rare = summary.has_numeric_filter || (summary.adds_points && summary.has_filter) ||
+                         kap_influxql_has_into(influxql);
+    kap_influxql_free(influxql);
+    return !is_rare;
+}
+
+/* Adds a batch task to the tasks without data if one of its queries has had responses, but never a row. */
+static void check_queries(struct check *c, const struct kap_task_input *in, struct watched_task *w,
+                          const struct kap_task_stats *st)
+{
+    const int64_t running_ns = c->wall_ns - KAP_MAX(in->run_ns, c->api->started_ns);
+    bool are_all_judged = true;
+    if (running_ns <= IRREGULAR_GAP_NS || w->checked_run_ns == in->run_ns)
+        return;
+    for (const struct kap_node_stats *n = st->nodes; n < st->nodes + st->n; n++) {
+        if (n->node->type != &kap_node_query || n->counters[KAP_QUERY_BATCHES] > 0)
+            continue;
+        are_all_judged &= n->responses >= EMPTY_RESPONSES_MIN;
+        if (n->responses >= EMPTY_RESPONSES_MIN && expects_rows(n->node)) {
+            add_idle_task(&c->never, in->id, running_ns);
+            c->never.has_query = true;
+            return;
+        }
+    }
+    if (are_all_judged)
+        w->checked_run_ns = in->run_ns;
+}
+
 /* Raises one problem for the tasks that never got data, and one for those whose data has stopped. They are separate
  * kinds, so that a task that never gets data does not hide that all data has stopped. */
 static void raise_missing_data(const struct check *c)
@@ -323,8 +369,9 @@ static void raise_missing_data(const struct check *c)
     if (c->never.n)
         kap_problem_raise(KAP_PROBLEM_NO_DATA, KAP_STR(""),
                           "%zu task%s got no data here yet (%s): are their measurements written? "
-                          "Mark rare ones with from().rare()",
-                          c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p);
+                          "Mark rare ones with from().rare()%s",
+                          c->never.n, c->never.n > 1 ? "s" : "", c->never.names.p,
+                          c->never.has_query ? " or query().fillAbsent('none')" : "");
     if (c->stopped.n == 0)
         return;
     kap_duration_format_go(&time, c->stopped.longest_ns / KAP_S * KAP_S);
@@ -348,14 +395,18 @@ static void check_task(void *ctx, const struct kap_task_input *in)
         return;
     if (graph->type == KAP_TASK_STREAM && expects_data(graph))
         check_input(c, in, &st);
+    if (graph->type == KAP_TASK_BATCH && graph->defaults.fill_absent_counts)
+        check_queries(c, in, w, &st);
     check_nodes(c, in->id, w, &st);
     if (st.may_have_failing_hosts && !w->error)
         check_hosts(c, in->id);
     if (st.silent_groups)
         kap_problem_raise(KAP_PROBLEM_GROUPS_GROW, in->id,
-                          "the groups of task %.*s only grow: %lld have had no data for %d hours; [task] "
-                          "forget-groups-after or barrier().idle().delete(TRUE) deletes them",
-                          KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS);
+                          "the groups of task %.*s only grow: %lld have had no data for %d hours; %s",
+                          KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS,
+                          graph->defaults.follow_hosts
+                              ? "end their alerts or retire them, or group by fewer tags"
+                              : "an edition lets those of alerting rules expire; or group by fewer tags");
     kap_task_stats_done(&st);
     kap_graph_unref(graph);
 }

@@ -350,3 +350,14 @@ const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node)
 {
     return get_effective_option(node).fill == KAP_ABSENT_NONE ? node->type->run : &run;
 }
+
+bool kap_absent_is_filled_by_default(const struct kap_node *n, const struct kap_group *g)
+{
+    const struct kap_graph_node *node = n->gn;
+    while (node->nparents == 1 && node->type != &kap_node_query)
+        node = node->parents[0];
+    const struct kap_node *query = &n->instance->nodes[node->index];
+    const struct series *series = query->run == &run && node->type == &kap_node_query ? kap_node_find_state(query, g)
+                                                                                      : NULL;
+    return series && series->is_absent && ((const struct kap_query *)node->config)->absent.fill == KAP_ABSENT_UNSET;
+}

@@ -52,5 +52,8 @@ const struct kap_node_run *kap_absent_variant(const struct kap_graph_node *node)
  * on. */
 enum kap_status kap_absent_skip_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
                                       struct kap_str data, struct kap_error *err);
+/* Returns whether a query of the task of `n` no longer returns the group, and the server's default has made that a
+ * count of 0. */
+bool kap_absent_is_filled_by_default(const struct kap_node *n, const struct kap_group *g);
 
 #endif

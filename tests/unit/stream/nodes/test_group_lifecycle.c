@@ -827,6 +827,25 @@ TEST(the_time_of_failed_queries_is_no_gap)
     }
 }
 
+/* Containers that are replaced are a problem only if their groups will not expire. */
+TEST(groups_that_will_expire_are_not_counted_as_growth)
+{
+    for (int kind = 0; kind < 3 && !restarts_often; kind++) {
+        const bool follows_hosts = kind > 0, has_alerts = kind == 2;
+        begin_with(FROM("'name'") LIMIT TAIL("{{ .Group }}"), follows_hosts, 0);
+        struct kap_instance *instance = kap_runner_instance(w.runner);
+        script_write(w.runner, "m,name=first v=1");
+        kap_lifecycle_count_silent(instance, START_NS);
+        for (int i = 0; i < 1200; i++) {
+            KAP_AUTO_FREE char *line = kap_asprintf("m,name=c%d v=%d", i, has_alerts ? 99 : 1);
+            script_write(w.runner, line);
+        }
+        wait_minutes(INT64_C(3) * 1440);
+        kap_lifecycle_count_silent(instance, START_NS + KAP_HOUR);
+        assert_int_equal(kap_counter_get(&instance->silent_groups), !follows_hosts ? 1201 : has_alerts ? 1200 : 0);
+    }
+}
+
 /* --- Edits --- */
 
 #define BY_HOST LIMIT TAIL("{{ .Tags.host }}")
