@@ -47,6 +47,16 @@ def alert(condition='"used_percent" > 90'):
     return f"|alert().crit(lambda: {condition}).stateChangesOnly().topic('ops')"
 
 
+def query(columns='mean(used) AS v', rest='.period(5m).every(1m)', where=''):
+    return f'batch|query(\'\'\'SELECT {columns} FROM telegraf.autogen.mem {where} \'\'\'){rest}'
+
+
+def join(first, second, rest=''):
+    return f"var a = {first}\n{second}|join(a).as('b', 'a'){rest}" + alert('"a.v" > "b.v"')
+
+
+HIGH, LASTING = alert('"v" > 90'), '|stateDuration(lambda: {} > 90).unit(1m)' + alert('"state_duration" >= 5')
+ERRORS, REQUESTS = query('sum(n) AS v', where="WHERE status = '500'"), query('sum(n) AS v')
 MEMORY, DISK = select('mem'), select('disk', BY_PATH)
 WINDOW = '|window().period(1m).every(1m)'
 SHARE = """|eval(lambda: {}).as('share')""" + alert('"share" > 90')
@@ -95,9 +105,35 @@ MISTAKES = [
     (select('mem', '') + "|deadman(0.0, 1m).topic('ops')", 'only if all hosts stop'),
     (f"var a = {DISK}\n{MEMORY}|join(a).as('m', 'd')" + alert('"d.used_percent" > 90'), "grouped by 'path'"),
     (f"var a = {select('system')}\n{MEMORY}|join(a).as('m', 's')" + alert(), 'm.used_percent'),
+    (MEMORY + WINDOW + LASTING.format('"used_percent"'), 'each batch of 1m'),
+    (query(rest='.period(10m).every(1m)') + LASTING.format('"v"'), 'each batch of 1 point'),
+    (MEMORY + '|window().periodCount(3).everyCount(1)|stateCount(lambda: "used_percent" > 90)' + alert('"state_count" > 4'), 'of 3 points'),
+    (MEMORY + WINDOW + "|count('used_percent')" + alert('"count" < 1'), '|barrier().idle(1m)'),
+    (select('errors') + '.rare()' + WINDOW + "|count('v')" + alert('"count" > 100'), '|barrier().idle(1m)'),
+    (MEMORY + alert() + '|barrier().idle(5m).delete(TRUE)', 'put it above'),
+    (query('sum(n) AS v') + '.groupBy(time(1m))' + HIGH, 'add align()'),
+    (query('used AS v') + '.fill(0)' + HIGH, 'fill() has no effect'),
+    (query() + ".groupBy('used')" + HIGH, 'takes only tags'),
+    (query(where='WHERE time < now() - 1d') + HIGH, 'use offset()'),
+    (query(where='WHERE time > now() - 1h') + HIGH, 'use period()'),
+    (query(rest='.period(5m).every(5m)') + "|deadman(0.0, 1m).topic('ops')", 'runs every 5m'),
+    (query() + "|deadman(100.0, 2m).topic('ops')", 'at most 2 in 2m'),
+    (join(query() + '.offset(1d)', query()), 'dated 1d apart'),
+    (join(query(rest='.period(1h).every(1m)'), query()), 'never match'),
+    (join(ERRORS, REQUESTS), 'add fill(0)'),
 ]
 # These resemble mistakes, and are none.
 SOUND_RULES = [
+    query('used AS v', '.period(10m).every(1m)') + LASTING.format('"v"'),
+    query(rest='.period(10m).every(1m)') + LASTING.format('"v"').replace('.unit', '.acrossBatches().unit'),
+    MEMORY + '|barrier().idle(1m)' + WINDOW + "|count('used_percent')" + alert('"count" < 1'),
+    MEMORY + WINDOW + "|count('used_percent')" + alert('"count" < 3'),
+    query('sum(n) AS v') + '.groupBy(time(1m)).fill(0).align()' + HIGH,
+    query(where='WHERE time > now() - 5m') + HIGH,
+    query() + "|deadman(0.0, 5m).topic('ops')",
+    join(query() + '.offset(1d)|shift(1d)', query()),
+    join(query(rest='.period(1h).every(1m)') + "|last('v').as('v')", query() + "|last('v').as('v')"),
+    join(ERRORS, REQUESTS, '.fill(0)'),
     select('backups') + alert(),
     select('http_response', where='"result" == \'timeout\'') + '.rare()' + alert('TRUE') + '.noRecoveries()',
     DISK + SHARE.format('"inodes_used" * 100 / "inodes_total"'),

@@ -88,7 +88,7 @@ static void apply_grouping(struct review *r, struct flow *f, const struct kap_gr
         if (!f->is_known || is_tag_set_later(r->node->graph, name))
             continue;
         const struct column *c = review_require_column(r, f, NULL, "tag", name);
-        if (c && !c->is_tag)
+        if (c && !c->is_tag && c->type != KAP_MISSING) /* isPresent() may name a tag that no point has yet. */
             review_add_hint(r, NULL, "groups", "\"%.*s\" is a field, and groupBy() takes only tags", KAP_STR_ARG(name));
     }
 }

@@ -56,6 +56,39 @@ const void *review_get_property(const struct review *r, const char *name)
     return (const char *)r->node->config + kap_bind_find(r->node->type->props, kap_str(name))->offset;
 }
 
+int64_t review_get_number(const struct kap_graph_node *node, const char *name)
+{
+    return *(const int64_t *)(const void *)((const char *)node->config +
+                                            kap_bind_find(node->type->props, kap_str(name))->offset);
+}
+
+/* Returns whether `lower` is `upper` or gets its output. Parents come before their children. */
+static bool is_fed_by(struct review *r, const struct kap_graph_node *lower, const struct kap_graph_node *upper)
+{
+    bool *is_fed = KAP_ARENA_ARRAY(r->arena, bool, lower->graph->n);
+    is_fed[upper->index] = true;
+    for (size_t i = upper->index; i < lower->index; i++)
+        for (size_t k = 0; is_fed[i] && k < lower->graph->nodes[i]->nchildren; k++)
+            is_fed[lower->graph->nodes[i]->children[k]->index] = true;
+    return is_fed[lower->index];
+}
+
+bool review_has_above(struct review *r, const struct kap_graph_node *node, const struct kap_node_type *type)
+{
+    for (size_t i = 0; i < node->index; i++)
+        if (node->graph->nodes[i]->type == type && is_fed_by(r, node, node->graph->nodes[i]))
+            return true;
+    return false;
+}
+
+bool review_has_below(struct review *r, const struct kap_graph_node *node, const struct kap_node_type *type)
+{
+    for (size_t i = node->index + 1; i < node->graph->n; i++)
+        if (node->graph->nodes[i]->type == type && is_fed_by(r, node->graph->nodes[i], node))
+            return true;
+    return false;
+}
+
 const struct kap_graph_call *review_find_call(const struct kap_graph_node *node, const char *name)
 {
     for (const struct kap_graph_call *c = node->calls; c; c = c->next)
@@ -122,6 +155,8 @@ void validation_give_hints(struct validation *v, const struct kap_graph *g)
         r.flows[i] = copy_input(&r);
         visit_expressions(r.node, check_logic, &r);
         review_check_groups(&r, &r.flows[i]);
+        review_check_queries(&r);
+        review_check_batches(&r);
         if (r.node->type == &kap_node_alert)
             review_check_alert(&r, &r.flows[i]);
         flow_apply_node(&r, &r.flows[i]);

@@ -11,6 +11,7 @@
 #include "api/validation/internal.h"
 #include "inputs/log/survey.h"
 #include "stream/nodes/nodes.h"
+#include "stream/nodes/sources/query.h"
 #include "stream/runtime/util.h"
 
 /* The probable meaning of the numbers in a column. */
@@ -79,6 +80,11 @@ const char *review_format_expression(struct review *r, const struct kap_expr *e)
 const char *review_format_duration(struct review *r, int64_t ns);
 /* Returns the address of the current node's property `name`, which must exist. */
 const void *review_get_property(const struct review *r, const char *name);
+/* Returns the value of a node's property `name`, which must be a duration or an integer. */
+int64_t review_get_number(const struct kap_graph_node *node, const char *name);
+/* Returns whether a node of this type feeds the node, or gets its output. */
+bool review_has_above(struct review *r, const struct kap_graph_node *node, const struct kap_node_type *type);
+bool review_has_below(struct review *r, const struct kap_graph_node *node, const struct kap_node_type *type);
 /* Returns the first call of a property, or the call that created the node if `name` is NULL. Returns NULL if there is
  * no such call. */
 const struct kap_graph_call *review_find_call(const struct kap_graph_node *node, const char *name);
@@ -132,6 +138,30 @@ const char *flow_find_separating_tag(const struct flow *f, const struct kap_grou
 int64_t flow_get_interval(const struct flow *f);
 /* Checks that the groups and intervals of the current node suit its input. */
 void review_check_groups(struct review *r, const struct flow *input);
+
+/* --- queries.c --- */
+
+/* What the script says about the rows of an InfluxQL query. */
+struct query_rows {
+    const struct kap_query *config;
+    struct kap_influxql_summary summary;
+    /* The measurement, or an empty string if the query reads several. */
+    struct kap_str measurement;
+    /* The length of the intervals of groupBy(time()), or 0. */
+    int64_t bucket_ns;
+    /* The most rows that a series has in one response, or 0 if that is unknown. */
+    int64_t max_rows;
+};
+
+/* Returns false if the node is not a valid InfluxQL query. */
+bool review_read_query(struct review *r, const struct kap_graph_node *node, struct query_rows *ret);
+/* Checks the current node if it is a query, or a join or deadman of queries. It needs no data. */
+void review_check_queries(struct review *r);
+
+/* --- windows.c --- */
+
+/* Checks that the batches above the current node can give it what it waits for. It needs no data. */
+void review_check_batches(struct review *r);
 
 /* --- alerts.c --- */
 
