@@ -6,6 +6,7 @@ import unittest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'e2e'))
 from verdict import Verdict  # noqa: E402
+from year.gaps import RETURN, Series, make_readings  # noqa: E402
 from year.judge import PAGERDUTY, Page, Problem, judge_year  # noqa: E402
 from year.plan import EVENTS_A_YEAR, make_plan  # noqa: E402
 
@@ -36,6 +37,13 @@ class Year(unittest.TestCase):
 
     def test_no_alert_stays_open(self):
         self.assertEqual(list_findings(FIRST, open_alerts=[{'topic': 'ops', 'id': 'a', 'level': 'WARNING'}]), ['stale'])
+
+    def test_only_a_gap_of_an_hour_in_the_timestamps_is_a_new_problem(self):
+        def list_problems(**faults):
+            return Series('rule', 'a', make_readings(**faults)).list_problems()
+        self.assertEqual(list_problems(pause=range(60, RETURN)), [0, RETURN])
+        self.assertEqual(list_problems(pause=range(60, 3000)), [0])
+        self.assertEqual(list_problems(delay=range(60, RETURN)), [0])
 
     def test_each_plan_has_all_kinds_of_events(self):
         for weeks in range(4, 53):

@@ -6,8 +6,8 @@ from typing import NamedTuple
 from .clock import WEEK
 
 # The kinds of events, and their numbers in 52 weeks. Events of one week are played in this order.
-EVENTS_A_YEAR = {'restart': 4, 'outage': 13, 'late-answer': 4, 'refill': 2, 'replacement': 12, 'memory': 2, 'unit': 4, 'volume': 2,
-                 'team-change': 4, 'edit': 1, 'breakdown': 4, 'autoscaling': 3}
+EVENTS_A_YEAR = {'nightly': 2, 'restart': 4, 'outage': 13, 'late-answer': 4, 'refill': 2, 'replacement': 12, 'memory': 2, 'unit': 4, 'volume': 2,
+                 'team-change': 4, 'edit': 1, 'gaps': 4, 'breakdown': 4, 'autoscaling': 3}
 TEAMS = ('db', 'web')
 FIRST_HOSTS = {f'{team}{number}': team for team in TEAMS for number in range(15)}
 # Weeks begin on Tuesday, so the change of shift on Monday never falls into a planted problem. Hosts report 15 s after each half
@@ -67,4 +67,6 @@ def make_plan(seed: int, weeks: int) -> list[Event]:
     with_schedule = [host for host in spare_hosts if FIRST_HOSTS[host] == 'db']
     plan += [Event(week, 'late-answer', chance.choice(with_schedule)) for week in chance.sample(all_weeks, counts['late-answer'])]
     plan += [Event(week, 'breakdown', chance.choice(spare_hosts)) for week in long_weeks]
+    plan += [Event(week, 'gaps') for week in long_weeks]
+    plan += [Event(week, 'nightly') for week in chance.sample(all_weeks[:-1], counts['nightly'])]
     return sorted(plan, key=lambda event: (event.week, list(EVENTS_A_YEAR).index(event.kind)))

@@ -3,12 +3,13 @@ import argparse
 import os
 import random
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from members import Broken
 from verdict import Verdict
 
+from . import gaps
 from .clock import DAY, HOUR, MINUTE, Clock
 from .judge import Problem, judge_year
 from .plan import EVENTS_A_YEAR, FIRST_HOSTS, START, TEAMS, Event, describe_time, make_plan
@@ -33,9 +34,12 @@ class Year:
         self.scaled_teams = TEAMS if scales_daily else ()
         self.hosts_of_the_day: list[Host] = []
         self.problems: list[Problem] = []
-        self.reports = self.reports_at_last_event = 0
+        self.stale: list[str] = []
+        self.reports = self.reports_at_last_event = self.reports_at_end_of_story = 0
         self.unanswered = ''  # the ID of an alert that the team does not acknowledge
         self.not_awaited: set[str] = set()  # the IDs of alerts whose end this week does not wait for
+        self.story: Iterator[str] = iter(())  # gives the further lines of each report
+        self.failing_nights = range(0)
 
     def pass_time(self, seconds: float, until: Callable[[], bool] = lambda: False) -> None:
         """Lets the hosts report and the team acknowledge, for some time or until the condition holds."""
@@ -43,7 +47,7 @@ class Year:
             if until():
                 return
             now = self.clock.now()
-            self.site.write(self.hosts.values())
+            self.site.write(self.hosts.values(), next(self.story, ''))
             self.reports += 1
             if self.reports % 2 == 0:
                 self.acknowledge_alerts()
@@ -62,9 +66,53 @@ class Year:
         """Jumps to the next morning, on which each team's autoscaler starts a host and retires that of the day before."""
         self.day += 1
         leaving, self.hosts_of_the_day = self.hosts_of_the_day, list(map(self.add_host, self.scaled_teams))
+        self.story = self.run_backup()
         self.jump_to(START + self.day * DAY)
         if leaving:
             self.retire(*leaving)
+
+    def run_backup(self) -> Iterator[str]:
+        """Reports the result of the nightly backup. A series of failures is one problem, also if the rule is edited meanwhile."""
+        has_failed = self.day in self.failing_nights
+        problem = self.plant('nightly', 'backup:vault') if has_failed and self.day == self.failing_nights[0] else None
+        if problem:
+            problem.end = problem.start + 2 * MINUTE
+            self.not_awaited.add(problem.alert)
+        yield f'backup,host=vault,team=web value={gaps.BAD if has_failed else gaps.GOOD} {int(self.clock.now())}\n'
+        if problem:
+            self.exclude_host('backup', f'{gaps.EXCLUDED_HOST}{self.day}')
+
+    def exclude_host(self, rule: str, host: str) -> None:
+        self.site.write_rule(rule, gaps.RULES[rule].replace('.rare()', f""".rare().where(lambda: "host" != '{host}')"""))
+        self.site.apply()
+
+    def play_story(self) -> Iterator[str]:
+        """Gives the lines of each report of a story (gaps.py), and meanwhile edits a rule and lets InfluxDB fail."""
+        name, start = str(self.day), int(START + (self.clock.now() - START) // gaps.STEP * gaps.STEP)
+        story, excluded = gaps.make_story(self.chance, name), gaps.EXCLUDED_HOST + name
+        planted = {series.alert: [Problem('gap', series.alert, start + second, start + second + 2 * MINUTE) for second in series.list_problems()]
+                   for series in story}
+        self.problems += [problem for problems in planted.values() for problem in problems]
+        # The series of the query go on while it fails. The excluded host never recovers, so only the edit can end its alert.
+        self.problems += [Problem('gap', alert, start, start + 3 * MINUTE) for alert in (f'queue:{name}', f'battery:{excluded}')]
+        failure = range(5 * MINUTE, self.chance.randint(12, 68) * MINUTE)
+        self.site.write_rule('queue', gaps.QUERY_RULE)
+        for second in range(0, gaps.LENGTH, gaps.STEP):
+            self.site.queue = None if second in failure else {name: gaps.BAD if second < gaps.RECOVERY else gaps.GOOD}
+            if second == 0:
+                self.site.apply()
+            if second == 15 * MINUTE:
+                self.exclude_host('battery', excluded)
+            if second == gaps.RETURN - MINUTE:
+                silent = self.list_ids_without_data()
+                for first, *later in planted.values():
+                    first.was_closed_early = bool(later) and first.alert not in silent
+                if f'battery:{excluded}' in self.list_open_ids():
+                    self.stale.append(f'battery:{excluded} is open although an edit has excluded its host')
+            yield (''.join(series.make_lines(second, start) for series in story) +
+                   f'battery,host={excluded},team=web value={gaps.BAD} {start + second}\n')
+        (self.site.repository / 'tasks/queue.tick').unlink()
+        self.site.apply()
 
     def retire(self, *hosts: Host) -> None:
         self.site.run_client('alerts', 'retire', *(host.name for host in hosts))
@@ -85,6 +133,7 @@ class Year:
 
     def wait_for_ends(self) -> None:
         """Waits until the alerts have ended or have no data, or until the patience since the last event is used up."""
+        self.pass_time((self.reports_at_end_of_story - self.reports) * REPORT_INTERVAL)
         waited = (self.reports - self.reports_at_last_event) * REPORT_INTERVAL
         self.pass_time(PATIENCE - waited, until=lambda: self.list_open_ids() <= self.not_awaited | self.list_ids_without_data())
 
@@ -188,6 +237,14 @@ class Year:
         self.site.apply()
         self.pass_time(SILENCE)
 
+    def play_nightly(self) -> None:
+        self.failing_nights = range(self.day + 2, self.day + 5)
+
+    def play_gaps(self) -> None:
+        """Only begins the story, which goes on beside the week's breakdown."""
+        self.story = self.play_story()
+        self.reports_at_end_of_story = self.reports + gaps.LENGTH // gaps.STEP + 1
+
     def play_breakdown(self, host: Host) -> None:
         volume, unit = f'/mnt/nfs{len(self.problems)}', f'app{len(self.problems)}.service'
         for is_back in False, True:
@@ -230,7 +287,11 @@ class Year:
             self.reports_at_last_event = self.reports
         if events:
             self.wait_for_ends()
-            self.site.run_client('alert', 'end', '-no-data')
+            silent = self.list_ids_without_data()
+            self.site.run_client('alert', 'end', '-no-data', '-for', '52w')
+            if not silent <= self.list_open_ids():
+                raise Broken('alert end has ended alerts that are younger than its age')
+            self.site.run_client('alert', 'end', '-no-data', '-for', '5m')
 
     def play(self, plan: list[Event], weeks: int) -> None:
         for week in range(1, weeks + 1):
@@ -255,6 +316,8 @@ def play(options: argparse.Namespace, case: str, without: set[str], folder: Path
         clock.run_until(START)
         year.play([event for event in make_plan(int(case), options.weeks) if event.kind not in without], options.weeks)
         judge_year(year.problems, site.pages, [alert for member in site.members for alert in site.list_open_alerts(member)], verdict)
+        for text in year.stale:
+            verdict.find('stale', text)
         site.stop()
     finally:
         for defect in site.cluster.defects():

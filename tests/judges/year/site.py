@@ -2,6 +2,7 @@
 import json
 import re
 import shutil
+import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,6 +13,7 @@ from members import API, Broken, Cluster, Member, wait_until
 from network import HUB
 
 from .clock import WEEK, Clock
+from .gaps import RULES
 from .judge import PAGERDUTY, Page
 
 EXAMPLE = Path(__file__).resolve().parents[3] / 'docs/examples/site'
@@ -46,10 +48,11 @@ class Host:
 def make_settings(url: str) -> str:
     """Returns the example's configuration without logins, addresses and heartbeat, and with its services at `url`."""
     sections = re.split(r'(?m)^(?=\[)', (EXAMPLE / 'kapacitor.conf').read_text())
-    kept = ('[logging]', '[alert]', '[task]', '[[influxdb]]', '[[slack]]', '[pagerduty2]', '[ntfy]')
+    kept = ('[logging]', '[alert]', '[task]', '[[slack]]', '[pagerduty2]', '[ntfy]')
     text = re.sub(r'https://(\w+)\.example\.org', rf'{url}\1', ''.join(section for section in sections if section.startswith(kept)))
     edition = ''.join(re.findall(r'(?m)^edition.*\n', sections[0]))
-    return edition + '[http]\nlog-accepted-writes = false\n' + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
+    influxdb = f'[[influxdb]]\nenabled = true\ndisable-subscriptions = true\nurls = ["{url}"]\n'
+    return edition + '[http]\nlog-accepted-writes = false\n' + influxdb + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
 
 
 class Site:
@@ -58,15 +61,33 @@ class Site:
         self.members = self.cluster.members
         self.pages: list[Page] = []
         self.repository = shutil.copytree(EXAMPLE, folder / 'site', copy_function=shutil.copyfile)
-        rules = '|'.join(script.stem for script in self.repository.glob('tasks/*.tick'))
+        for name, script in RULES.items():
+            self.write_rule(name, script)
+        rules = '|'.join(['queue', *(script.stem for script in self.repository.glob('tasks/*.tick'))])
+        self.queue: dict[str, float] | None = {}  # InfluxDB's value for each host, or None while it fails
         self.alert_pattern = re.compile(rf'\b(?:{rules}):[\w/.:-]*\w')
         self.notifications = open(folder / 'notifications', 'w', buffering=1)
         self.services = Endpoint(self.receive, self.cluster.network.address[HUB])
         for member in self.members:
             member.environment = clock.environment
 
+    def write_rule(self, name: str, script: str) -> None:
+        (self.repository / f'tasks/{name}.tick').write_text(f'dbrp "telegraf"."autogen"\n{script}\n')
+
+    def respond_as_influxdb(self, request: Request) -> Response:
+        """Only the measurement `queue` has data. A failure concerns only its queries."""
+        values = self.queue if 'autogen.queue' in request.path + request.body.decode() else {}
+        if values is None:
+            return 503, b'{"error": "unavailable"}'
+        now = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(self.clock.now()))
+        series = [{'name': 'queue', 'tags': {'host': host, 'team': 'web'}, 'columns': ['time', 'value'], 'values': [[now, value]]}
+                  for host, value in values.items()]
+        return 200, json.dumps({'results': [{'statement_id': 0, 'series': series}]}).encode()
+
     def receive(self, request: Request) -> Response:
         """Responds for Slack, PagerDuty and ntfy, and notes the pages. A combined push names several alerts."""
+        if request.path.startswith(('/query', '/ping')):
+            return self.respond_as_influxdb(request)
         message, now = json.loads(request.body), self.clock.now()
         self.notifications.write(f'{now:.1f} {request.sender} {request.path} {json.dumps(message)}\n')
         if request.path == '/pagerduty':
@@ -104,13 +125,13 @@ class Site:
     def apply(self) -> None:
         self.run_client('apply', '-prune', str(self.repository))
 
-    def write(self, hosts: Iterable[Host]) -> None:
-        """Writes one report of each running host to the first member that accepts it."""
+    def write(self, hosts: Iterable[Host], further_lines: str = '') -> None:
+        """Writes one report of each running host, and the further lines, to the first member that accepts it."""
         def is_accepted() -> bool:
             return any(member.call('POST', '/write?db=telegraf&rp=autogen&precision=s', lines, timeout=PATIENCE)[0] == 204
                        for member in self.members)
         second = int(self.clock.now())
-        lines = ''.join(host.make_report(second) for host in hosts if host.is_up)
+        lines = ''.join(host.make_report(second) for host in hosts if host.is_up) + further_lines
         for member in self.members:
             member.check_alive()
         self.clock.run_during(lambda: wait_until('a member accepts data', is_accepted, PATIENCE))
