@@ -66,7 +66,7 @@ bool kap_influxql_is_grouped_by_time(const struct kap_influxql *q);
 bool kap_influxql_has_into(const struct kap_influxql *q);
 /* Returns true if every selected column is a count(). */
 bool kap_influxql_has_only_counts(const struct kap_influxql *q);
-/* What the text of a query says about its rows. */
+/* The facts about the rows of a query that follow from its text. */
 struct kap_influxql_summary {
     /* A column is an aggregate or selector, so a series has one row, or one for each interval of GROUP BY time(). */
     bool is_aggregated;

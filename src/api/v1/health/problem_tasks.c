@@ -95,7 +95,7 @@ struct idle_tasks {
     size_t n;
     /* The longest time that one of them has been without data. */
     int64_t longest_ns;
-    /* One of them is a batch task. */
+    /* At least one of the tasks is a batch task. */
     bool has_query;
 };
 

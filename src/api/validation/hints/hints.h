@@ -141,7 +141,7 @@ void review_check_groups(struct review *r, const struct flow *input);
 
 /* --- queries.c --- */
 
-/* What the script says about the rows of an InfluxQL query. */
+/* Describes the rows of an InfluxQL query, as far as the script determines them. */
 struct query_rows {
     const struct kap_query *config;
     struct kap_influxql_summary summary;

@@ -9,7 +9,7 @@
 
 /* --- States within a batch --- */
 
-/* What one batch can hold. */
+/* The limits of one batch. */
 struct capacity {
     /* The points are less than this far apart. It is 0 if that is unknown. */
     int64_t period_ns;

@@ -34,7 +34,7 @@ static const struct kap_node *find_witness(const struct kap_node *n)
 static int64_t get_longest_pause(const struct kap_node *n, const struct kap_group *kg, const struct usable_data *d)
 {
     const struct kap_node *tracker = n->instance->tracker;
-    const int64_t planned_ns = kap_plan(n->gn)->interval_ns; /* It is INT64_MAX for a cron schedule. */
+    const int64_t planned_ns = kap_plan(n->gn)->interval_ns; /* A cron schedule gives INT64_MAX. */
     const int64_t learned_ns = d ? KAP_MAX(d->interval_ns, d->outage_ns) : 0;
     const int64_t interval_ns = KAP_MAX(learned_ns, planned_ns < GAP_MAX_NS ? planned_ns : 0);
     const int64_t usual_ns = kap_tracker_get_usual_pause(tracker, kg);

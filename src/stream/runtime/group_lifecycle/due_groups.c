@@ -96,6 +96,16 @@ static int compare_ranks(const void *a, const void *b)
     return (x->rank > y->rank) - (x->rank < y->rank);
 }
 
+/* Groups that report return to a bucket in the order of their check, so most lists are sorted already. */
+static void sort_by_rank(struct ranked_group *groups, size_t n)
+{
+    size_t sorted = 1;
+    while (sorted < n && groups[sorted - 1].rank < groups[sorted].rank)
+        sorted++;
+    if (sorted < n)
+        qsort(groups, n, sizeof *groups, compare_ranks);
+}
+
 struct group_list kap_due_groups_take(struct due_groups *due, const struct kap_instance *s, int64_t now_ns)
 {
     KAP_AUTO_FREE struct ranked_group *found = NULL;
@@ -113,8 +123,7 @@ struct group_list kap_due_groups_take(struct due_groups *due, const struct kap_i
         (void)kap_map_del(due->by_minute, make_key(&bucket->minute));
         free_bucket(bucket);
     }
-    if (n)
-        qsort(found, n, sizeof *found, compare_ranks);
+    sort_by_rank(found, n);
     const struct group_list list = { KAP_ARRAY(struct kap_group *, n + 1), n };
     for (size_t i = 0; i < n; i++)
         list.v[i] = kap_group_ref(found[i].group);
