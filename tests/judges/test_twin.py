@@ -206,6 +206,7 @@ class Allowances(unittest.TestCase):
         self.check_repeats('partition', 30, [('b', 31), ('c', 32)], False)
         self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], False)
         self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], True, case=vars(Case(members=5)))
+        self.check_repeats('partition', 30, [('b', 31), ('a', 58), ('a', 59)], True, gaps=[('c', BEGIN, END)])
         self.check_repeats('partition', 4, [('b', 31)], False)
         self.check_repeats('partition', 4, [('a', 58)], False)
         self.check_repeats('partition', 30, [('a', 40)], True, **{'poor links': [(BEGIN, END)]})

@@ -69,9 +69,11 @@ class Limits:
     def excuse_repetition(self, copies: list[Message], again: Message, earlier: list[Message]) -> Allowance | None:
         """`copies` are the earlier messages that `again` repeats, and `earlier` are all earlier ones of its stream."""
         own_copies = sum(m.sender == again.sender for m in copies)
-        smaller_side = max(1, (self.facts['case']['members'] - 1) // 2)      # Each member that joins may cause one repetition.
+        members = self.facts['case']['members']
+        # Each member that joins may cause one repetition. The larger side has to join if it has had fewer points.
+        joining = members - 1 if self.facts['gaps'] else max(1, (members - 1) // 2)
         has_merged = any(end - 1 < again.came < end + PROMISED for _, end in self.facts['splits'])
-        if len(copies) >= 2 + smaller_side or (own_copies >= 2 and not has_merged):
+        if len(copies) >= 2 + joining or (own_copies >= 2 and not has_merged):
             return None
         if self.was_in_progress(copies[-1]):
             return IN_PROGRESS
