@@ -5,4 +5,5 @@ RELEASE_2 = '1e1b6e5e'  # 0.2.0
 RELEASE_3 = '8a8d5806'  # 0.3.0
 RELEASE_4 = '3ffa12b0'  # 0.4.0
 RELEASE_5 = 'fab701f3'  # 0.5.0
+RELEASE_6 = 'f57574f5'  # 0.6.0
 PREVIOUS_RELEASE = RELEASE_5  # previous_release.py runs its tests

@@ -20,8 +20,9 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / 'tests/e2e'), str(ROOT / 'tests')]
-from cluster import Cluster, Failed, Sink, duplicates, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
-from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5  # noqa: E402
+from alerts_of_all_sources import Site  # noqa: E402
+from cluster import EDITION, Cluster, Failed, Sink, duplicates, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
+from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5, RELEASE_6  # noqa: E402
 from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -336,6 +337,64 @@ class Upgrade(unittest.TestCase):
             self.assertNotEqual(done.returncode, 0)
             self.assertIn('the server runs 0.5.0', done.stderr)
         self.assertEqual(new.get('/alerts/retire')['retirements'], [])
+
+    def begin_site_of_release_6(self):
+        def use_edition(member):
+            """The points of send() are from 1970, and the sinks expect a message for each alert."""
+            member.edition = EDITION
+            member.write_config('[task]\n  max-point-age = "0s"\n[alert]\n  single-messages = 0\n')
+        self.begin(RELEASE_6, use_edition)
+        return self.enterContext(contextlib.closing(Site(self.cluster.members)))
+
+    def find_leader(self):
+        wait_one_view(self.cluster.members)
+        return next(member for member in self.cluster.members if member.stats('kapacitor_alerts')['leads'])
+
+    def test_alerts_of_all_sources_continue_from_release_6(self):
+        site = self.begin_site_of_release_6()
+        first, second, last = self.cluster.members
+
+        def use_site(next_member):
+            if next_member is first:
+                site.add_alerts('before', opened_at=first, answered_at=last)
+                return
+            # One member is alone with its version, and a member with the other version must lead.
+            alone, stage = (first, 'oldleader') if next_member is second else (last, 'newleader')
+            if self.find_leader() is alone:
+                self.assertEqual(alone.stop(), 0)
+                self.wait_healthy(alone.start())
+            site.add_alerts(f'{stage}-atold', opened_at=first, answered_at=last)
+            site.add_alerts(f'{stage}-atnew', opened_at=last, answered_at=first)
+            self.assertIsNot(self.find_leader(), alone)
+            site.check_states()
+        self.replace_members(use_site)
+        site.check_states()
+        site.end_alerts_and_check_notifications()
+
+    def test_the_way_back_to_release_6_from_half_way(self):
+        """The cluster keeps running, and keeps what has happened since the copies were made."""
+        site = self.begin_site_of_release_6()
+        *upgraded, old = self.cluster.members
+        site.add_alerts('before', opened_at=old, answered_at=old)
+        for member in upgraded:
+            self.assertEqual(member.stop(), 0)
+            shutil.copytree(member.folder / 'data', member.folder / 'data.old')
+            member.build = BUILD
+            self.wait_healthy(member.start())
+        if self.find_leader() is old:
+            self.assertEqual(old.stop(), 0)
+            self.wait_healthy(old.start())
+        site.add_alerts('halfway', opened_at=upgraded[0], answered_at=upgraded[1])
+        for member in upgraded:
+            self.assertEqual(member.stop(), 0)
+            self.send(5)
+            shutil.rmtree(member.folder / 'data')
+            (member.folder / 'data.old').rename(member.folder / 'data')
+            member.build = old.build
+            self.wait_healthy(member.start())
+        site.check_states()
+        site.end_alerts_and_check_notifications()
+        self.wait_all()
 
     def set_level(self, member, id, level):
         """Writes a point, and waits for its notification."""
