@@ -36,6 +36,7 @@ programs = {
         'convert/convert_unused.c',
         'definitions/apply.c',
         'definitions/apply_access.c',
+        'definitions/apply_pages.c',
         'definitions/apply_sources.c',
         'definitions/check.c',
         'definitions/define.c',

@@ -1018,6 +1018,44 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/definitions/plan:
+    post:
+      operationId: planDefinitions
+      tags: [tasks]
+      summary: List the open and recent alerts that would stop or start paging after a change, and change nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                tasks: {type: object, description: 'Definitions by ID, like the next seven. Null deletes one. A task keeps what is omitted, unless it has replace.'}
+                templates: {type: object}
+                handlers: {type: object, description: By TOPIC/ID.}
+                people: {type: object}
+                schedules: {type: object}
+                inhibitions: {type: object}
+                silences: {type: object}
+                heartbeats: {type: object}
+                configures: {type: array, items: {type: string}, description: Sections of the configuration that will change. Their services are assumed to work.}
+      responses:
+        '200':
+          description: The effects. A change that the server would refuse has none.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [examined, since, lost, gained, unknown]
+                properties:
+                  examined: {type: integer, description: 'The number of alerts that were routed, each once for each of its levels.'}
+                  since: {type: string, format: date-time, description: The time back to which the history was searched.}
+                  lost: {type: array, items: {$ref: '#/components/schemas/PageEffect'}}
+                  gained: {type: array, items: {$ref: '#/components/schemas/PageEffect'}}
+                  unknown: {type: array, items: {type: string}, description: What the plan cannot know about these changes.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/scripts/check:
     post:
       operationId: checkScript
@@ -6163,6 +6201,21 @@ components:
         properties:
           member: {type: string}
           error: {type: string}
+    PageEffect:
+      type: object
+      required: [message, count, alerts]
+      properties:
+        message: {type: string, description: 'What happens to the alerts, and why.'}
+        count: {type: integer}
+        alerts:
+          type: array
+          description: At most 100 of them.
+          items:
+            type: object
+            required: [id, level]
+            properties:
+              id: {type: string}
+              level: {type: string}
     Hint:
       type: object
       description: A suspicion about a valid definition.

@@ -1,5 +1,6 @@
 sources += files(
     'directory.c',
+    'draft.c',
     'load_directory.c',
     'migrate.c',
     'oncall.c',

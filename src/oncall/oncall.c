@@ -612,7 +612,7 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->overrides = kap_map_new();
     kap_mutex_init(&o->lock, "oncall");
     enum kap_status st = kap_definitions_register(opts->definitions, KAP_DEFINITION_ON_CALL, &definition_type, o, err);
-    if (st == KAP_OK)
+    if (st == KAP_OK && opts->data_dir) /* A draft (draft.h) has no directory, and reads no calendars. */
         st = oncall_calendars_start(o, err);
     if (st != KAP_OK) {
         kap_definitions_unregister(opts->definitions, KAP_DEFINITION_ON_CALL);

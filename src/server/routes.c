@@ -3,6 +3,7 @@
 #include "server/routes.h"
 
 #include "api/v1/edits.h"
+#include "api/v1/plan/page_effects.h"
 #include "api/v1/resource.h"
 #include "api/v1/accounts/users.h"
 #include "api/v1/validation.h"
@@ -85,6 +86,7 @@ void kap_api_add_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_backtests,
                                             kap_routes_scripts,
                                             kap_routes_validation,
+                                            kap_routes_plan,
                                             kap_routes_data,
                                             kap_routes_input,
                                             kap_routes_dead_letters,

@@ -60,6 +60,16 @@ json_t *kap_tasks_get_rule(struct kap_tasks *t, enum kap_definition_kind kind, s
     return kap_json_tree_done(&j);
 }
 
+bool kap_tasks_is_enabled(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    if (!def)
+        return false;
+    const bool is_enabled = def->enabled;
+    kap_definition_unref(def);
+    return is_enabled;
+}
+
 /* Checks one node of a batch task: that queryProm() has a server to query, that queryFlux() passes its precheck, or
  * that query() parses and reads only the task's databases. Other nodes pass. */
 static enum kap_status check_query(const struct kap_graph_node *node, struct kap_error *err)

@@ -14,6 +14,8 @@ void kap_tasks_each_outline(struct kap_tasks *t,
 /* Returns a JSON object with the template-id, type, dbrps, script and vars of a task or template, or NULL if it does
  * not exist. The caller owns it. */
 json_t *kap_tasks_get_rule(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
+/* Returns whether the task exists and is enabled, on whichever members it runs. */
+bool kap_tasks_is_enabled(struct kap_tasks *t, struct kap_str id);
 /* Checks the queries of a batch task without starting it. Fails as the start would if a query or its schedule is
  * invalid. */
 enum kap_status kap_tasks_check_queries(const struct kap_tasks *t, const struct kap_definition *def,

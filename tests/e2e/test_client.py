@@ -535,6 +535,7 @@ class Description(WithServer):
                             ('overrides', {'schedule': 'db', 'person': 'ann', 'to': '2099-01-01'})):
             self.call('POST', f'{b}/oncall/{kind}', b + '/oncall/{kind}', value)
         self.call('POST', b + '/definitions/check', b + '/definitions/check', {'tasks': {'copy': {'script': CPU}}})
+        self.call('POST', b + '/definitions/plan', b + '/definitions/plan', {'tasks': {'cpu': None}})
         self.call('GET', b + '/alerts/route/cpu?label=host%3Da', b + '/alerts/route/{topic}')
         self.call('POST', b + '/oncall/test/ann', b + '/oncall/test/{person}')
         self.call('POST', b + '/oncall/people', b + '/oncall/{kind}', {'id': 'ann'}, 400)

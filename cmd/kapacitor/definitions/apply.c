@@ -27,7 +27,7 @@
 
 static struct {
     /* `prune` is also set if `prune_all` is. */
-    bool plan, prune, prune_all, secrets;
+    bool plan, prune, prune_all, secrets, fail_on_lost_pages;
     const char *note;
 } options;
 
@@ -436,16 +436,22 @@ static void refresh_tasks(struct kap_client *c, struct definitions *current, str
     definitions_done(&fresh);
 }
 
-/* Applies the silences, and removes from the server those whose file has expired. This runs before tasks and handlers
- * are applied, so that their alerts are muted from the start. The server's silences are added to `current` only if the
- * directory has a silences folder, or with -prune-all. */
-static void apply_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
+/* Adds the server's silences to `current` if the directory has a silences folder, or with -prune-all. */
+static void fetch_silences(struct kap_client *c, const struct definitions *wanted, struct definitions *current,
                            struct apply_run *r)
 {
     struct kap_error err;
     if ((wanted->has_folder[DEFINITION_SILENCE] || options.prune_all) &&
         definitions_add_silences(c, current, &err) != KAP_OK)
         apply_report_failure(r, "silence", "*", NULL, err.msg);
+}
+
+/* Applies the silences, and removes from the server those whose file has expired. This runs before tasks and handlers
+ * are applied, so that their alerts are muted from the start. */
+static void apply_silences(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                           struct apply_run *r)
+{
+    struct kap_error err;
     (void)apply_kind(c, wanted, current, DEFINITION_SILENCE, r);
     for (size_t i = 0; i < wanted->n; i++) {
         const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
@@ -522,23 +528,31 @@ static bool refuse_used_template(const struct definitions *wanted, const struct 
     return true;
 }
 
+/* Returns true if the directory lacks the server's definition `d`. It is not known to if a broken rule file or handler
+ * file may define it. */
+static bool is_missing(const struct definitions *wanted, const struct definition *d, const struct apply_run *r)
+{
+    return !definitions_find(wanted, d->kind, d->id) && !apply_has_failed(r, d) &&
+           !(rules_is_generated_task(d) && rules_have_error(wanted)) &&
+           !(d->kind == DEFINITION_HANDLER && r->has_broken_handler_file);
+}
+
+/* Returns true if all files were read that could define the server's definition `d`. */
+static bool is_prunable(const struct definitions *wanted, const struct definition *d)
+{
+    return rules_is_generated_task(d) && !options.prune_all ? rules_are_complete(wanted)
+                                                            : is_kind_complete(wanted, d->kind);
+}
+
 /* Handles the server's definition `d` if the directory lacks it. Removes it if `prune` is set and all files of its kind
  * were read, and otherwise reports that it is kept. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
                           bool prune, struct apply_run *r)
 {
     struct kap_error err;
-    if (definitions_find(wanted, d->kind, d->id) || apply_has_failed(r, d))
+    if (!is_missing(wanted, d, r))
         return;
-    /* A rule file has an error, and may be the one that defines this task. */
-    if (rules_is_generated_task(d) && rules_have_error(wanted))
-        return;
-    /* Likewise, the broken file of a handler may define this handler. */
-    if (d->kind == DEFINITION_HANDLER && r->has_broken_handler_file)
-        return;
-    const bool is_complete = rules_is_generated_task(d) && !options.prune_all ? rules_are_complete(wanted)
-                                                                              : is_kind_complete(wanted, d->kind);
-    if (!prune || !is_complete)
+    if (!prune || !is_prunable(wanted, d))
         report_change(r, APPLY_KEPT, d, "");
     else if (!options.plan && delete_definition(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
@@ -559,6 +573,73 @@ static void apply_missing_on_call(struct kap_client *c, const struct definitions
         apply_missing(c, wanted, &current.v[i], prune, r);
     definitions_done(&current);
 }
+
+/* --- The effect on pages --- */
+
+/* Sets the new body of a definition in a request for POST /definitions/plan, and takes over the reference to it. */
+static void add_planned_change(json_t *changes, const struct definition *d, json_t *body)
+{
+    const char *kinds = definition_names[d->kind].folder;
+    if (!json_object_get(changes, kinds))
+        json_object_set_new(changes, kinds, json_object());
+    json_object_set_new(json_object_get(changes, kinds), d->id, body);
+}
+
+/* Adds the valid definitions of the directory that differ from the server's. `current` has no people and schedules, so
+ * all of those are added. */
+static void add_planned_updates(json_t *changes, const struct definitions *wanted, const struct definitions *current)
+{
+    for (size_t i = 0; i < wanted->n; i++) {
+        KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+        const struct definition *d = &wanted->v[i], *on_server = definitions_find(current, d->kind, d->id);
+        if (d->error || (on_server ? is_unchanged(current, d, on_server, &ignored) : has_expired(d)))
+            continue;
+        json_t *body = make_request_body(d);
+        if (d->kind == DEFINITION_TASK)
+            json_object_set_new(body, "replace", json_true());
+        add_planned_change(changes, d, body);
+    }
+}
+
+static void add_planned_removals(json_t *changes, const struct definitions *wanted, const struct definitions *current,
+                                 const struct apply_run *r)
+{
+    for (size_t i = 0; options.prune && !r->has_broken_handler_file && i < current->n; i++)
+        if (is_missing(wanted, &current->v[i], r) && is_prunable(wanted, &current->v[i]))
+            add_planned_change(changes, &current->v[i], json_null());
+}
+
+/* Shows which alerts would stop or start paging. Call it before any definition is stored. */
+static void check_pages(struct kap_client *c, const struct definitions *wanted, const struct definitions *current,
+                        struct apply_run *r)
+{
+    json_auto_t *changes = json_object();
+    struct definitions on_call = { 0 };
+    struct kap_error err;
+    enum kap_status st = KAP_OK;
+    for (enum definition_kind kind = DEFINITION_PERSON; kind <= DEFINITION_SCHEDULE && st == KAP_OK; kind++)
+        if (options.prune && wanted->has_folder[kind])
+            st = definitions_add_on_call(c, kind, false, &on_call, &err);
+    add_planned_updates(changes, wanted, current);
+    add_planned_removals(changes, wanted, current, r);
+    add_planned_removals(changes, wanted, &on_call, r);
+    definitions_done(&on_call);
+    if (json_object_size(changes) == 0)
+        return;
+    if (options.plan)
+        json_object_set(changes, "configures", r->changed_sections);
+    if (st == KAP_OK)
+        st = apply_show_page_effects(c, changes, r, &err);
+    if (st != KAP_OK && options.fail_on_lost_pages)
+        apply_report_failure(r, "pages", "*", NULL,
+                             st == KAP_ENOTFOUND ? "the server is too old to check them" : err.msg);
+    else if (st != KAP_OK && st != KAP_ENOTFOUND)
+        fprintf(stderr, "warning: the server has not checked the effect on pages: %s\n", err.msg);
+    else if (options.fail_on_lost_pages && json_array_size(json_object_get(r->pages, "lost")))
+        apply_report_failure(r, "pages", "*", NULL, "some alerts would no longer reach those whom they reach now");
+}
+
+/* --- Validation and the report --- */
 
 /* Prints a warning about a file or folder, and adds it to the JSON report. `run` is the struct apply_run. */
 static void warn_about_layout(void *run, const char *path, const char *message)
@@ -728,11 +809,11 @@ static void format_changes(const struct apply_run *r, struct kap_buf *out, size_
 static int print_json_report(const struct apply_run *r, const size_t counts[APPLY_CHANGE_KINDS])
 {
     const bool changes = counts[APPLY_ADDED] + counts[APPLY_CHANGED] + counts[APPLY_REMOVED] > 0;
-    return kap_command_print_json(
-        json_pack("{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O}", "plan", options.plan, "changed", changes,
-                  "added", (json_int_t)counts[APPLY_ADDED], "updated", (json_int_t)counts[APPLY_CHANGED], "removed",
-                  (json_int_t)counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed",
-                  (json_int_t)r->failed, "changes", r->changes, "errors", r->errors, "warnings", r->warnings));
+    return kap_command_print_json(json_pack(
+        "{s:b, s:b, s:I, s:I, s:I, s:I, s:I, s:O, s:O, s:O, s:O*}", "plan", options.plan, "changed", changes, "added",
+        (json_int_t)counts[APPLY_ADDED], "updated", (json_int_t)counts[APPLY_CHANGED], "removed",
+        (json_int_t)counts[APPLY_REMOVED], "unchanged", (json_int_t)r->unchanged, "failed", (json_int_t)r->failed,
+        "changes", r->changes, "errors", r->errors, "warnings", r->warnings, "pages", r->pages));
 }
 
 /* Prints the report, frees the content of `r`, and returns the exit code. */
@@ -755,6 +836,7 @@ static int finish_run(struct apply_run *r)
     json_decref(r->warnings);
     json_decref(r->task_files);
     json_decref(r->changed_sections);
+    json_decref(r->pages);
     return r->failed > 0 ? KAP_EXIT_FAILED : code;
 }
 
@@ -795,6 +877,8 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     const char *dir = apply_parse_arguments(self, args, n, &code);
     if (!dir)
         return code;
+    if (options.fail_on_lost_pages && !options.plan)
+        return kap_command_usage_error("-fail-on-lost-pages needs -plan.");
     struct definitions wanted, current;
     struct kap_error err;
     if (definitions_read(dir, &wanted, &err) != KAP_OK)
@@ -820,8 +904,11 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
     r.has_broken_handler_file = !is_pruning_safe(&wanted);
     r.prunes_options = options.prune_all && !r.has_broken_handler_file;
     apply_access(c, dir, &r); /* The configuration is applied first, because tasks may need it. */
+    fetch_silences(c, &wanted, &current, &r);
     check_layout(dir, &wanted, &r);
     check_task_keys(&wanted, &current, &r);
+    check_pages(c, &wanted, &current, &r);
+    apply_people_and_schedules(c, dir, &r);
     validate_definitions(c, &wanted, &r);
     check_expressions(c, &wanted, &current, &r);
     apply_silences(c, &wanted, &current, &r);
@@ -854,6 +941,8 @@ static int run_apply(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &options.plan, "Show what would change and change nothing." },
+    { KAP_FLAG_BOOL, "fail-on-lost-pages", &options.fail_on_lost_pages,
+      "With -plan, fail if an open or recent alert would no longer page or notify anybody." },
     { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },

@@ -32,6 +32,8 @@ struct apply_run {
     json_t *task_files;
     /* An array with the names of the configuration sections that this run changes. */
     json_t *changed_sections;
+    /* The server's response about the alerts that stop or start paging, or NULL if there are none. */
+    json_t *pages;
 };
 
 /* Adds a change to the report. `kind` is a word such as "task". `difference` is "", or lines that each
@@ -48,13 +50,19 @@ bool apply_has_failed(const struct apply_run *r, const struct definition *d);
 /* Stores on the server from which files the applied definitions of `wanted` come (apply_sources.c). */
 void apply_record_sources(struct kap_client *c, const struct definitions *wanted, const struct apply_run *r);
 
-/* Adds and updates the configuration, users, people and schedules from these files, and records the results in `r`.
- * Removes none of them.
+/* Prints the alerts that would stop or start paging after `changes`, which is a body for POST /definitions/plan, and
+ * sets `r->pages` (apply_pages.c). Returns KAP_ENOTFOUND if the server is too old for that. */
+enum kap_status apply_show_page_effects(struct kap_client *c, const json_t *changes, struct apply_run *r,
+                                        struct kap_error *err);
+
+/* apply_access() adds and updates the configuration and users from these files, and apply_people_and_schedules() the
+ * rest. Both record the results in `r`, and remove nothing.
  *
  *      DIR/config/SECTION.yaml, SECTION@ELEMENT.yaml    options of a section that the configuration API can change
  *      DIR/users/NAME.yaml                              type, permissions, password or password-file
  *      DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    people who can be on call, and their schedules */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
+void apply_people_and_schedules(struct kap_client *c, const char *dir, struct apply_run *r);
 /* Validates the YAML or JSON file at `path` without a server, and without reading the secrets that it refers to.
  * `folder` says what the file defines, and is "config" or "users". The file's name must have an extension. */
 enum kap_status apply_check_file(const char *folder, const char *path, struct kap_error *err);

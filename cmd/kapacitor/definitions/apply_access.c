@@ -602,21 +602,27 @@ static bool is_yaml_or_json(const char *file_name)
            kap_str_has_extension(name, ".json");
 }
 
+static void apply_folder(struct kap_client *c, const char *dir, const struct file_kind *kind, struct apply_run *r)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, kind->folder);
+    struct dirent **entries = NULL;
+    const int n = scandir(folder, &entries, NULL, alphasort); /* `n` is negative if the folder is missing. */
+    for (int k = 0; k < n; k++) {
+        if (is_yaml_or_json(entries[k]->d_name))
+            apply_file(c, kind, folder, entries[k]->d_name, r);
+        free(entries[k]);
+    }
+    free(entries);
+}
+
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
 {
-    static const struct file_kind kinds[] = { { "config", "config", apply_config },
-                                              { "user", "users", apply_user },
-                                              { "person", "people", apply_person },
-                                              { "schedule", "schedules", apply_schedule } };
-    for (size_t i = 0; i < KAP_COUNT(kinds); i++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, kinds[i].folder);
-        struct dirent **entries = NULL;
-        const int n = scandir(folder, &entries, NULL, alphasort); /* `n` is negative if the folder is missing. */
-        for (int k = 0; k < n; k++) {
-            if (is_yaml_or_json(entries[k]->d_name))
-                apply_file(c, &kinds[i], folder, entries[k]->d_name, r);
-            free(entries[k]);
-        }
-        free(entries);
-    }
+    apply_folder(c, dir, &(struct file_kind){ "config", "config", apply_config }, r);
+    apply_folder(c, dir, &(struct file_kind){ "user", "users", apply_user }, r);
+}
+
+void apply_people_and_schedules(struct kap_client *c, const char *dir, struct apply_run *r)
+{
+    apply_folder(c, dir, &(struct file_kind){ "person", "people", apply_person }, r);
+    apply_folder(c, dir, &(struct file_kind){ "schedule", "schedules", apply_schedule }, r);
 }

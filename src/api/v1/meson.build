@@ -51,4 +51,9 @@ sources += files(
     'offline/recording.c',
     'offline/recordings.c',
     'offline/replays.c',
+    'plan/alert_entries.c',
+    'plan/draft_site.c',
+    'plan/page_effects.c',
+    'plan/past_alerts.c',
+    'plan/plan_route.c',
 )

@@ -1,4 +1,4 @@
-"""On random sites, the preview of a page, the response to `alert raise` and `alert why` all agree with what is really sent."""
+"""On random sites, the preview of a page, the response to `alert raise`, `alert why` and the plan of a change all agree with what is really sent."""
 import json
 import pathlib
 import re
@@ -18,8 +18,10 @@ MATCHES = ('level() == CRITICAL', 'level() == WARNING', '"team" == \'db\'', '"mi
 class Site:
     """Two topics and a schedule with random handlers, contacts, silences and inhibitions. All their names begin with that of the site."""
 
-    def __init__(self, server, endpoint, random, name):
-        self.server, self.endpoint, self.random, self.name = server, endpoint, random, name
+    def __init__(self, server, endpoint, random, name, is_timeless=False):
+        """A timeless site has no hours, and nothing that mutes for a while."""
+        self.server, self.endpoint, self.random, self.name, self.is_timeless = server, endpoint, random, name, is_timeless
+        self.handlers = []
         self.level, self.labels = random.choice(('warning', 'critical')), {'site': name, 'team': random.choice(('db', 'web'))}
         people = [self.add_person(f'{name}-{person}') for person in ('ann', 'ben', 'eva')]
         server.post('/oncall/schedules', {'id': name, 'rotations': [{'people': people[:1]}],
@@ -27,6 +29,8 @@ class Site:
         for topic in name, f'{name}-more':
             for number in range(random.randrange(4)):
                 self.add_handler(topic, f'h{number}')
+        if is_timeless:
+            return
         if self.happens(.3):
             where = random.choice(({}, {'topic': name}, {'topic': f'{name}-more'}, {'topic': f'schedule:{name}'}))
             server.post('/alerts/silences', {'tags': {'site': name, 'team': random.choice(('db', 'web'))}, 'duration': '1h', **where})
@@ -41,18 +45,21 @@ class Site:
 
     def make_conditions(self):
         conditions = {'match': self.random.choice(MATCHES)} if self.happens(.5) else {}
-        if self.happens(.3):
+        if not self.is_timeless and self.happens(.3):
             first = (time.gmtime().tm_hour + self.random.choice((6, 22))) % 24  # The second choice includes the present time.
             conditions['hours'] = f'{first:02}:00-{(first + 5) % 24:02}:00'
         return conditions
 
-    def add_person(self, person):
+    def make_person(self, person):
         contacts = [{'kind': 'post', 'options': {'url': f'{self.endpoint.url}{person}?{i}'}, **self.make_conditions()}
                     for i in range(self.random.randint(1, 2))]
-        self.server.post('/oncall/people', {'id': person, 'contacts': contacts})
+        return {'id': person, 'contacts': contacts}
+
+    def add_person(self, person):
+        self.server.post('/oncall/people', self.make_person(person))
         return person
 
-    def add_handler(self, topic, handler):
+    def make_handler(self, topic, handler):
         hook = 'post', {'url': f'{self.endpoint.url}{topic}/{handler}'}
         targets = self.random.choice(([], [f'{self.name}-more'], [f'schedule:{self.name}']))
         kind, options = self.random.choice((hook, hook, ('oncall', {'schedule': self.name}),
@@ -60,14 +67,34 @@ class Site:
         rules = self.make_conditions() | ({'ignore-silences': True} if self.happens(.2) else {})
         if 'match' not in rules and self.happens(.3):
             rules['fallback'] = True
-        self.server.post(f'/alerts/topics/{topic}/handlers', {'id': handler, 'kind': kind, 'options': options, **rules})
+        return {'id': handler, 'kind': kind, 'options': options, **rules}
+
+    def add_handler(self, topic, handler):
+        self.server.post(f'/alerts/topics/{topic}/handlers', self.make_handler(topic, handler))
+        self.handlers.append((topic, handler))
+
+    def make_change(self):
+        """Returns a random change as its kind, ID and body for the plan, and the method and path that make it."""
+        name, ann = self.name, f'{self.name}-ann'
+        changes = [('handlers', f'{name}/new', self.make_handler(name, 'new'), 'POST', f'/alerts/topics/{name}/handlers'),
+                   ('people', ann, self.make_person(ann), 'POST', '/oncall/people'),
+                   ('schedules', name, {'id': name, 'rotations': [{'people': [f'{name}-eva']}], 'steps': [{'notify': 'on-call'}]},
+                    'POST', '/oncall/schedules'),
+                   ('silences', name, {'id': name, 'tags': {'site': name, 'team': 'db'}, 'duration': '72h'}, 'POST', '/alerts/silences'),
+                   ('inhibitions', name, {'source': ['alertname="Work"'], 'target': [f'site="{name}"'], 'equal': ['team']},
+                    'PUT', f'/alerts/inhibitions/{name}')]
+        for topic, handler in self.handlers:
+            path = f'/alerts/topics/{topic}/handlers/{handler}'
+            changes.append(self.random.choice((('handlers', f'{topic}/{handler}', None, 'DELETE', path),
+                                               ('handlers', f'{topic}/{handler}', self.make_handler(topic, handler), 'PUT', path))))
+        return self.random.choice(changes)
 
     def preview(self):
         query = urllib.parse.urlencode([('label', f'{name}={value}') for name, value in {**self.labels, 'level': self.level}.items()])
         return self.server.get(f'/alerts/route/{self.name}?by-hand=true&{query}')
 
-    def page(self):
-        return self.server.post('/alerts/raise', {'topic': self.name, 'message': self.name, 'level': self.level, 'labels': self.labels})
+    def page(self, suffix=''):
+        return self.server.post('/alerts/raise', {'topic': self.name, 'message': self.name + suffix, 'level': self.level, 'labels': self.labels})
 
 
 def list_predicted(route):
@@ -92,12 +119,12 @@ class PredictedRoutes(unittest.TestCase):
         return {r['handler'].split('/')[0] if '/' in r['handler'] else f'{r["topic"]}/{r["handler"]}'
                 for r in receivers if r['result'] == 'sent' and r['kind'] != 'publish'}
 
-    def wait_for_last_steps(self):
+    def wait_for_last_steps(self, marker='marker'):
         """Pages a schedule whose step comes later than all others."""
         self.server.post('/oncall/people', {'id': 'last', 'contacts': [{'kind': 'post', 'options': {'url': f'{self.endpoint.url}last'}}]})
         self.server.post('/oncall/schedules', {'id': 'marker', 'rotations': [{'people': ['last']}], 'steps': [{'notify': 'on-call', 'after': '2s'}]})
-        self.server.post('/alerts/raise', {'topic': 'marker', 'message': 'marker'})
-        wait_for('the marker', lambda: self.list_notified('marker'))
+        self.server.post('/alerts/raise', {'topic': 'marker', 'message': marker})
+        wait_for('the marker', lambda: self.list_notified(marker))
         wait_settled([self.server])
 
     def test_predictions_agree_with_what_is_sent(self):
@@ -113,6 +140,34 @@ class PredictedRoutes(unittest.TestCase):
                 self.assertEqual(alert['reaches-somebody'], bool(self.list_notified(site.name)))
                 wait_equal('the explanation', lambda alert=alert: self.list_explained(alert), self.list_notified(site.name))
         self.assertEqual({alert['reaches-somebody'] for alert in alerts}, {False, True})
+
+    def find_reach(self, message):
+        """Returns 2 if a person was sent the message, 1 if only a webhook was, and 0 if nobody was."""
+        return max((1 if '/' in receiver else 2 for receiver in self.list_notified(message)), default=0)
+
+    def test_the_plan_agrees_with_what_is_sent_after_the_change(self):
+        random = make_random()
+        sites = [Site(self.server, self.endpoint, random, f'site{number}', is_timeless=True) for number in range(SITES)]
+        self.assertEqual(self.server.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Work', 'team': 'db'}}])[0], 200)
+        alerts = [site.page() for site in sites]
+        self.wait_for_last_steps()
+        before = [self.find_reach(site.name) for site in sites]
+        changes = [site.make_change() for site in sites]
+        request = {}
+        for kind, key, body, _, _ in changes:
+            request.setdefault(kind, {})[key] = body
+        plan = self.server.post('/definitions/plan', request)
+        named = {effect: {a['id']: group['message'] for group in plan[effect] for a in group['alerts']} for effect in ('lost', 'gained')}
+        for _, _, body, method, path in changes:
+            self.assertIn(self.server.request(method, f'/kapacitor/v1{path}', body)[0], (200, 201, 204))
+        for site in sites:
+            site.page(' again')
+        self.wait_for_last_steps('second marker')
+        for site, alert, change, reach in zip(sites, alerts, changes, before):
+            after, lost, gained = self.find_reach(f'{site.name} again'), named['lost'].get(alert['id']), named['gained'].get(alert['id'])
+            with self.subTest(site=site.name, change=change, lost=lost, gained=gained):
+                self.assertEqual((bool(lost), bool(gained)), (after < reach, reach < after == 2))
+        self.assertTrue(named['lost'])
 
     def test_both_commands_name_the_contact_that_excludes_the_alert(self):
         contact = {'kind': 'post', 'options': {'url': self.endpoint.url}, 'match': 'level() == CRITICAL'}

@@ -1,24 +1,28 @@
-/* Predicts who would be notified of a new alert, without sending anything. It implements kap_topics_write_routes() of
- * routing.h. The conditions are those of due_notifications.h and escalation.c, and topics_explain.c gives the same
- * reasons once the alert exists. tests/e2e/escalation/test_predicted_routes.py compares the three. */
-#include "alerts/state/topics/routing.h"
+/* Implements predicted_route.h, and kap_topics_write_routes() of routing.h. The conditions are those of
+ * due_notifications.h and escalation.c, and topics_explain.c gives the same reasons once the alert exists.
+ * tests/e2e/escalation/test_predicted_routes.py compares the three. */
+#include "alerts/state/topics/predicted_route.h"
 
 #include "alerts/notify/service.h"
 #include "alerts/state/table/table_internal.h"
+#include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
-/* The state of writing a route. `ev` has the topic that is being written. */
+/* The state of a walk along a route. */
 struct route {
     struct kap_topics *ts;
+    const struct kap_route_query *q;
+    /* The query's event in the present topic. */
     struct kap_event ev;
-    struct kap_json *j;
     int64_t wall_ns;
-    /* Topics that the event reaches, each once. The list grows while `publish` handlers are written. */
+    const struct kap_topic *topic;
+    /* Topics that the event reaches, each once. The list grows while `publish` handlers are visited. */
     const struct kap_topic **topics;
     size_t ntopics, cap;
-    /* A handler other than `publish` would be notified. */
-    bool reaches_somebody;
+    /* The results of kap_topics_make_route_key(). */
+    struct kap_buf *key;
+    bool depends_on_time;
 };
 
 /* Adds the topic to the route if it exists. That of a schedule is created, as the alert would do. */
@@ -42,6 +46,9 @@ static bool explain_missing_service(const struct route *r, const struct kap_hand
 {
     struct kap_handler_env env;
     struct kap_error err;
+    for (size_t i = 0; h->type->section && i < r->q->assumed_sections.n; i++)
+        if (kap_str_is(r->q->assumed_sections.v[i], h->type->section))
+            return false;
     kap_topics_get_env(r->ts, h->type, &env);
     if (kap_service_choose(h->type, h->options, &env, &err) == KAP_OK)
         return false;
@@ -49,12 +56,25 @@ static bool explain_missing_service(const struct route *r, const struct kap_hand
     return true;
 }
 
+/* Returns the event in the topic that its alert node names, if the present topic has that node's inline handlers. The
+ * silences of the named topic mute those too. */
+static struct kap_event get_event_in_named_topic(const struct route *r)
+{
+    struct kap_event ev = kap_event_borrow(&r->ev);
+    ev.topic = kap_sym_str(r->topic->named ? r->topic->named : r->topic->name);
+    return ev;
+}
+
 /* Appends why a matching handler would still not be notified, and returns true. Returns false if nothing prevents it.
  * `out` must be empty. */
 static bool explain_obstacle(const struct route *r, const struct kap_handler *h, struct kap_buf *out)
 {
     /* An acknowledgement of an earlier alert with this ID does not apply to a new one. */
-    const unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns) & ~(unsigned)KAP_MUTED_ACKNOWLEDGED;
+    unsigned mutes = kap_due_get_mutes(r->ts, NULL, &r->ev, r->wall_ns) & ~(unsigned)KAP_MUTED_ACKNOWLEDGED;
+    if (r->topic->named) {
+        const struct kap_event named = get_event_in_named_topic(r);
+        mutes |= kap_due_get_mutes(r->ts, NULL, &named, r->wall_ns) & KAP_MUTED_SILENCE;
+    }
     if (h->disabled)
         kap_buf_adds(out, "disable-handlers contains its kind");
     else if (kap_handler_drops_alerts(h))
@@ -101,6 +121,8 @@ static bool write_people(const struct route *r, struct kap_str schedule, struct 
         for (size_t k = 0; k < steps->v[i].n; k++) {
             if (!check_person(r, &steps->v[i].v[k], &excluded))
                 continue;
+            if (!r->q->wants_details)
+                return true;
             kap_buf_addf(out, "%s%.*s", separator, KAP_STR_ARG(steps->v[i].v[k].id));
             separator = ", ";
             has_people = true;
@@ -113,14 +135,44 @@ static bool write_people(const struct route *r, struct kap_str schedule, struct 
     return has_people;
 }
 
-/* Writes one element of "receivers", and adds the topics that the handler publishes to. `match` is the text of its
+/* Returns the topics to which an internal handler passes the alert. */
+static struct kap_strings get_next_topics(const struct route *r, const struct kap_handler *h)
+{
+    if (!r->q->follows_aggregates || !h->type->internal || h->type->passes_states)
+        return kap_handler_get_targets(h);
+    const struct kap_prop *p = h->type->props;
+    while (!p->name || strcmp(p->name, "topic") != 0)
+        p++;
+    return (struct kap_strings){ .v = (struct kap_str *)((uintptr_t)h->options + p->offset), .n = 1 };
+}
+
+/* Calls `fn` for each handler of the route's topics, to which it may add. `match` is the text of the handler's
  * expression. */
-static void write_receiver(struct route *r, const struct kap_topic *t, const struct kap_handler *h, const char *match)
+static void walk_route(struct route *r, void (*fn)(struct route *r, const struct kap_handler *h, const char *match))
+{
+    kap_lock(&r->ts->lock);
+    for (size_t i = 0; i < r->q->ntopics; i++)
+        add_topic(r, r->q->topics[i]);
+    for (size_t i = 0; i < r->ntopics; i++) {
+        const struct kap_topic *t = r->topic = r->topics[i];
+        const struct kap_handler *h;
+        r->ev.topic = kap_sym_str(t->name);
+        for (size_t k = 0; (h = kap_topic_handler_at(t, k)); k++)
+            if (r->q->wants_details || !kap_match_excludes_tags(h->match, &r->ev))
+                fn(r, h, k < t->ninlines ? "" : t->defined[k - t->ninlines].spec.match);
+    }
+    kap_unlock(&r->ts->lock);
+    kap_free(r->topics);
+}
+
+/* Passes one handler to the query's callback, and adds the topics that it publishes to. */
+static void predict_receiver(struct route *r, const struct kap_handler *h, const char *match)
 {
     KAP_AUTO_BUF struct kap_buf detail = { 0 };
-    const struct kap_strings targets = kap_handler_get_targets(h);
-    const bool is_notified = !kap_topic_explain_mismatch(t, h, match, &r->ev, &detail) &&
-                             !explain_obstacle(r, h, &detail) &&
+    const struct kap_strings targets = get_next_topics(r, h);
+    const bool is_due = !kap_topic_explain_mismatch(r->topic, h, match, &r->ev, &detail) &&
+                        !explain_obstacle(r, h, &detail);
+    const bool is_notified = is_due &&
                              (!h->type->escalates || write_people(r, *(const struct kap_str *)h->options, &detail));
     for (size_t i = 0; is_notified && i < targets.n; i++) {
         kap_buf_addf(&detail, "%s%.*s", i ? ", " : "publishes to ", KAP_STR_ARG(targets.v[i]));
@@ -128,14 +180,99 @@ static void write_receiver(struct route *r, const struct kap_topic *t, const str
     }
     if (detail.n == 0 && h->rules.is_fallback)
         kap_buf_adds(&detail, "no other handler matches");
-    r->reaches_somebody |= is_notified && !h->type->passes_states;
-    kap_json_object(r->j);
-    kap_json_member_str(r->j, "topic", r->ev.topic);
-    kap_json_member_str(r->j, "handler", h->id);
-    kap_json_member_cstr(r->j, "kind", h->type->kind);
-    kap_json_member_bool(r->j, "notified", is_notified);
-    kap_json_member_str(r->j, "detail", kap_buf_str(&detail));
-    kap_json_object_end(r->j);
+    r->q->fn(r->q->ctx, &(struct kap_predicted_receiver){ r->ev.topic, h, is_notified, is_due && !is_notified,
+                                                          kap_buf_str(&detail) });
+}
+
+void kap_topics_predict_route(struct kap_topics *ts, const struct kap_route_query *q)
+{
+    walk_route(&(struct route){ ts, q, kap_event_borrow(q->ev), q->wall_ns }, predict_receiver);
+}
+
+/* --- The key of a route, which consists of the addresses of all that matches the alert --- */
+
+static void add_address(struct kap_buf *key, const void *address)
+{
+    kap_buf_add(key, kap_strn((const char *)&address, sizeof address));
+}
+
+static void add_silence_to_key(void *ctx, const struct kap_silence *s)
+{
+    struct route *r = ctx;
+    add_address(r->key, s);
+    r->depends_on_time = true;
+}
+
+static void collect_contact(void *ids, struct kap_str id)
+{
+    kap_map_put(ids, id, ids);
+}
+
+/* Adds the matching contacts of all people who may be on call in the schedule at some time. */
+static void add_contacts_to_key(struct route *r, struct kap_str schedule)
+{
+    const struct kap_schedules *all = &r->ts->schedules;
+    if (!all->contacts)
+        return;
+    struct kap_map *ids = kap_map_new();
+    struct kap_str id;
+    all->contacts(all->ctx, schedule, collect_contact, ids);
+    for (size_t i = 0; kap_map_next(ids, &i, &id, NULL);) {
+        struct kap_handler *contact = all->contact(all->ctx, id);
+        if (contact && contact->match && kap_match_try_event(contact->match, &r->ev))
+            add_address(r->key, contact);
+        kap_handler_unref(contact);
+    }
+    kap_map_free(ids);
+}
+
+static void add_handler_to_key(struct route *r, const struct kap_handler *h, const char *match)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    if (kap_topic_explain_mismatch(r->topic, h, match, &r->ev, &ignored))
+        return;
+    add_address(r->key, h);
+    kap_buf_addc(r->key, kap_inhibitors_mute_event(r->ts, &r->ev) ? 'i' : '-');
+    if (r->ts->opts.silences) {
+        const struct kap_event named = get_event_in_named_topic(r);
+        kap_silences_each_hitting(r->ts->opts.silences, &r->ev, r->wall_ns, add_silence_to_key, r);
+        if (r->topic->named)
+            kap_silences_each_hitting(r->ts->opts.silences, &named, r->wall_ns, add_silence_to_key, r);
+    }
+    r->depends_on_time |= h->rules.nhours || h->type->escalates;
+    if (h->type->escalates)
+        add_contacts_to_key(r, *(const struct kap_str *)h->options);
+    const struct kap_strings targets = get_next_topics(r, h);
+    for (size_t i = 0; i < targets.n; i++)
+        add_topic(r, targets.v[i]);
+}
+
+bool kap_topics_make_route_key(struct kap_topics *ts, const struct kap_route_query *q, struct kap_buf *key)
+{
+    struct route r = { ts, q, kap_event_borrow(q->ev), q->wall_ns, .key = key };
+    walk_route(&r, add_handler_to_key);
+    return r.depends_on_time;
+}
+
+/* --- The route as JSON --- */
+
+struct route_writer {
+    struct kap_json *j;
+    /* A handler other than `publish` would be notified. */
+    bool reaches_somebody;
+};
+
+static void write_receiver(void *ctx, const struct kap_predicted_receiver *r)
+{
+    struct route_writer *w = ctx;
+    w->reaches_somebody |= r->is_notified && !r->handler->type->passes_states;
+    kap_json_object(w->j);
+    kap_json_member_str(w->j, "topic", r->topic);
+    kap_json_member_str(w->j, "handler", r->handler->id);
+    kap_json_member_cstr(w->j, "kind", r->handler->type->kind);
+    kap_json_member_bool(w->j, "notified", r->is_notified);
+    kap_json_member_str(w->j, "detail", r->detail);
+    kap_json_object_end(w->j);
 }
 
 void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, struct kap_json *j)
@@ -146,21 +283,12 @@ void kap_topics_write_route(struct kap_topics *ts, const struct kap_event *ev, s
 void kap_topics_write_routes(struct kap_topics *ts, const struct kap_event *ev, const struct kap_str *topics, size_t n,
                              struct kap_json *j)
 {
-    struct route r = { .ts = ts, .ev = kap_event_borrow(ev), .j = j, .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct route_writer w = { j, false };
+    const struct kap_route_query q = {
+        ev, topics, n, kap_clock_wall(ts->opts.clock), .wants_details = true, .fn = write_receiver, .ctx = &w
+    };
     kap_json_member_array(j, "receivers");
-    kap_lock(&ts->lock);
-    for (size_t i = 0; i < n; i++)
-        add_topic(&r, topics[i]);
-    for (size_t i = 0; i < r.ntopics; i++) {
-        const struct kap_topic *t = r.topics[i];
-        r.ev.topic = kap_sym_str(t->name);
-        for (size_t k = 0; k < t->ninlines; k++)
-            write_receiver(&r, t, t->inlines[k], "");
-        for (size_t k = 0; k < t->ndefined; k++)
-            write_receiver(&r, t, t->defined[k].handler, t->defined[k].spec.match);
-    }
-    kap_unlock(&ts->lock);
+    kap_topics_predict_route(ts, &q);
     kap_json_array_end(j);
-    kap_json_member_bool(j, "reaches-somebody", r.reaches_somebody);
-    kap_free(r.topics);
+    kap_json_member_bool(j, "reaches-somebody", w.reaches_somebody);
 }

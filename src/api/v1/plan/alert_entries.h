@@ -1,0 +1,32 @@
+/* Finds the *entry* of a past alert into each draft site: the topics in which it would be raised there. For the alert
+ * of a task, these follow from the script, whose inline handlers are added to the site. For an alert that was addressed
+ * to a name, they follow from what that name means in the site.
+ *
+ * Threads: that of the draft sites. */
+#ifndef KAP_API_V1_PLAN_ALERT_ENTRIES_H
+#define KAP_API_V1_PLAN_ALERT_ENTRIES_H
+
+#include "api/v1/plan/draft_site.h"
+
+struct kap_alert_entry {
+    struct kap_entry_side {
+        struct kap_str topics[2];
+        size_t ntopics;
+        /* The task that raises the alert. It differs between the sides if the task is renamed. */
+        struct kap_str task;
+        /* Why there are no topics, such as "the task cpu is removed", or NULL. */
+        const char *absence;
+    } sides[KAP_PLAN_SIDES];
+    /* The script or the vars of the task change, so it is unknown whether it still raises the alert. */
+    bool is_edited;
+};
+
+struct kap_alert_entries;
+
+/* Creates an empty cache of entries, which borrows the two sites. */
+struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES]);
+void kap_alert_entries_free(struct kap_alert_entries *all);
+/* Returns the entry of the alert, which belongs to `all`. The event has the topic in which it was recorded. */
+const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *all, const struct kap_event *ev);
+
+#endif

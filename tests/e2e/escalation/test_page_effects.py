@@ -1,0 +1,157 @@
+"""`apply` names the alerts that a change stops or starts paging, and is silent about harmless changes."""
+import copy
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from cluster import Cluster, wait_for, wait_settled
+from endpoint import Endpoint
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+DISK = """dbrp "machine"."autogen"
+stream|from().measurement('disk').groupBy('team', 'host')
+    |alert().id('disk:{{ .Tags.host }}').warn(lambda: "used" > 80).crit(lambda: "used" > 90).topic('ops')"""
+TEMPLATE = """var topic = 'ops'
+stream|from().measurement('load').groupBy('team')|alert().id('load').crit(lambda: "value" > 9).topic(topic)"""
+CRITICAL_DB = '"team" == \'db\' AND level() == CRITICAL'
+
+
+class PageEffects(unittest.TestCase):
+    """The alerts disk:pg7 (ended), load and opsgenie:orders have paged the team db. disk:web1 has only reached the chat."""
+
+    def setUp(self):
+        self.server, = self.enterContext(Cluster(BUILD, ('a',))).start().members
+        self.received = set()
+        endpoint = Endpoint(lambda r: self.received.add((r.path, json.loads(r.body)['id'])) or 200)
+        self.addCleanup(endpoint.close)
+        self.hook = lambda name: {'kind': 'post', 'options': {'url': endpoint.url + name}}
+        self.site = {
+            'tasks/disk.tick': DISK,
+            'templates/load.tick': TEMPLATE,
+            'tasks/load.json': {'template-id': 'load', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}]},
+            'people/ann.json': {'contacts': [self.hook('ann')]},
+            'people/ben.json': {'contacts': [self.hook('ben')]},
+            'schedules/db.json': {'rotations': [{'people': ['ann', 'ben'], 'change': 'mon 09:00', 'from': '2020-01-06'}], 'steps': [{'notify': 'on-call'}]},
+            'handlers/chat.json': {'topic': 'ops', 'id': 'chat', **self.hook('chat')},
+            'handlers/page.json': {'topic': 'ops', 'id': 'page', 'kind': 'oncall', 'match': CRITICAL_DB, 'options': {'schedule': 'db'}},
+        }
+        self.assertEqual(self.apply({}).returncode, 0)
+        self.server.write('disk,team=db,host=pg7 used=99\ndisk,team=web,host=web1 used=99\nload,team=db value=10')
+        status, _ = self.server.request('POST', '/v2/alerts', {'message': 'Orders', 'alias': 'orders', 'responders': [{'name': 'db', 'type': 'team'}]})
+        self.assertEqual(status, 202)
+        wait_for('the pages', lambda: {alert for path, alert in set(self.received) if path != '/chat'} == {'disk:pg7', 'load', 'opsgenie:orders'})
+        self.server.write('disk,team=db,host=pg7 used=1')
+        wait_for('the recovery', lambda: self.server.get('/alerts/topics/ops/events/disk:pg7')['state']['level'] == 'OK')
+        wait_settled([self.server])
+
+    def apply(self, changes, *flags):
+        """Applies the site with some files changed. An object updates the members of its file, and None deletes the file."""
+        files = copy.deepcopy(self.site)
+        for name, change in changes.items():
+            files[name] = {**files.get(name, {}), **change} if isinstance(change, dict) else change
+        with tempfile.TemporaryDirectory() as folder:
+            for name, content in files.items():
+                path = pathlib.Path(folder, name)
+                path.parent.mkdir(exist_ok=True)
+                if content is not None:
+                    path.write_text(content if isinstance(content, str) else json.dumps(content))
+            return subprocess.run([BUILD / 'cmd' / 'kapacitor', '-url', self.server.url, 'apply', '-prune', *flags, folder],
+                                  capture_output=True, text=True, timeout=60, check=False)
+
+    def plan(self, changes, effect='lost'):
+        """Returns the IDs of the alerts that have the effect, and the messages as one text."""
+        done = self.apply(changes, '-plan', '-json')
+        self.assertEqual(done.returncode, 0, done.stderr)
+        groups = json.loads(done.stdout).get('pages', {}).get(effect, [])
+        return {alert['id'] for group in groups for alert in group['alerts']}, '\n'.join(group['message'] for group in groups)
+
+    def test_changes_that_stop_pages_name_the_alerts_and_the_cause(self):
+        by_topic, everything = {'disk:pg7', 'load'}, {'disk:pg7', 'load', 'opsgenie:orders'}
+        cases = [
+            ({'handlers/page.json': {'match': '"team" == \'DB\''}}, by_topic, "no longer page: ops/page is not notified: its match is \"team\" == 'DB'"),
+            ({'handlers/page.json': None}, by_topic, 'ops/page is removed'),
+            ({'handlers/page.json': {'options': {'schedule': 'bd'}}}, by_topic, 'schedule bd does not exist'),
+            ({'handlers/page.json': {'hours': 'mon-fri 09:00-17:00'}}, by_topic, 'at some times'),
+            ({'handlers/chat.json': None}, {'disk:web1'}, 'no longer notify anybody'),
+            ({'handlers/db.json': {'topic': 'db', 'id': 'page', 'kind': 'oncall', 'match': '"host" == \'a\'', 'options': {'schedule': 'db'}}},
+             {'opsgenie:orders'}, 'schedule:db/oncall is no longer on the route'),
+            ({'tasks/disk.tick': DISK.replace("'ops'", "'opps'")}, {'disk:pg7', 'disk:web1'}, 'no longer on the route'),
+            ({'tasks/disk.tick': None}, {'disk:pg7', 'disk:web1'}, 'the task disk is removed'),
+            ({'tasks/load.json': {'status': 'disabled'}}, {'load'}, 'the task load is disabled'),
+            ({'tasks/load.json': {'vars': {'topic': {'type': 'string', 'value': 'other'}}}}, {'load'}, 'no longer on the route'),
+            ({'templates/load.tick': TEMPLATE.replace("'ops'", "'other'")}, {'load'}, 'no longer on the route'),
+            ({'schedules/db.json': None}, everything, 'schedule db does not exist'),
+            ({'schedules/db.json': {'rotations': [{'people': ['ann'], 'hours': 'mon-fri 00:00-24:00'}]}}, everything, 'nobody on call'),
+            ({'people/ann.json': {'contacts': [{**self.hook('ann'), 'match': 'level() == WARNING'}]}}, by_topic, 'not ann'),
+            ({'people/ben.json': {'contacts': [{**self.hook('ben'), 'hours': '08:00-22:00'}]}}, everything, 'outside the hours of the contact'),
+            ({'silences/nights.json': {'tags': {'host': 'pg7'}, 'windows': '20:00-08:00'}}, {'disk:pg7'}, 'a silence matches'),
+            ({'inhibitions/web.json': {'source': ['team="web"'], 'target': ['host="pg7"']}}, {'disk:pg7'}, 'disk:web1'),
+        ]
+        for changes, alerts, cause in cases:
+            with self.subTest(changes=changes):
+                lost, messages = self.plan(changes)
+                self.assertEqual(lost, alerts)
+                self.assertIn(cause, messages)
+
+    def test_harmless_changes_get_no_warning(self):
+        cases = [
+            {},
+            {'handlers/page.json': {'id': 'renamed'}},
+            {'handlers/page.json': {'hours': '08:00-20:00'}, 'handlers/night.json': {**self.site['handlers/page.json'], 'id': 'night', 'hours': '20:00-08:00'}},
+            {'handlers/db.json': {'topic': 'db', 'id': 'chat', **self.hook('chat')}},
+            {'tasks/disk.tick': DISK.replace('90', '95').replace('|alert', '|default().field(\'a\', 1)|alert')},
+            {'tasks/disk.tick': None, 'tasks/space.tick': DISK},
+            {'people/ann.json': {'contacts': [self.hook('new-phone')]}},
+            {'people/ben.json': None, 'schedules/db.json': {'rotations': [{'people': ['ann']}]}},
+            {'schedules/db.json': {'rotations': [{'people': ['ben', 'ann'], 'change': 'thu 12:00', 'from': '2020-01-06'}]}},
+            {'silences/backup.json': {'tags': {'team': 'db'}, 'windows': '02:00-04:00'}},
+            {'inhibitions/same.json': {'source': ['severity="critical"'], 'target': ['severity="warning"'], 'equal': ['host']}},
+        ]
+        for changes in cases:
+            with self.subTest(changes=changes):
+                done = self.apply(changes, '-plan', '-fail-on-lost-pages')
+                self.assertEqual(done.returncode, 0, done.stderr)
+                self.assertNotIn(' would ', done.stderr)
+
+    def test_a_maintenance_does_not_hide_a_lost_page(self):
+        self.server.post('/alerts/silences', {'tags': {'team': 'db'}, 'duration': '72h'})
+        inhibition = {'source': ['team="web"'], 'target': ['team="db"']}
+        self.assertEqual(self.server.request('PUT', '/kapacitor/v1/alerts/inhibitions/web', inhibition)[0], 200)
+        self.assertEqual(self.plan({'handlers/page.json': None})[0], {'disk:pg7', 'load'})
+
+    def test_only_the_flag_changes_the_exit_code(self):
+        typo, wider = {'handlers/page.json': {'match': '"team" == \'DB\''}}, {'handlers/page.json': {'match': 'level() == CRITICAL'}}
+        self.assertEqual(self.plan(wider, 'gained'), ({'disk:web1'}, '1 alert would newly page: ops/page is notified'))
+        self.assertEqual(self.apply(wider, '-plan', '-fail-on-lost-pages').returncode, 0)
+        self.assertIn('cannot know whether the edited task disk still fires', self.apply({'tasks/disk.tick': DISK.replace('90', '900')}, '-plan').stderr)
+        self.assertEqual(self.apply(typo, '-fail-on-lost-pages').returncode, 2)
+        for flags, code in (('-plan', '-fail-on-lost-pages'), 3), (('-plan',), 0), ((), 0):
+            done = self.apply(typo, *flags)
+            self.assertEqual(done.returncode, code)
+            self.assertIn('warning: 2 alerts would no longer page', done.stderr)
+            self.assertIn('disk:pg7 (CRITICAL)', done.stderr)
+            self.assertNotIn('disk:pg7', done.stdout)
+
+    def test_inline_handlers_and_heartbeats_count(self):
+        self.site['tasks/inline.tick'] = DISK.replace("id('disk:", "id('inline:").replace(".topic('ops')", f".post('{self.hook('chat')['options']['url']}')")
+        self.site['heartbeats/backup.json'] = {'interval': '1s', 'topic': 'db'}
+        self.assertEqual(self.apply({}).returncode, 0)
+        self.server.write('disk,team=web,host=web1 used=99')
+        wait_for('both alerts', lambda: {'inline:web1', 'heartbeat:backup'} <= {alert for _, alert in set(self.received)})
+        self.assertEqual(self.plan({'tasks/inline.tick': self.site['tasks/inline.tick'].split('.post')[0]})[0], {'inline:web1'})
+        self.assertEqual(self.plan({'heartbeats/backup.json': {'topic': 'bd'}})[0], {'heartbeat:backup'})
+        self.assertEqual(self.plan({'heartbeats/backup.json': {'interval': '1h'}})[0], set())
+
+    def test_invalid_changes_have_no_effect(self):
+        self.assertEqual(self.server.request('POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': 1}})[0], 400)
+        kinds = {'handlers': 'ops/page', 'tasks': 'disk', 'templates': 'load', 'people': 'ann', 'schedules': 'db', 'silences': 's', 'inhibitions': 'i',
+                 'heartbeats': 'h'}
+        plan = self.server.post('/definitions/plan', {kind: {key: {'script': '|', 'kind': 7}} for kind, key in kinds.items()})
+        self.assertEqual((plan['lost'], plan['gained'], plan['examined']), ([], [], 4))
+
+
+if __name__ == '__main__':
+    unittest.main()
