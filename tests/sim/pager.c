@@ -14,6 +14,7 @@
 #define START_NS (20000 * (24 * KAP_HOUR))
 #define NIGHT_NS (15 * KAP_MINUTE)
 #define LONG_NIGHT_NS (35 * KAP_MINUTE)
+#define SMS_WAIT_NS (10 * KAP_S) /* The longest wait of a critical SMS in its queue. */
 #define TICK_NS (250 * KAP_MS)
 
 enum fault { NO_FAULT, UNAVAILABLE, RATE_LIMITED, UNAUTHORIZED, NO_RECEPTION, FAULTS };
@@ -70,6 +71,8 @@ struct night {
     /* Somebody has acknowledged an incident with critical alerts of this rule, and so its further hosts. */
     bool is_covered[RULES][SITES];
     int64_t called_ns[PEOPLE];
+    /* When an SMS was deleted as the first contact, or 0. */
+    int64_t edited_ns;
     int ncalls;
     bool is_traced;
 };
@@ -297,7 +300,9 @@ static int receive_request(void *ctx, const struct message *m)
     if (statuses[fault] != 201 || m->nalerts == 0)
         return statuses[fault];
     if (m->is_call) {
-        assert_true(n->now_ns - n->called_ns[m->person] >= KAP_MINUTE);
+        /* An SMS that waits while its contact becomes a call is sent as one, outside the interval of the calls. */
+        assert_true(n->now_ns - n->called_ns[m->person] >= KAP_MINUTE ||
+                    (n->edited_ns && n->called_ns[m->person] < n->edited_ns + SMS_WAIT_NS));
         n->called_ns[m->person] = n->now_ns;
         n->ncalls++;
     }
@@ -342,6 +347,7 @@ static void perform(struct night *n, struct action a)
         hand_over(n, a.alert);
     } else if (a.kind == DELETE_CONTACTS) {
         TRACE(n, "each person deletes the first of the contacts %d", n->options.contacts);
+        n->edited_ns = n->options.contacts == SMS_THEN_CALL ? n->now_ns : 0;
         n->options.contacts = ONLY_CALL;
         for (int alert = 0; alert < ALERTS; alert++) /* The manual promises no repetition of a call in progress. */
             n->alerts[alert].is_ringing = false;
@@ -490,6 +496,21 @@ static void play_long_night(struct kap_random *random)
     play(&n);
 }
 
+/* The second contact's call often waits for `call-interval` at the moment of the deletion. */
+static void play_deletion_of_contacts(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.are_attentive = false;
+    n.messages_per_answer = 40;
+    n.options.contacts = TWO_CALLS;
+    const int64_t deleted_ns = START_NS + 2 * KAP_MINUTE + draw_time(&n, 30 * KAP_S);
+    plan(&n, (struct action){ START_NS, RAISE, 0, KAP_LEVEL_CRITICAL });
+    plan(&n, (struct action){ deleted_ns, DELETE_CONTACTS });
+    plan(&n, (struct action){ deleted_ns + 10 * KAP_S, RAISE, HOSTS + 1, KAP_LEVEL_CRITICAL });
+    play(&n);
+}
+
 static void play_storm(struct kap_random *random)
 {
     struct night n;
@@ -510,6 +531,11 @@ TEST(random_nights_reach_the_person_on_call_and_let_the_next_one_sleep)
 TEST(random_long_nights_keep_paging_until_a_person_answers)
 {
     for_seeds(60, play_long_night);
+}
+
+TEST(the_waiting_call_of_a_deleted_contact_holds_no_other_one_back)
+{
+    for_seeds(5, play_deletion_of_contacts);
 }
 
 TEST(random_storms_of_200_alerts_in_eight_topics_are_at_most_three_calls)

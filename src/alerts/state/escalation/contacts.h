@@ -15,13 +15,13 @@
 /* A page that is no older than this also counts for another step or schedule that names its person. */
 #define KAP_RECENT_PAGE_NS KAP_MINUTE
 
-/* What is known about the pages of a contact, a person or a step, from the worst to the best. */
+/* How likely it is that the pages of a contact, a person or a step reach somebody. The values are in rising order. */
 enum kap_reach {
-    /* They have failed, or there are none. No answer can come. */
+    /* All pages have failed, or there are none, so no answer can come. */
     KAP_REACH_NONE,
     /* A call was picked up, but has ended without the key. That was probably a voicemail. */
     KAP_REACH_DOUBTFUL,
-    /* They have arrived, or are still to come. */
+    /* A page has arrived, or is still to be sent. */
     KAP_REACH_LIKELY,
 };
 
