@@ -13,7 +13,9 @@
 #include "config/definitions/sources.h"
 #include "config/definitions/versions.h"
 
+#include <jansson.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 
 /* The state of one kind of definitions. */
 struct kind {
@@ -107,6 +109,22 @@ void kap_definitions_observe(struct kap_definitions *d, kap_definition_observer_
 
 /* --- Applying definitions --- */
 
+/* Parses a stored definition, which a later release may have written. That release keeps the fields that only describe
+ * the definition in the member "about", so a type that refuses the text gets it again without that member. Any other
+ * unknown member is left to the type, because it may narrow what a silence or an inhibition mutes. */
+static enum kap_status parse_stored(const struct kap_definition_type *type, void *ctx, struct kap_str id,
+                                    struct kap_str json, void **ret, struct kap_error *err)
+{
+    const enum kap_status refusal = type->parse(ctx, id, json, ret, err);
+    if (refusal == KAP_OK)
+        return KAP_OK;
+    json_auto_t *tree = json_loadb(json.p, json.n, JSON_ALLOW_NUL, NULL);
+    char *rest = json_object_del(tree, "about") == 0 ? json_dumps(tree, JSON_COMPACT) : NULL;
+    const enum kap_status status = rest ? type->parse(ctx, id, kap_str(rest), ret, err) : refusal;
+    free(rest);
+    return status;
+}
+
 /* Puts a definition into effect, or removes it if `json` is NULL. `parsed` is the result of parse(), or NULL if the
  * text still has to be parsed. An unusable definition is only logged, because it must not keep the others from taking
  * effect. */
@@ -118,7 +136,7 @@ static void apply_definition(const struct kap_definition_type *type, void *ctx, 
         type->remove(ctx, id);
         return;
     }
-    if ((parsed || type->parse(ctx, id, *json, &parsed, &err) == KAP_OK) &&
+    if ((parsed || parse_stored(type, ctx, id, *json, &parsed, &err) == KAP_OK) &&
         type->apply(ctx, id, parsed, &err) == KAP_OK)
         return;
     kap_log(KAP_LOG_ERROR, type->service, type->unusable_message, kap_kv_n("id", id), kap_kv_s("err", err.msg));

@@ -53,6 +53,31 @@ TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
     kap_definitions_memory_free(store);
 }
 
+/* Ignoring the unknown condition of the second silence would make it mute more than its author has said. */
+TEST(a_silence_of_a_later_release_applies_unless_it_has_an_unknown_condition)
+{
+    struct kap_definitions *store = kap_definitions_memory_new();
+    struct kap_silences *all = kap_silences_new();
+    struct kap_stored_silences *silences;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf ids = { 0 };
+    const struct kap_str described = KAP_STR("{\"id\":\"described\",\"topic\":\"t\",\"about\":{\"ticket\":7},"
+                                             "\"expires\":\"2200-01-01T00:00:00Z\"}");
+    const struct kap_str narrowed = KAP_STR("{\"id\":\"narrowed\",\"topic\":\"t\",\"about\":{},\"except\":\"db1\","
+                                            "\"expires\":\"2200-01-01T00:00:00Z\"}");
+    OK(kap_definitions_put(store, KAP_DEFINITION_SILENCE, KAP_STR("described"), described, &err), &err);
+    OK(kap_stored_silences_new(store, all, &silences, &err), &err);
+    kap_definitions_changed(store, KAP_DEFINITION_SILENCE, KAP_STR("narrowed"), &narrowed, KAP_CHANGED_ELSEWHERE);
+    kap_silences_each(all, take_id, &ids);
+    STR_EQ(kap_buf_str(&ids), "described");
+    /* A change that is made on this member is read strictly. */
+    assert_int_equal(kap_definitions_put(store, KAP_DEFINITION_SILENCE, KAP_STR("described"), described, &err),
+                     KAP_EINVAL);
+    kap_stored_silences_free(silences);
+    kap_silences_free(all);
+    kap_definitions_memory_free(store);
+}
+
 static enum kap_status put(struct kap_stored_silences *to, const char *id, int64_t now_ns, int64_t expires_ns)
 {
     struct kap_silence s;
