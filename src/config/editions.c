@@ -2,6 +2,7 @@
 #include "config/editions.h"
 
 #include "base/containers/buf.h"
+#include "base/memory/mem.h"
 #include "config/internal.h"
 
 #include <assert.h>
@@ -21,6 +22,13 @@ const struct kap_edition_default kap_edition_defaults[] = {
     { 0 },
 };
 
+/* Returns whether the file or the environment has set a key of a section that has only one element. */
+static bool is_key_given(const struct kap_config_state *section, const struct kap_prop *key)
+{
+    assert(key);
+    return section->given_values[0][key - section->def->props] != NULL;
+}
+
 static enum kap_status apply_default(struct kap_config *c, const struct kap_edition_default *row,
                                      enum kap_edition edition, struct kap_error *err)
 {
@@ -28,8 +36,7 @@ static enum kap_status apply_default(struct kap_config *c, const struct kap_edit
     /* An override would rebuild its section without the edition's values. */
     assert(section && section->n == 1 && !section->def->is_overridable);
     const struct kap_prop *key = kap_config_find_prop(section->def, kap_str(row->key));
-    assert(key);
-    if (section->given_values[0][key - section->def->props])
+    if (is_key_given(section, key))
         return KAP_OK;
     const char *line = kap_arena_printf(c->arena, "%s = %s", row->key, row->values[edition]);
     struct kap_toml *table;
@@ -69,4 +76,33 @@ enum kap_status kap_config_apply_edition(struct kap_config *c, struct kap_error 
     for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++)
         KAP_TRY(apply_default(c, row, edition, err));
     return KAP_OK;
+}
+
+void kap_config_list_edition_overrides(const struct kap_config *c, struct kap_buf *out)
+{
+    const struct kap_config_root *top = kap_config_section(c, "");
+    enum kap_edition edition;
+    const char *separator = "";
+    if (find_edition(kap_str_trim(top->edition), &edition, NULL) != KAP_OK)
+        return;
+    for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++) {
+        const struct kap_config_state *section = kap_config_find_section(c, kap_str(row->section));
+        KAP_AUTO_FREE char *edition_line = kap_asprintf("%s = %s", row->key, row->values[edition]);
+        KAP_AUTO_BUF struct kap_buf printed = { 0 };
+        kap_config_print_key(&printed, kap_config_find_prop(section->def, kap_str(row->key)),
+                             kap_config_element_at(section, 0), NULL);
+        const struct kap_str line = kap_str_trim(kap_buf_str(&printed));
+        if (kap_str_is_nocase(line, edition_line))
+            continue;
+        kap_buf_addf(out, "%s[%s] %.*s", separator, row->section, KAP_STR_ARG(line));
+        separator = ", ";
+    }
+}
+
+bool kap_config_ends_alerts_unasked(const struct kap_config *c)
+{
+    const struct kap_config_task *task = kap_config_section(c, "task");
+    const struct kap_config_state *section = kap_config_find_section(c, KAP_STR("task"));
+    return task->follow_hosts && task->end_vanished_alerts &&
+           !is_key_given(section, kap_config_find_prop(section->def, KAP_STR("end-vanished-alerts")));
 }

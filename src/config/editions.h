@@ -26,5 +26,11 @@ extern const struct kap_edition_default kap_edition_defaults[];
 /* Gives the edition's value to each key of the table that has not been set. Fails if the edition is unknown. It is a
  * step of kap_config_load(). */
 enum kap_status kap_config_apply_edition(struct kap_config *c, struct kap_error *err);
+/* Appends the keys to which a loaded configuration gives another value than its edition does, as in
+ * "[task] fill = false, [alert] single-messages = 0". Appends nothing if it has no edition. */
+void kap_config_list_edition_overrides(const struct kap_config *c, struct kap_buf *out);
+/* Returns whether the lack of data ends alerts although no key asks for that. This is so with [task] follow-hosts and
+ * no edition, because end-vanished-alerts then keeps the default of release 0.5.0. */
+bool kap_config_ends_alerts_unasked(const struct kap_config *c);
 
 #endif

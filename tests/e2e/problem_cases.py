@@ -808,6 +808,15 @@ def change_the_password_of_a_writer(scene):
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
 
 
+@case('SilentAlertsEnd', is_quick=True)
+def follow_hosts_without_an_edition(scene):
+    scene.first.write_config('[task]\nfollow-hosts = true\n')
+    scene.start()
+    yield {}
+    scene.first.write_config('[task]\nfollow-hosts = true\nend-vanished-alerts = false\n')
+    restart(scene.first)
+
+
 @case('APIIsOpen', is_quick=True)
 @requires('namespaces')
 def listen_on_all_addresses(scene):

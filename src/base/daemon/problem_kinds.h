@@ -338,6 +338,12 @@ KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, 
      "A program keeps sending points, alerts or pings with a password that no longer works. The alert waits until the "
      "refusals have lasted for 30 s.",
      "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
+KIND(SILENT_ALERTS_END, "SilentAlertsEnd", "", MEMBER, WARNING, 0, NEVER, 0,
+     "{host} [ends/ended] alerts whose data stop",
+     "The configuration has `follow-hosts = true` and no edition. An alert then ends when its series has been silent "
+     "for an hour while its host reports, even if the device or job is silent because it is broken.",
+     "Add `end-vanished-alerts = false` to `[task]` on all members, and restart them one by one. With `true`, such "
+     "alerts keep ending, without this warning.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
      "{host} [is/was] open to other machines",
      "Other machines can take the server over without credentials, through the API or the RPC port.",
