@@ -18,7 +18,7 @@ import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE))
-from cluster import EDITION, ROOT  # noqa: E402
+from cluster import EDITION, ROOT, Cluster, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 EDITION_0_6 = {'edition': '0.6', 'task.follow-hosts': True, 'task.end-vanished-alerts': False, 'task.fill': True,
@@ -100,6 +100,35 @@ class Defaults(InFolder):
         config = flatten_config((self.folder / 'second/b/kapacitor.conf').read_text())
         self.assertEqual({key: value for key, value in config.items() if key in EDITION_0_6},
                          {'edition': '', 'task.follow-hosts': True, 'task.max-point-age': '2h'})
+
+    def test_the_command_of_the_upgrade_page_adopts_the_edition_in_files_that_the_server_has_written(self):
+        command, = re.findall(r'(?m)^\$ (.*edition.*) /etc/kapacitor/kapacitor.conf', (ROOT / 'docs/operation/upgrade.md').read_text())
+        self.run_program('kapacitord', 'init', '-dir', 'first', 'a')
+        self.save('first/a/kapacitor.conf', '[task]\nfollow-hosts = true\n')
+        self.run_program('kapacitord', 'init', '-from', 'first', '-dir', 'second', 'a', 'b')
+        for file in 'first/a/kapacitor.conf', 'second/b/kapacitor.conf', self.save('printed.conf', self.print_config('').stdout):
+            before = tomllib.loads((self.folder / file).read_text())
+            for _ in range(2):
+                subprocess.run(f'{command} {file}', shell=True, cwd=self.folder, check=True)
+                self.assertEqual(tomllib.loads((self.folder / file).read_text()), before | {'edition': EDITION})
+
+
+class Server(unittest.TestCase):
+    def start(self, config, edition=''):
+        """Returns the member, and the output of `status`, whose exit code must be 0."""
+        member, = self.enterContext(Cluster(BUILD, ('serverA',), config, edition)).start().members
+        return member, wait_for('it is healthy', lambda: member.client('kapacitor', 'status'))[1]
+
+    def test_status_warns_only_if_no_key_asks_that_silence_ends_alerts(self):
+        member, status = self.start('[task]\nfollow-hosts = true\n')
+        self.assertIn('add the line `end-vanished-alerts = false` to [task]', status)
+        self.assertIn('no edition is set', member.log.read_text())
+        for config, edition in ('', ''), ('[task]\nfollow-hosts = true\n', EDITION), ('[task]\nfollow-hosts = true\nend-vanished-alerts = true\n', ''):
+            self.assertNotIn('end-vanished-alerts', self.start(config, edition)[1])
+
+    def test_the_log_names_the_edition_and_the_keys_that_differ_from_it(self):
+        member, _ = self.start('[task]\nfill = false\nmax-point-age = "60m"\n[alert]\nsingle-messages = 0\n', EDITION)
+        self.assertIn('edition=0.6 except="[task] fill = false, [alert] single-messages = 0"', member.log.read_text())
 
 
 class Commands(InFolder):

@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -43,7 +44,7 @@ def ip(*args):
 
 
 class Host:
-    """A machine with the service installed: /var/lib/kapacitor is its own."""
+    """A machine with the service installed: /var/lib is its own, and /var/lib/kapacitor is a link to another volume."""
 
     def __init__(self, hub, number, folder):
         self.name, self.netns = 'server' + 'ABCDE'[number], f'{hub}{number}'
@@ -52,6 +53,8 @@ class Host:
         (self.folder / 'logs').mkdir()
         for path in 'data', 'logs':
             os.chown(self.folder / path, USER, USER)
+        (self.folder / 'lib').mkdir()
+        (self.folder / 'lib/kapacitor').symlink_to(self.folder / 'data')
         self.etc.mkdir(parents=True)
         ip('netns', 'add', self.netns)
         ip('-n', hub, 'link', 'add', f'm{number}', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', self.netns)
@@ -64,8 +67,7 @@ class Host:
             '[[influxdb]]\n  enabled = false\n')
 
     def command(self, script):
-        inside = ('hostname "$0"; mount -t tmpfs none /var/lib && mkdir /var/lib/kapacitor && '
-                  f'mount --bind "$1/data" /var/lib/kapacitor && cd "$1" && {script}')
+        inside = f'hostname "$0"; mount --bind "$1/lib" /var/lib && cd "$1" && {script}'
         return [*enter_host(self.netns, self.etc), 'unshare', '--uts', 'sh', '-c', inside, self.name, self.folder]
 
     def environment(self):
@@ -88,7 +90,7 @@ class Host:
 
     def types(self, lines, member=''):
         """Returns what the last one printed. The page waits for a status that is ok."""
-        said = ''
+        said = variables = ''
         for line in lines:
             line = UUID.sub(member, line)
             print(f'{self.name}$ {line}', flush=True)
@@ -96,10 +98,12 @@ class Host:
                 self.end() if ' stop ' in line else self.start()
             elif line.startswith('make install'):
                 continue
+            elif re.match(r'\w+=', line):
+                variables += f'{line}; '  # Each command has a shell of its own.
             elif line.startswith('kapacitor status'):
                 self.is_well()
             else:
-                done = self.run(line)
+                done = self.run(variables + line)
                 said = done.stdout
                 if done.returncode or done.stderr:
                     raise Failed(f'{self.name}$ {line}\n{done.returncode} {said}{done.stderr}')
@@ -193,7 +197,17 @@ class Repair(unittest.TestCase):
         self.has_task(b)
 
     def upgrade(self, a):
-        a.types(*commands('One member after the other'))
+        """The way back must restore the copy of the second upgrade. A file in the data folder shows which state it has."""
+        marker = a.folder / 'data/marker'
+        for state in 'first', 'second':
+            marker.write_text(state)
+            time.sleep(1)  # The name of a copy has its time in seconds.
+            a.types(*commands('One member after the other'))
+        self.assertEqual([(copy / 'marker').read_text() for copy in sorted(a.folder.glob('lib/kapacitor-0.6.0-*'))], ['first', 'second'])
+        marker.rename(marker.with_name('later'))
+        a.types(*commands('Returning to the old version'))
+        self.assertEqual((marker.read_text(), marker.with_name('later').exists()), ('second', False))
+        self.has_task(a)
 
     def new_addresses(self, a, others):
         for host in (a, *others):
