@@ -6,4 +6,4 @@ RELEASE_3 = '8a8d5806'  # 0.3.0
 RELEASE_4 = '3ffa12b0'  # 0.4.0
 RELEASE_5 = 'fab701f3'  # 0.5.0
 RELEASE_6 = 'f57574f5'  # 0.6.0
-PREVIOUS_RELEASE = RELEASE_5  # previous_release.py runs its tests
+PREVIOUS_RELEASE = RELEASE_6  # previous_release.py runs its tests
