@@ -630,13 +630,10 @@ static void check_pages(struct kap_client *c, const struct definitions *wanted, 
         json_object_set(changes, "configures", r->changed_sections);
     if (st == KAP_OK)
         st = apply_show_page_effects(c, changes, r, &err);
-    if (st != KAP_OK && options.fail_on_lost_pages)
-        apply_report_failure(r, "pages", "*", NULL,
-                             st == KAP_ENOTFOUND ? "the server is too old to check them" : err.msg);
-    else if (st != KAP_OK && st != KAP_ENOTFOUND)
-        fprintf(stderr, "warning: the server has not checked the effect on pages: %s\n", err.msg);
-    else if (options.fail_on_lost_pages && json_array_size(json_object_get(r->pages, "lost")))
-        apply_report_failure(r, "pages", "*", NULL, "some alerts would no longer reach those whom they reach now");
+    if (st != KAP_OK && (st != KAP_ENOTFOUND || options.fail_on_lost_pages))
+        fprintf(stderr, "warning: the server has not checked the effect on pages: %s\n",
+                st == KAP_ENOTFOUND ? "it is too old" : err.msg);
+    r->may_lose_pages = st != KAP_OK || json_array_size(json_object_get(r->pages, "lost")) > 0;
 }
 
 /* --- Validation and the report --- */
@@ -837,7 +834,10 @@ static int finish_run(struct apply_run *r)
     json_decref(r->task_files);
     json_decref(r->changed_sections);
     json_decref(r->pages);
-    return r->failed > 0 ? KAP_EXIT_FAILED : code;
+    const bool fails_for_pages = options.fail_on_lost_pages && r->may_lose_pages;
+    if (fails_for_pages)
+        fprintf(stderr, "Error: the plan fails because of -fail-on-lost-pages.\n");
+    return r->failed > 0 || fails_for_pages ? KAP_EXIT_FAILED : code;
 }
 
 const char *apply_parse_arguments(const struct kap_command *self, char **args, size_t n, int *code)

@@ -34,6 +34,8 @@ struct apply_run {
     json_t *changed_sections;
     /* The server's response about the alerts that stop or start paging, or NULL if there are none. */
     json_t *pages;
+    /* Some alerts stop paging, or the server has not checked that. */
+    bool may_lose_pages;
 };
 
 /* Adds a change to the report. `kind` is a word such as "task". `difference` is "", or lines that each

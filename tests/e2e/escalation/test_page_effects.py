@@ -85,7 +85,7 @@ class PageEffects(unittest.TestCase):
             ({'templates/load.tick': TEMPLATE.replace("'ops'", "'other'")}, {'load'}, 'no longer on the route'),
             ({'schedules/db.json': None}, everything, 'schedule db does not exist'),
             ({'schedules/db.json': {'rotations': [{'people': ['ann'], 'hours': 'mon-fri 00:00-24:00'}]}}, everything, 'nobody on call'),
-            ({'people/ann.json': {'contacts': [{**self.hook('ann'), 'match': 'level() == WARNING'}]}}, by_topic, 'not ann'),
+            ({'people/ann.json': {'contacts': [{**self.hook('ann'), 'match': 'level() == WARNING'}]}}, everything, 'not ann'),
             ({'people/ben.json': {'contacts': [{**self.hook('ben'), 'hours': '08:00-22:00'}]}}, everything, 'outside the hours of the contact'),
             ({'silences/nights.json': {'tags': {'host': 'pg7'}, 'windows': '20:00-08:00'}}, {'disk:pg7'}, 'a silence matches'),
             ({'inhibitions/web.json': {'source': ['team="web"'], 'target': ['host="pg7"']}}, {'disk:pg7'}, 'disk:web1'),
@@ -134,6 +134,7 @@ class PageEffects(unittest.TestCase):
             self.assertIn('warning: 2 alerts would no longer page', done.stderr)
             self.assertIn('disk:pg7 (CRITICAL)', done.stderr)
             self.assertNotIn('disk:pg7', done.stdout)
+            self.assertIn(' 0 failed', done.stdout)
 
     def test_inline_handlers_and_heartbeats_count(self):
         self.site['tasks/inline.tick'] = DISK.replace("id('disk:", "id('inline:").replace(".topic('ops')", f".post('{self.hook('chat')['options']['url']}')")
@@ -144,6 +145,20 @@ class PageEffects(unittest.TestCase):
         self.assertEqual(self.plan({'tasks/inline.tick': self.site['tasks/inline.tick'].split('.post')[0]})[0], {'inline:web1'})
         self.assertEqual(self.plan({'heartbeats/backup.json': {'topic': 'bd'}})[0], {'heartbeat:backup'})
         self.assertEqual(self.plan({'heartbeats/backup.json': {'interval': '1h'}})[0], set())
+
+    def test_a_calendar_counts_once_it_has_been_read(self):
+        calendar = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), 'db.ics')
+        calendar.write_text('BEGIN:VCALENDAR\nVERSION:2.0\nBEGIN:VEVENT\nUID:1\nDTSTART:20200101T000000Z\nDTEND:20990101T000000Z\nSUMMARY:ben\n'
+                            'END:VEVENT\nEND:VCALENDAR\n')
+        self.site['schedules/db.json'] = {'calendar': str(calendar), 'steps': [{'notify': 'on-call'}]}
+        done = self.apply({}, '-plan', '-fail-on-lost-pages')
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn('cannot know who is on call in the schedule db', done.stderr)
+        self.assertEqual(self.apply({}).returncode, 0)
+        wait_for('the calendar', lambda: self.server.get('/alerts/route/schedule:db')['reaches-somebody'])
+        by_day = {'contacts': [{**self.hook('phone'), 'hours': '08:00-20:00'}]}
+        self.assertEqual(self.plan({'people/ann.json': by_day})[0], set())
+        self.assertEqual(self.plan({'people/ben.json': by_day})[0], {'disk:pg7', 'load', 'opsgenie:orders'})
 
     def test_invalid_changes_have_no_effect(self):
         self.assertEqual(self.server.request('POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': 1}})[0], 400)
