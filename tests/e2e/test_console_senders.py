@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How the console declares a heartbeat, pages by hand, and shows an alert that has expired.
+"""How the console declares a heartbeat, pages by hand, warns of a lost page, and shows an alert that has expired.
 
 usage: test_console_senders.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
@@ -49,6 +49,26 @@ class Senders(Page):
         self.click('Delete…')
         self.b.click('.prompt .primary')
         self.expect_levels('CRITICAL', 'OK')
+
+    def test_a_change_that_stops_a_page_is_shown_before_it_is_made(self):
+        self.add_schedule()
+        path = '/alerts/topics/ops/handlers'
+        self.member.post(path, {'id': 'db-page', 'kind': 'oncall', 'match': '"team" == \'db\'', 'options': {'schedule': 'db'}})
+        alert = self.member.post('/alerts/raise', {'topic': 'ops', 'message': 'Orders are slow', 'labels': {'team': 'db'}})
+        self.expect_levels('CRITICAL')
+        self.open('/deliveries', 'db-page')
+        self.click('db-page')
+        self.click('Delete…')
+        self.b.sees('1 alert would no longer page', alert['id'])
+        self.b.press('Escape')
+        self.fill('match', '"team" == \'DB\'')
+        self.click('Save')
+        self.b.sees('1 alert would no longer page: ops/db-page is not notified', alert['id'])
+        self.shown('lost-page')
+        self.assertIn("'db'", self.member.get(f'{path}/db-page')['match'])
+        self.click('.prompt .primary')
+        self.b.sees('db-page is saved')
+        self.assertIn("'DB'", self.member.get(f'{path}/db-page')['match'])
 
     def test_a_page_by_hand_stays_open_until_it_is_ended(self):
         self.add_schedule()

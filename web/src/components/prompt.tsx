@@ -48,7 +48,7 @@ export function PromptDialog() {
             <input class="field" value={text} onInput={(event) => setText(event.currentTarget.value)} />
           </label>
         )}
-        <p class="muted">{prompt.text}</p>
+        <p class="muted paragraphs">{prompt.text}</p>
         <div class="actions">
           <button
             class="button primary"

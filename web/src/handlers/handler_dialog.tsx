@@ -16,6 +16,7 @@ import { useConditions } from './conditions'
 import { useDestination } from './destination'
 import { useHandlerKinds, WEBHOOK } from './option_fields'
 import { findUnusedName, type Options } from './options'
+import { confirmPageEffects, describeLostPages } from './page_effects'
 import { getProductName } from './products'
 import { getTaskOfTopic, type ReceiverId } from './receivers'
 import { changeReceiversAndCleanUp } from './service_settings'
@@ -96,13 +97,15 @@ export function HandlerDialog({
   const save = async ({ shouldSendTest }: { shouldSendTest: boolean }) => {
     if (!task) await assertValid(buildProposal())
     await storedHandler.assertUnchanged()
+    if (!task && !(await confirmPageEffects(buildProposal()))) return
     await destination.save(handler, saveHandler)
     if (shouldSendTest) await sendTest({ topic, handler })
     showMessage(`${handler} is saved${shouldSendTest ? ', and accepted a test message' : ''}.`)
     onClose()
   }
   const remove = async () => {
-    if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.`))) return
+    const lost = await describeLostPages({ handlers: { [`${topic}/${handler}`]: null } })
+    if (!(await confirmAction(`Delete ${handler}`, `It is no longer notified of the alerts of the topic ${topic}.${lost}`))) return
     await changeReceiversAndCleanUp(() => storedHandler.change('DELETE', getHandlerPath({ topic, handler })).catch(ignoreNotFound))
     showMessage(`${handler} is deleted.`)
     onClose()

@@ -11,6 +11,7 @@ import { FieldError } from '../components/field_errors'
 import { FormDialog, SelectField, TextField } from '../components/form'
 import { confirmAction } from '../components/prompt'
 import { showMessage } from '../components/toast'
+import { confirmPageEffects, describeLostPages } from '../handlers/page_effects'
 import { NO_VERSION, requestIfVersion, SourceNotice, useStoredDefinition } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
 
@@ -54,13 +55,15 @@ export function HeartbeatDialog(props: { editedName: string | undefined; usedNam
     if (!editedName && usedNames.includes(id)) throw new FieldError('id', 'A heartbeat with this name exists already.')
     const match = draft.match.trim() ? [draft.match] : []
     const body = { ...draft, id, labels: parseLabels(draft.labels), match }
+    if (editedName && !(await confirmPageEffects({ heartbeats: { [id]: body } }))) return
     if (editedName) await stored.change('PUT', getHeartbeatPath(id), body)
     else await requestIfVersion(id, NO_VERSION, 'PUT', getHeartbeatPath(id), body)
     showMessage(`The heartbeat ${id} was saved.`)
     onClose()
   }
   const remove = async (name: string) => {
-    if (!(await confirmAction(`Delete ${name}`, 'Nobody is alerted any more when its pings stop.'))) return
+    const lost = await describeLostPages({ heartbeats: { [name]: null } })
+    if (!(await confirmAction(`Delete ${name}`, `Nobody is alerted any more when its pings stop.${lost}`))) return
     await stored.change('DELETE', getHeartbeatPath(name))
     onClose()
   }

@@ -13,6 +13,7 @@ import { useConditions } from '../handlers/conditions'
 import { useDestination } from '../handlers/destination'
 import { useHandlerKinds } from '../handlers/option_fields'
 import type { Options } from '../handlers/options'
+import { confirmPageEffects, describeLostPages } from '../handlers/page_effects'
 import { changeReceiversAndCleanUp } from '../handlers/service_settings'
 import { fetchVersion, NO_VERSION, requestIfVersion, SourceNotice } from '../handlers/stored_definition'
 import { buildPath } from '../lib/router'
@@ -63,24 +64,28 @@ export function ContactDialog({ existing, people, onClose }: { existing: Contact
       throw new Error(`Somebody else has changed ${existing.id}. Open it again.`)
     return { definition, version }
   }
-  // Saves the person with the edited contact replaced or added. Without a contact, it removes the edited one.
-  const putContact = ({ definition, version }: LoadedPerson, ...contact: Contact[]) =>
-    requestIfVersion(person, version, 'POST', '/oncall/people', {
-      ...definition,
-      contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
-    })
+  // Returns the person with the edited contact replaced or added. Without a contact, it removes the edited one.
+  const replaceContact = ({ definition }: LoadedPerson, ...contact: Contact[]) => ({
+    ...definition,
+    contacts: definition.contacts.toSpliced(existing?.index ?? definition.contacts.length, 1, ...contact)
+  })
+  const putContact = (loaded: LoadedPerson, ...contact: Contact[]) =>
+    requestIfVersion(person, loaded.version, 'POST', '/oncall/people', replaceContact(loaded, ...contact))
   const save = async () => {
     const latestPerson = await loadPerson()
     const id = latestPerson.definition.id ?? person
     const contact = { ...savedContact, kind: destination.kind?.kind ?? '', ...changes }
     await assertValid({ people: { [id]: { id, contacts: [{ ...contact, options: destination.readOptions() }] } } })
+    const edited = replaceContact(latestPerson, { ...contact, options: destination.readOptions() })
+    if (!(await confirmPageEffects({ people: { [id]: edited }, configures: [destination.kind?.service?.section ?? ''] }))) return
     await destination.save(person, (options) => putContact(latestPerson, { ...contact, options }))
     const saved = await request<PersonDefinition>('GET', buildPath('oncall', 'people', id))
     showMessage(`${person} is saved.${await describeWarnings({ people: { [id]: saved } })}`)
     onClose()
   }
   const remove = async ({ id }: ContactRef) => {
-    if (!(await confirmAction(`Delete ${id}`, `The other contacts of ${person} stay.`))) return
+    const lost = await describeLostPages({ people: { [person]: replaceContact(await loadPerson()) } })
+    if (!(await confirmAction(`Delete ${id}`, `The other contacts of ${person} stay.${lost}`))) return
     await changeReceiversAndCleanUp(async () => putContact(await loadPerson()))
     showMessage(`${id} is deleted.`)
     onClose()

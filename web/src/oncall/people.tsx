@@ -12,6 +12,7 @@ import { Button } from '../components/button'
 import { confirmAction } from '../components/prompt'
 import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
+import { describeLostPages } from '../handlers/page_effects'
 import { getProductName } from '../handlers/products'
 import { describeConditions, useReceivers } from '../handlers/receivers'
 import { changeReceiversAndCleanUp } from '../handlers/service_settings'
@@ -37,7 +38,8 @@ function PersonItem({
   const testContacts = async () =>
     setTestResults((await request<Responses['testPerson']>('POST', buildPath('oncall', 'test', person.id), {})).contacts)
   const remove = async () => {
-    if (!(await confirmAction(`Delete ${person.id}`, 'The contacts of this person are deleted too.'))) return
+    const lost = await describeLostPages({ people: { [person.id]: null } })
+    if (!(await confirmAction(`Delete ${person.id}`, `The contacts of this person are deleted too.${lost}`))) return
     await changeReceiversAndCleanUp(() => deleteResource(buildPath('oncall', 'people', person.id)))
     showMessage(`${person.id} is deleted.`)
   }

@@ -13,6 +13,7 @@ import { showMessage } from '../components/toast'
 import { assertValid } from '../components/validation'
 import { Collapsible } from '../handlers/option_fields'
 import { joinTexts, type Options } from '../handlers/options'
+import { confirmPageEffects, describeLostPages } from '../handlers/page_effects'
 import { getReceiverName, loadReceivers } from '../handlers/receivers'
 import { NO_VERSION, requestIfVersion, SourceNotice, useStoredDefinition } from '../handlers/stored_definition'
 import { formatList, formatShortList, now } from '../lib/format'
@@ -140,7 +141,8 @@ async function deleteSchedule(
       .map((schedule) => `a step of ${schedule.id}`)
   ]
   const effect = dependents.length ? `Then ${formatShortList(dependents)} will notify nobody.` : 'No handler or running task uses it.'
-  if (!(await confirmAction(`Delete ${id}`, `${effect} Its people stay.`))) return false
+  const lost = await describeLostPages({ schedules: { [id]: null } })
+  if (!(await confirmAction(`Delete ${id}`, `${effect} Its people stay.${lost}`))) return false
   await sendDeletion()
   for (const override of overrides) await deleteResource(buildPath('oncall', 'overrides', override.id))
   return true
@@ -196,6 +198,7 @@ export function ScheduleDialog({
       throw row ? new FieldError(getFieldName('people', row), message) : new Error(message)
     }
     await assertValid({ schedules: { [id]: serializeSchedule(draft) } })
+    if (!(await confirmPageEffects({ schedules: { [id]: serializeSchedule(draft) } }))) return
     const effect = existing ? describeHandover(await fetchPreview(draft)) : 'To use it, choose it in a rule or a handler.'
     if (existing) await stored.change('POST', '/oncall/schedules', serializeSchedule(draft))
     else await requestIfVersion(id, NO_VERSION, 'POST', '/oncall/schedules', serializeSchedule(draft))

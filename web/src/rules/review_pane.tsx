@@ -9,6 +9,7 @@ import { ErrorBanner } from '../components/banners'
 import { Button } from '../components/button'
 import { showMessage, toast } from '../components/toast'
 import { type Finding, Warnings } from '../components/validation'
+import { confirmPageEffects } from '../handlers/page_effects'
 import { formatAge } from '../lib/format'
 import { buildPath, navigate } from '../lib/router'
 import { NoHandlerWarning } from './notify_section'
@@ -85,6 +86,7 @@ export function ReviewPane({
       return navigate(buildPath('tasks', name.trim()))
     }
     const definition = base['template-id'] ? { vars } : { script, vars }
+    if (!(await confirmPageEffects({ tasks: { [id]: definition } }))) return
     try {
       await request('PATCH', buildPath('tasks', id), { ...definition, ...author, note, 'if-version': base.version, reload: true })
     } catch (error) {

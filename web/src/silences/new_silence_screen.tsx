@@ -16,6 +16,7 @@ import { LevelIcon } from '../components/level_icon'
 import { useTitle } from '../components/page_title'
 import { Section } from '../components/section'
 import { showMessage } from '../components/toast'
+import { confirmPageEffects } from '../handlers/page_effects'
 import { copyToClipboard } from '../lib/clipboard'
 import { formatLevel, formatNumber, formatTime, HOUR, now, pluralize } from '../lib/format'
 import { getPreviousUrl, navigate, route } from '../lib/router'
@@ -89,6 +90,8 @@ export function NewSilenceScreen() {
     canSave &&
     runAction(async () => {
       const author = currentUser.value?.['signed-in'] ? undefined : await askForUserName()
+      // The ready-made durations are too short to count as a loss of pages, and such a silence may be urgent.
+      if (!durationChoice && !(await confirmPageEffects({ silences: { [id || 'new']: silence } }))) return
       const silenceId = id || crypto.getRandomValues(new Uint32Array(4)).join('-')
       setId(silenceId)
       const create = (body: object, id: string) =>

@@ -13,6 +13,7 @@ import { Hints } from '../components/hints'
 import { useTitle } from '../components/page_title'
 import { promptForText } from '../components/prompt'
 import { showMessage } from '../components/toast'
+import { describeLostPages } from '../handlers/page_effects'
 import { copyLink } from '../lib/clipboard'
 import { formatNumber, formatTime, LEVELS, pluralize } from '../lib/format'
 import { buildPath, navigate, route, withQuery } from '../lib/router'
@@ -69,11 +70,14 @@ export function TaskScreen({ id }: { id: string }) {
   useTitle(id)
   useShortcuts({ Escape: () => navigate('/tasks') })
   const toggleEnabled = async () => {
-    if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.`, id))) return
+    const lost = isEnabled ? await describeLostPages({ tasks: { [id]: { status: 'disabled' } } }) : ''
+    if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.${lost}`, id)))
+      return
     await request('PATCH', buildPath('tasks', id), { status: isEnabled ? 'disabled' : 'enabled' })
   }
   const remove = async () => {
-    if (!(await promptForText(`Delete ${id}`, 'Its script and versions are deleted, and its alerts end. Type its name.', id))) return
+    const lost = await describeLostPages({ tasks: { [id]: null } })
+    if (!(await promptForText(`Delete ${id}`, `Its script and versions are deleted, and its alerts end. Type its name.${lost}`, id))) return
     await deleteResource(buildPath('tasks', id))
     showMessage(`${id} is deleted.`)
     navigate('/tasks')

@@ -12,6 +12,7 @@ import { Button } from '../../components/button'
 import { EmptyState } from '../../components/empty_state'
 import { useTitle } from '../../components/page_title'
 import { showMessage } from '../../components/toast'
+import { confirmPageEffects } from '../../handlers/page_effects'
 import { DAY, formatAge, formatTime, now, pluralize } from '../../lib/format'
 import { buildPath, navigate, route, withQuery } from '../../lib/router'
 import { useShortcuts } from '../../lib/shortcuts'
@@ -36,7 +37,7 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
   )
   const restore = async () => {
     const author = await askForAuthor()
-    if (!author) return
+    if (!author || !(await confirmPageEffects({ tasks: { [id]: { script, vars } } }))) return
     const restoreVersion = (version: number, reason: string, expectedVersion: number) =>
       request('PATCH', buildPath('tasks', id), {
         'restore-version': version,
