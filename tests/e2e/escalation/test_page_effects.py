@@ -1,4 +1,5 @@
 """`apply` names the alerts that a change stops or starts paging, and is silent about harmless changes."""
+import base64
 import copy
 import json
 import pathlib
@@ -159,6 +160,17 @@ class PageEffects(unittest.TestCase):
         by_day = {'contacts': [{**self.hook('phone'), 'hours': '08:00-20:00'}]}
         self.assertEqual(self.plan({'people/ann.json': by_day})[0], set())
         self.assertEqual(self.plan({'people/ben.json': by_day})[0], {'disk:pg7', 'load', 'opsgenie:orders'})
+
+    def test_a_reader_may_plan(self):
+        self.server.post('/users', {'name': 'root', 'password': 'pw', 'type': 'admin'})
+        self.server.post('/users', {'name': 'eva', 'password': 'pw', 'permissions': ['read_api']})
+        self.server.stop()
+        self.server.config.write_text(self.server.config.read_text().replace('[http]\n', '[http]\nauth-enabled = true\n'))
+        self.server.start()
+        arguments = 'POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': None}}
+        self.assertEqual(self.server.request(*arguments)[0], 401)
+        login = {'Authorization': f'Basic {base64.b64encode(b"eva:pw").decode()}'}
+        wait_for('the plan names the ended alert', lambda: 'disk:pg7' in self.server.request(*arguments, login)[1])
 
     def test_invalid_changes_have_no_effect(self):
         self.assertEqual(self.server.request('POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': 1}})[0], 400)

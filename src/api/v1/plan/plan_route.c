@@ -35,7 +35,7 @@ static void plan_changes(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_plan[] = {
-    { "POST", "/definitions/plan", plan_changes, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, MAX_BODY_BYTES,
-      NULL, "templates tasks handlers people schedules inhibitions silences heartbeats configures" },
+    { "POST", "/definitions/plan", plan_changes, KAP_FOR_API | KAP_FOR_READERS | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS,
+      MAX_BODY_BYTES, NULL, "templates tasks handlers people schedules inhibitions silences heartbeats configures" },
     { 0 },
 };
