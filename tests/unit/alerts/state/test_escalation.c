@@ -821,20 +821,13 @@ WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)
 
 /* --- senders that never close --- */
 
-static void post_open_ended(struct world *w)
+static void post_db_down(struct world *w)
 {
-    struct kap_event *ev = kap_open_ended_event_new(&(struct kap_open_ended_alert){ .origin = KAP_ORIGIN_OPSGENIE,
-                                                                                    .topic = KAP_STR("t"),
-                                                                                    .key = KAP_STR("db"),
-                                                                                    .name = KAP_STR("DbDown"),
-                                                                                    .level = KAP_LEVEL_CRITICAL,
-                                                                                    .time_ns = w->now_ns,
-                                                                                    .since_ns = w->now_ns,
-                                                                                    .summary = KAP_STR("It is down") });
-    struct kap_buf command = { 0 };
-    kap_command_post(ev, 0, KAP_NO_EXPIRY_NS, &command);
-    kap_event_unref(ev);
-    execute(w, &command);
+    post_open_ended(w, (struct kap_open_ended_alert){ .origin = KAP_ORIGIN_OPSGENIE,
+                                                      .topic = KAP_STR("t"),
+                                                      .key = KAP_STR("db"),
+                                                      .name = KAP_STR("DbDown"),
+                                                      .level = KAP_LEVEL_CRITICAL });
 }
 
 /* Opens the alert for a schedule that has only Ann, who acknowledges it if `is_answered`. */
@@ -844,7 +837,7 @@ static void begin_open_ended(struct world *w, int64_t new_outage_after_ns, bool 
     set_steps(w, make_step_of_ann);
     w->contacts[0][1]->disabled = true;
     add_handler(w, "oncall", "");
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "ann/chat:CRITICAL");
     if (is_answered)
         acknowledge(w, row_of("t", "opsgenie:db"), "ann", (struct kap_silence_alert){ 0 });
@@ -855,16 +848,16 @@ WORLD_TEST(repetitions_wake_nobody_until_the_acknowledgement_is_twelve_hours_old
     begin_open_ended(w, 12 * KAP_HOUR, true);
     for (int minute = 1; minute < 12 * 60; minute++) {
         jump(w, KAP_MINUTE);
-        post_open_ended(w);
+        post_db_down(w);
     }
     SENT(w, "");
     jump(w, 2 * KAP_MINUTE);
     SENT(w, "");
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "ann/chat:CRITICAL");
     acknowledge(w, row_of("t", "opsgenie:db"), "ann", (struct kap_silence_alert){ 0 });
     jump(w, KAP_HOUR);
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "");
 }
 
@@ -872,7 +865,7 @@ WORLD_TEST(repetitions_never_page_if_that_is_turned_off)
 {
     begin_open_ended(w, 0, true);
     jump(w, 1000 * KAP_HOUR);
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "");
 }
 
@@ -881,7 +874,7 @@ WORLD_TEST(a_late_repetition_does_not_end_a_silence)
     begin_open_ended(w, 12 * KAP_HOUR, true);
     silence(w, "{id: s, until: ok, alerts: [{topic: t, event: 'opsgenie:db'}]}");
     jump(w, 13 * KAP_HOUR);
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "");
 }
 
@@ -889,10 +882,10 @@ WORLD_TEST(a_late_repetition_pages_again_if_nobody_has_ever_answered)
 {
     begin_open_ended(w, 12 * KAP_HOUR, false);
     jump(w, 11 * KAP_HOUR);
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "");
     jump(w, 2 * KAP_HOUR);
-    post_open_ended(w);
+    post_db_down(w);
     SENT(w, "ann/chat:CRITICAL");
 }
 
