@@ -4,8 +4,8 @@ Each alert has a topic and a schedule of its own, so that no two share an escala
 and Eva is the third. Alerts are handed over to Eva. A chat gets all events.
 """
 import collections
+import datetime
 import itertools
-import time
 
 from cluster import Failed, Sink, wait_equal, wait_for, wait_settled
 
@@ -59,7 +59,8 @@ class Prometheus(Alert):
         self.post(member, '2100-01-01T00:00:00Z')
 
     def close(self, member):
-        self.post(member, time.strftime('%FT%TZ', time.gmtime()))
+        # Whole seconds could put the end into the last absence of a member, which delays the recovery by two minutes.
+        self.post(member, datetime.datetime.now(datetime.UTC).isoformat())
 
     def post(self, member, end):
         request(member, 'POST', '/api/v2/alerts', [{'labels': {'alertname': self.id, 'topic': self.topic}, 'endsAt': end}])
