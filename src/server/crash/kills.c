@@ -136,26 +136,28 @@ static void restore_less(const struct kap_kills *k, struct kap_str largest_task)
                       KAP_STR_ARG(kap_buf_str(&more)));
 }
 
-/* Adds the kill of the previous process to the stored number of recent kills, and returns the sum. */
-static uint64_t count_recent_kills(const struct kap_kills *k)
+/* Returns the stored number of recent kills. Each start reads it, so that a damaged file is reported at once. */
+static uint64_t read_recent_kills(const struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
+    if (!read_file(k, RECENT_FILE_NAME, &file))
+        return 0;
     const int64_t age_ns = kap_clock_wall(&kap_clock_system) - kap_checkpoint_time(k->opts.data_dir, RECENT_FILE_NAME);
-    uint64_t count = 1;
-    if (age_ns < RECENT_NS && read_file(k, RECENT_FILE_NAME, &file))
-        count += kap_get_u64(&(struct kap_reader){ .in = kap_buf_str(&file) }, "kills");
-    kap_buf_reset(&file);
+    return age_ns < RECENT_NS ? kap_get_u64(&(struct kap_reader){ .in = kap_buf_str(&file) }, "kills") : 0;
+}
+
+static void store_recent_kills(const struct kap_kills *k, uint64_t count)
+{
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
     kap_add_u64(&file, count);
     replace_file(k, RECENT_FILE_NAME, kap_buf_str(&file));
-    return count;
 }
 
 /* Raises the problem of a kill. A repeated one causes an alert, because a supervisor restarts the server too quickly
  * for the other members to report it as down. */
-static void report_kill(const struct kap_kills *k)
+static void report_kill(uint64_t count)
 {
     KAP_AUTO_BUF struct kap_buf row = { 0 };
-    const uint64_t count = count_recent_kills(k);
     if (count >= KILLS_TO_ALERT)
         kap_buf_addf(&row, ". That has happened %llu times in a row", (unsigned long long)count);
     kap_problem_raise(KAP_PROBLEM_SERVER_KILLED, KAP_STR(""),
@@ -170,11 +172,13 @@ static void report_kill(const struct kap_kills *k)
 static void check_previous_process(struct kap_kills *k)
 {
     KAP_AUTO_BUF struct kap_buf file = { 0 };
+    const uint64_t earlier_kills = read_recent_kills(k);
     if (!read_file(k, FILE_NAME, &file) || k->opts.has_crashed)
         return;
     struct kap_reader in = { .in = kap_buf_str(&file) };
     k->nkills = kap_get_u64(&in, "ends");
-    report_kill(k);
+    store_recent_kills(k, earlier_kills + 1);
+    report_kill(earlier_kills + 1);
     if (k->nkills >= KILLS_TO_SKIP_REPLAY)
         restore_less(k, in.in);
 }
