@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Checks that the page on threads lists those of the code, that the tests in the table of guarantees exist,
-and that CI tests each guarantee with real servers.
+"""Checks that the page on threads lists those of the code, that the pages on internals name only source files that
+exist, that the tests in the table of guarantees exist, and that CI tests each guarantee with real servers.
 
 usage: names.py
 """
@@ -28,6 +28,27 @@ def threads() -> list[str]:
     started = {name for file in (ROOT / 'src').rglob('*.c') for name in re.findall(start, file.read_text())}
     return ([f'{page} lacks the thread "{name}"' for name in started - listed] +
             [f'{page} lists the thread "{name}", which the code does not start' for name in listed - started])
+
+
+def list_source_names() -> set[str]:
+    """Returns each name for a file or folder of src: its path with or without the suffix and the leading folders."""
+    paths = [path.relative_to(ROOT) for path in (ROOT / 'src').rglob('*')]
+    return {'/'.join(form.parts[start:]) for path in paths for form in (path, path.with_suffix(''))
+            for start in range(len(form.parts))}
+
+
+def find_stale_paths() -> list[str]:
+    """Checks the names in backticks that end in .c or .h, or that begin with a folder of src.
+
+    Other names with a slash are media types, files in data_dir and the like. A name after the word "lock" is that of a lock.
+    """
+    folders = {'src'} | {path.name for path in (ROOT / 'src').rglob('*') if path.is_dir()}
+    known = list_source_names() | {'text/html'}
+    return [f'{page.relative_to(ROOT)} names {name}, which does not exist'
+            for page in [ROOT / 'docs/architecture.md', *(ROOT / 'docs/internals').glob('*.md')]
+            for name in set(re.findall(r'(?<!lock )`(\w[\w/.]*\w)/?`', page.read_text()))
+            if name.endswith(('.c', '.h')) or ('/' in name and name.split('/')[0] in folders)
+            if name not in known and not (ROOT / name).exists()]
 
 
 def is_existing_test(test: str) -> bool:
@@ -58,4 +79,5 @@ def check_guarantee(guarantee: Guarantee) -> list[str]:
 
 
 if __name__ == '__main__':
-    sys.exit('\n'.join(sorted(threads() + [mistake for row in read_guarantees() for mistake in check_guarantee(row)])) or 0)
+    mistakes = [mistake for row in read_guarantees() for mistake in check_guarantee(row)]
+    sys.exit('\n'.join(sorted(threads() + find_stale_paths() + mistakes)) or 0)
