@@ -14,6 +14,7 @@
 #include "config/tls.h"
 #include "net/rpc/rpc.h"
 #include "server/backup/backup.h"
+#include "server/backup/restore_access.h"
 #include "server/kafka/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
@@ -644,13 +645,12 @@ static enum kap_status lock_data_dir(const struct kap_config *config, const char
     return kap_identity_open(*ret_dir, ret, err);
 }
 
-enum kap_status kap_daemon_restore(const struct kap_config *config, const char *backup, bool *ret_kept,
-                                   struct kap_error *err)
+enum kap_status kap_daemon_restore(const struct kap_config *config, struct kap_restore_run *run, struct kap_error *err)
 {
     struct kap_identity identity;
     const char *data_dir;
     KAP_TRY(lock_data_dir(config, &data_dir, &identity, err));
-    const enum kap_status st = kap_restore(data_dir, backup, ret_kept, err);
+    const enum kap_status st = kap_backup_restore(data_dir, run, err);
     kap_identity_close(&identity);
     return st;
 }

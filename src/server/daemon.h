@@ -10,12 +10,11 @@
 #include <stdbool.h>
 
 struct kap_config;
+struct kap_restore_run;
 
-/* Replaces the definitions in the data directory with the file `backup`. *ret_kept is true if there were definitions,
- * which are then kept as catalog.db.before-restore. This function and the next two fail if a server is running on the
- * data directory. */
-enum kap_status kap_daemon_restore(const struct kap_config *config, const char *backup, bool *ret_kept,
-                                   struct kap_error *err);
+/* Replaces the definitions in the data directory with a backup (backup/restore_access.h). This function and the next
+ * two fail if a server is running on the data directory. */
+enum kap_status kap_daemon_restore(const struct kap_config *config, struct kap_restore_run *run, struct kap_error *err);
 /* Makes the next start import the BoltDB file of Kapacitor 1.x. If `file` is NULL, its path is taken from the
  * configuration. */
 enum kap_status kap_daemon_import(const struct kap_config *config, const char *file, struct kap_error *err);

@@ -14,6 +14,8 @@ struct kap_catalog_db {
 
 /* The SQL expression for the checksum of an entry. */
 #define ENTRY_SUM "kap_sum(kind, id, blob, deleted, is_foreign, stamp, origin)"
+/* The beginning of a query whose rows load_row() reads. */
+#define SELECT_ENTRIES "SELECT kind, id, blob, deleted, is_foreign, stamp, origin FROM entry"
 
 static const char *const migrations[] = {
     "CREATE TABLE entry (kind INTEGER NOT NULL, id TEXT NOT NULL, blob BLOB NOT NULL, deleted INTEGER NOT "
@@ -118,9 +120,7 @@ enum kap_status kap_catalog_db_load(struct kap_catalog_db *db,
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("catalog.db") });
     struct load l = { .row = row, .ctx = ctx };
-    KAP_TRY(kap_db_read(db->db,
-                        "SELECT kind, id, blob, deleted, is_foreign, stamp, origin FROM entry ORDER BY kind, id", NULL,
-                        0, load_row, &l, err));
+    KAP_TRY(kap_db_read(db->db, SELECT_ENTRIES " ORDER BY kind, id", NULL, 0, load_row, &l, err));
     KAP_TRY(
         kap_db_read(db->db, "SELECT value FROM setting WHERE name = 'watermark'", NULL, 0, load_watermark, &l, err));
     *ret_watermark = l.watermark;
@@ -242,6 +242,90 @@ enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path,
 }
 
 /* A few members are enough to recognize their cluster. Damaged entries keep their wrong checksums. */
+/* --- Files that no server has open --- */
+
+/* Opens the file without migrating it, and returns SQLite's result code. The caller closes *ret, also after a failure.
+ * *ret_has_sums is false for a file of the first version. */
+static int open_unmigrated(const char *path, int flags, sqlite3 **ret, bool *ret_has_sums)
+{
+    int code = sqlite3_open_v2(path, ret, flags, NULL);
+    if (code == SQLITE_OK)
+        code = kap_db_define_sum(*ret);
+    *ret_has_sums = code == SQLITE_OK &&
+                    sqlite3_exec(*ret, "SELECT sum FROM entry LIMIT 1", NULL, NULL, NULL) == SQLITE_OK;
+    return code;
+}
+
+/* A callback of sqlite3_exec() that makes it return SQLITE_ABORT if the query has a row. */
+static int abort_query(void *ctx, int ncolumns, char **values, char **names)
+{
+    return 1;
+}
+
+enum kap_status kap_catalog_db_read_kind(const char *path, int kind,
+                                         void (*row)(void *ctx, const struct kap_catalog_row *row), void *ctx,
+                                         struct kap_error *err)
+{
+    struct load l = { .row = row, .ctx = ctx };
+    sqlite3 *db = NULL;
+    sqlite3_stmt *st = NULL;
+    bool has_sums;
+    int code = open_unmigrated(path, SQLITE_OPEN_READONLY, &db, &has_sums);
+    KAP_AUTO_FREE char *find_damage = kap_asprintf("SELECT 1 FROM setting WHERE name = 'incomplete' AND value;"
+                                                   "SELECT 1 FROM entry WHERE kind = %d AND %s",
+                                                   kind, has_sums ? "sum IS NOT " ENTRY_SUM : "0");
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, find_damage, abort_query, NULL, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_prepare_v2(db, SELECT_ENTRIES " WHERE kind = ? ORDER BY id", -1, &st, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_bind_int(st, 1, kind);
+    if (code == SQLITE_OK)
+        while ((code = sqlite3_step(st)) == SQLITE_ROW)
+            (void)load_row(&l, st);
+    sqlite3_finalize(st);
+    sqlite3_close(db);
+    return code == SQLITE_DONE ? KAP_OK
+                               : kap_fail(err, KAP_EIO, "cannot read %s: %s", path,
+                                          code == SQLITE_ABORT ? "entries are damaged or lost" : sqlite3_errstr(code));
+}
+
+/* Runs the statement `st`, which has the parameters of PUT, for one row. Returns SQLite's result code. */
+static int insert_row(sqlite3_stmt *st, const struct kap_catalog_row *row)
+{
+    sqlite3_bind_int(st, 1, row->kind);
+    sqlite3_bind_text(st, 2, row->id.p, (int)row->id.n, SQLITE_STATIC);
+    sqlite3_bind_blob(st, 3, row->blob.n ? row->blob.p : "", (int)row->blob.n, SQLITE_STATIC);
+    sqlite3_bind_int(st, 4, row->deleted);
+    sqlite3_bind_int(st, 5, row->foreign);
+    sqlite3_bind_int64(st, 6, (int64_t)row->stamp);
+    sqlite3_bind_text(st, 7, row->origin.n ? row->origin.p : "", (int)row->origin.n, SQLITE_STATIC);
+    const int code = sqlite3_step(st);
+    return code == SQLITE_DONE ? sqlite3_reset(st) : code;
+}
+
+enum kap_status kap_catalog_db_replace_kind(const char *path, int kind, const struct kap_catalog_row *rows, size_t n,
+                                            struct kap_error *err)
+{
+    KAP_AUTO_FREE char *begin = kap_asprintf("BEGIN; DELETE FROM entry WHERE kind = %d", kind);
+    sqlite3 *db = NULL;
+    sqlite3_stmt *st = NULL;
+    bool has_sums;
+    int code = open_unmigrated(path, SQLITE_OPEN_READWRITE, &db, &has_sums);
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, begin, NULL, NULL, NULL);
+    if (code == SQLITE_OK)
+        code = sqlite3_prepare_v2(db, has_sums ? statements[PUT] : "INSERT INTO entry VALUES (?,?,?,?,?,?,?)", -1, &st,
+                                  NULL);
+    for (size_t i = 0; i < n && code == SQLITE_OK; i++)
+        code = insert_row(st, &rows[i]);
+    sqlite3_finalize(st);
+    if (code == SQLITE_OK)
+        code = sqlite3_exec(db, "COMMIT", NULL, NULL, NULL);
+    sqlite3_close(db);
+    return code == SQLITE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "cannot change %s: %s", path, sqlite3_errstr(code));
+}
+
 enum kap_status kap_catalog_db_mark_restored(const char *path, int member_kind, struct kap_error *err)
 {
     sqlite3 *db = NULL;
@@ -249,11 +333,8 @@ enum kap_status kap_catalog_db_mark_restored(const char *path, int member_kind, 
         "(SELECT '<' || group_concat(id) || '>' FROM (SELECT id FROM entry WHERE kind = %d AND NOT deleted LIMIT 8)) "
         "|| CASE WHEN origin LIKE '%%?' THEN '?' ELSE '' END",
         member_kind);
-    int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
-    if (code == SQLITE_OK)
-        code = kap_db_define_sum(db);
-    const bool has_sums = code == SQLITE_OK &&
-                          sqlite3_exec(db, "SELECT sum FROM entry LIMIT 1", NULL, NULL, NULL) == SQLITE_OK;
+    bool has_sums;
+    int code = open_unmigrated(path, SQLITE_OPEN_READWRITE, &db, &has_sums);
     KAP_AUTO_FREE char *sum = kap_asprintf(", sum = CASE WHEN sum IS " ENTRY_SUM
                                            " THEN kap_sum(kind, id, blob, deleted, is_foreign, stamp, %s) END",
                                            origin);

@@ -68,5 +68,14 @@ enum kap_status kap_catalog_db_copy(struct kap_catalog_db *db, const char *path,
 /* Sets the origin of each entry in the backup at `path` to the IDs of the backup's members (struct kap_catalog_entry).
  * These are its entries of the kind `member_kind`. The file still counts as an unopened backup afterwards. */
 enum kap_status kap_catalog_db_mark_restored(const char *path, int member_kind, struct kap_error *err);
+/* Calls `row` for each entry and tombstone of a kind in the catalog or backup at `path`, which is not changed. Fails if
+ * the file is missing, has lost entries, or has a damaged entry of that kind. */
+enum kap_status kap_catalog_db_read_kind(const char *path, int kind,
+                                         void (*row)(void *ctx, const struct kap_catalog_row *row), void *ctx,
+                                         struct kap_error *err);
+/* Replaces all entries of a kind in the backup at `path` by `rows`. The file still counts as an unopened backup
+ * afterwards. */
+enum kap_status kap_catalog_db_replace_kind(const char *path, int kind, const struct kap_catalog_row *rows, size_t n,
+                                            struct kap_error *err);
 
 #endif

@@ -45,6 +45,19 @@ static enum kap_status check_backup(const char *path, const char *name, struct k
     return entries[0] ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no backup of definitions", name);
 }
 
+/* Returns whether `catalog` comes from a restore after which no server has started. */
+static bool is_unused_restore(const char *catalog)
+{
+    KAP_AUTO_FREE char *kept = kap_asprintf("%s.before-restore", catalog), *log = kap_asprintf("%s-wal", catalog);
+    return kap_restore_is_backup(catalog) && access(kept, F_OK) == 0 && access(log, F_OK) != 0;
+}
+
+char *kap_restore_find_present(const char *data_dir)
+{
+    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir);
+    return kap_asprintf("%s%s", catalog, is_unused_restore(catalog) ? ".before-restore" : "");
+}
+
 /* Gives the old database and its write-ahead log a second name with hard links. The original names stay until the new
  * database is in place. */
 static enum kap_status link_old_database(const char *catalog, bool *ret_kept, struct kap_error *err)
@@ -62,15 +75,18 @@ static enum kap_status link_old_database(const char *catalog, bool *ret_kept, st
     return KAP_OK;
 }
 
-enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err)
+enum kap_status kap_restore(const char *data_dir, const char *backup, const struct kap_restore_hook *hook,
+                            bool *ret_kept, struct kap_error *err)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
                        *new_path = kap_asprintf("%s.restored", catalog);
-    *ret_kept = false;
+    *ret_kept = is_unused_restore(catalog); /* A second attempt must not replace what the first one has kept. */
     enum kap_status st = kap_file_copy(backup, new_path, err);
     if (st == KAP_OK)
         st = check_backup(new_path, backup, err);
-    if (st == KAP_OK)
+    if (st == KAP_OK && hook)
+        st = hook->prepare(hook->ctx, new_path, err);
+    if (st == KAP_OK && !*ret_kept)
         st = link_old_database(catalog, ret_kept, err);
     if (st == KAP_OK && rename(new_path, catalog) != 0)
         st = fail_errno(err, "replace", catalog);

@@ -9,10 +9,21 @@
 
 #include <stdbool.h>
 
-/* Checks the file `backup`, and then makes a copy of it the new catalog.db. The old database is kept as
+/* A function that may read and change the checked copy of the backup, at the path `copy`, before it is put in place. If
+ * it fails, nothing is restored. */
+struct kap_restore_hook {
+    enum kap_status (*prepare)(void *ctx, const char *copy, struct kap_error *err);
+    void *ctx;
+};
+
+/* Returns the path of the catalog that the server has last used, which need not exist. That is catalog.db, or
+ * catalog.db.before-restore if no server has started since a restore. The caller frees the path. */
+char *kap_restore_find_present(const char *data_dir);
+/* Checks the file `backup`, and then makes a copy of it the new catalog.db. The present database is kept as
  * catalog.db.before-restore, and *ret_kept says whether there was one. After a crash, either the old or the new
- * database is in place. */
-enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err);
+ * database is in place. `hook` may be NULL. */
+enum kap_status kap_restore(const char *data_dir, const char *backup, const struct kap_restore_hook *hook,
+                            bool *ret_kept, struct kap_error *err);
 /* Completes a restore, such as one in which an operator has copied a backup over catalog.db. Call it before that file
  * is opened. If it is an unopened backup and the old write-ahead log still exists, the log is renamed to
  * catalog.db-wal.old so that it cannot undo the restore. Returns whether that was done. */

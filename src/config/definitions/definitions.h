@@ -139,7 +139,7 @@ enum kap_definition_change {
 void kap_definitions_changed(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                              const struct kap_str *json, enum kap_definition_change change);
 
-/* Creates a registry with a store in memory, for tests and benchmarks. Free it with kap_definitions_memory_free(). */
+/* Creates a registry with a store in memory, for use without a cluster. Free it with kap_definitions_memory_free(). */
 struct kap_definitions *kap_definitions_memory_new(void);
 void kap_definitions_memory_free(struct kap_definitions *d);
 

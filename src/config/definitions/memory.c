@@ -1,6 +1,6 @@
 /* A store of definitions in memory (struct kap_definition_store in config/definitions/definitions.h), which replaces
- * the cluster's catalog in tests and benchmarks. Each kind has a sorted array. Changes take effect at once, on the
- * calling thread. */
+ * the cluster's catalog in tests, benchmarks and `kapacitord restore`. Each kind has a sorted array. Changes take
+ * effect at once, on the calling thread. */
 #include "config/definitions/definitions.h"
 
 #include "base/memory/mem.h"

@@ -1,4 +1,5 @@
 sources += files(
+    'access_changes.c',
     'action_links.c',
     'definitions.c',
     'files.c',

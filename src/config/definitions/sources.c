@@ -4,8 +4,6 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 
-#define ENTRY_PREFIX "_src:"
-
 const struct kap_tracked_folder kap_tracked_folders[] = {
     { "handlers", KAP_DEFINITION_HANDLER, "" },
     { "heartbeats", KAP_DEFINITION_HEARTBEAT, "" },
@@ -30,7 +28,7 @@ void kap_tracked_folder_make_key(const struct kap_tracked_folder *folder, struct
 
 static void make_entry_id(const struct kap_tracked_folder *folder, struct kap_str id, struct kap_buf *out)
 {
-    kap_buf_addf(out, ENTRY_PREFIX "%s/", folder->name);
+    kap_buf_addf(out, KAP_SOURCE_ENTRY_PREFIX "%s/", folder->name);
     kap_buf_add(out, id);
 }
 
@@ -78,7 +76,7 @@ enum kap_status kap_source_set(struct kap_definitions *d, const struct kap_track
 /* Adds an entry to the object `ctx` of kap_sources_list(), if it is a source. */
 static bool add_source(void *ctx, struct kap_str id, struct kap_str text)
 {
-    const char *slash = take_prefix(&id, ENTRY_PREFIX) ? memchr(id.p, '/', id.n) : NULL;
+    const char *slash = take_prefix(&id, KAP_SOURCE_ENTRY_PREFIX) ? memchr(id.p, '/', id.n) : NULL;
     if (!slash)
         return true;
     const size_t n = (size_t)(slash - id.p);

@@ -17,6 +17,9 @@
 
 #include <jansson.h>
 
+/* The prefix of the IDs under which sources are stored among the users. */
+#define KAP_SOURCE_ENTRY_PREFIX "_src:"
+
 enum { KAP_SOURCE_BYTES = 512 }; /* The maximum length of a source. */
 
 struct kap_tracked_folder {

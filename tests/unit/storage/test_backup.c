@@ -49,7 +49,7 @@ TEST(open_alerts_come_along)
     bool kept;
     make_backup(path, true);
     assert_false(kap_restore_is_backup(catalog));
-    OK(kap_restore(test_dir, path, &kept, &err), &err);
+    OK(kap_restore(test_dir, path, NULL, &kept, &err), &err);
     assert_true(kept);
     assert_true(kap_restore_is_backup(catalog));
     expect_alerts("disk/a=x;disk/=;");
@@ -69,7 +69,7 @@ TEST(a_backup_of_an_earlier_version_has_none)
     remove_catalog();
     make_backup(path, false);
     remove_catalog();
-    OK(kap_restore(test_dir, path, &kept, &err), &err);
+    OK(kap_restore(test_dir, path, NULL, &kept, &err), &err);
     assert_false(kept);
     expect_alerts("");
 }
