@@ -1557,6 +1557,7 @@ paths:
       tags: [alerts]
       summary: List topics, by ID.
       parameters:
+      - {name: with-handlers, in: query, description: Also list deleted topics whose handlers still exist., schema: {type: boolean}}
       - {$ref: '#/components/parameters/pattern'}
       - {$ref: '#/components/parameters/minLevel'}
       responses:

@@ -516,7 +516,7 @@ static void format_durations(json_t *handler)
 static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
     json_t *topics = NULL;
-    KAP_TRY(kap_client_call_json(c, "GET", "/alerts/topics", NULL, &topics, err));
+    KAP_TRY(kap_client_call_json(c, "GET", "/alerts/topics?with-handlers=true", NULL, &topics, err));
     const json_t *list = json_object_get(topics, "topics");
     enum kap_status st = KAP_OK;
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {

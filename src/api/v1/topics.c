@@ -75,7 +75,8 @@ static void list_topics(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     send_result(rq,
                 kap_topics_list_json(api->topics, make_self_link(rq), kap_request_query(rq, "pattern"),
-                                     kap_request_query(rq, "min-level"), &j, &err),
+                                     kap_request_query(rq, "min-level"),
+                                     kap_str_is(kap_request_query(rq, "with-handlers"), "true"), &j, &err),
                 &err);
 }
 
@@ -399,7 +400,7 @@ static void delete_target(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_topics[] = {
-    { "GET", "/alerts/topics", list_topics, KAP_FOR_API, 0, "pattern min-level" },
+    { "GET", "/alerts/topics", list_topics, KAP_FOR_API, 0, "pattern min-level with-handlers" },
     { "GET", "/alerts/topics/", show_target, KAP_FOR_API, 0, "pattern min-level details" },
     { "POST", "/alerts/topics/", create_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "PUT", "/alerts/topics/", replace_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "if-version" },

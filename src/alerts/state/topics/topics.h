@@ -171,9 +171,11 @@ void kap_topics_get_env(struct kap_topics *ts, const struct kap_handler_type *ty
 /* --- Responses of the API; KAP_EINVAL becomes status 400, KAP_ENOTFOUND 404, and other errors 500 --- */
 
 /* Writes {"link":..,"topics":[..]} with the topics that match the glob `pattern` and have at least `min_level`. An
- * empty pattern or level selects all. `self` is the link of the response. */
+ * empty pattern or level selects all. `self` is the link of the response. `with_handlers` includes the deleted topics
+ * that still have defined handlers. */
 enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, struct kap_str pattern,
-                                     struct kap_str min_level, struct kap_json *j, struct kap_error *err);
+                                     struct kap_str min_level, bool with_handlers, struct kap_json *j,
+                                     struct kap_error *err);
 /* Writes one topic with its level and links. */
 enum kap_status kap_topics_topic_json(struct kap_topics *ts, struct kap_str topic, struct kap_json *j,
                                       struct kap_error *err);

@@ -100,7 +100,8 @@ static void write_topic(const struct kap_topic *t, struct kap_json *j)
 }
 
 enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, struct kap_str pattern,
-                                     struct kap_str min_level, struct kap_json *j, struct kap_error *err)
+                                     struct kap_str min_level, bool with_handlers, struct kap_json *j,
+                                     struct kap_error *err)
 {
     enum kap_level min;
     KAP_TRY(check_pattern(pattern, err));
@@ -113,7 +114,8 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     KAP_AUTO_FREE struct item *topics = get_sorted_items(ts->topics, &n);
     for (size_t i = 0; i < n; i++) {
         const struct kap_topic *t = topics[i].value;
-        if (t->is_listed && matches_pattern(pattern, topics[i].name) && kap_topic_level(t) >= min)
+        if ((t->is_listed || (with_handlers && t->ndefined > 0)) && matches_pattern(pattern, topics[i].name) &&
+            kap_topic_level(t) >= min)
             write_topic(t, j);
     }
     kap_unlock(&ts->lock);

@@ -257,7 +257,7 @@ TEST(invalid_handlers)
     assert_string_equal(b, "failed to get topic events: unknown topic \"x\"");
     KAP_AUTO_FREE char *c = SHOW(kap_topics_event_json(ts, KAP_STR("t"), KAP_STR("none"), &j, &err));
     assert_string_equal(c, "unknown event \"none\" in topic \"t\"");
-    KAP_AUTO_FREE char *d = SHOW(kap_topics_list_json(ts, "/", KAP_STR(""), KAP_STR("loud"), &j, &err));
+    KAP_AUTO_FREE char *d = SHOW(kap_topics_list_json(ts, "/", KAP_STR(""), KAP_STR("loud"), false, &j, &err));
     assert_string_equal(d, "unknown alert level 'LOUD'");
     KAP_AUTO_FREE char *e = SHOW(kap_topics_handlers_json(ts, "/", KAP_STR("t"), KAP_STR("["), &j, &err));
     assert_string_equal(e, "invalid pattern: syntax error in pattern");
@@ -599,7 +599,7 @@ TEST(restored_states)
     kap_topics_load_event(ts, KAP_STR("t"), ev);
     kap_topics_load_event(ts, KAP_STR("main:a:alert2"), ev);
     kap_event_unref(ev);
-    KAP_AUTO_FREE char *list = SHOW(kap_topics_list_json(ts, "/", KAP_STR(""), KAP_STR(""), &j, &err));
+    KAP_AUTO_FREE char *list = SHOW(kap_topics_list_json(ts, "/", KAP_STR(""), KAP_STR(""), false, &j, &err));
     assert_non_null(strstr(list, "\"id\":\"t\",\"level\":\"WARNING\",\"collected\":0"));
     assert_null(strstr(list, "main:"));
     enum kap_level previous;
