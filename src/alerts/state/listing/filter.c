@@ -4,6 +4,7 @@
 
 #include "alerts/silences/mistakes.h"
 #include "alerts/state/listing/listed_event.h"
+#include "base/encoding/json_member.h"
 #include "base/memory/arena.h"
 #include "base/memory/mem.h"
 #include "base/time/clock.h"
@@ -302,4 +303,39 @@ enum kap_status kap_alert_filter_add_matchers(const struct kap_alert_filter *f, 
             return kap_fail(err, KAP_EINVAL, "filter: it must be valid UTF-8, and \"matchers\" must be a list");
     }
     return KAP_OK;
+}
+
+/* Returns whether the definition of a silence restricts the alerts in any way besides "filter". */
+static bool has_other_condition(const json_t *json)
+{
+    static const char *const keys[] = { "topic", "event", "tags", "levels", "matchers", "alerts" };
+    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
+        const json_t *value = json_object_get(json, keys[i]);
+        if (json_string_length(value) || json_array_size(value) || json_object_size(value))
+            return true;
+    }
+    return false;
+}
+
+enum kap_status kap_alert_filter_expand_in_silence(json_t *json, struct kap_error *err)
+{
+    const json_t *text = json_object_get(json, "filter");
+    struct kap_alert_filter *filter;
+    if (!text)
+        return KAP_OK;
+    if (!json_is_string(text))
+        return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
+    KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
+    if (kap_alert_filter_matches_untagged(filter) && !has_other_condition(json)) {
+        kap_alert_filter_free(filter);
+        return kap_fail(err, KAP_EINVAL,
+                        "filter: it would silence all alerts that lack its tags: "
+                        "add a term such as TAG=?* to require a tag, or topic=NAME");
+    }
+    if (!json_object_get(json, "matchers"))
+        json_object_set_new(json, "matchers", json_array());
+    const enum kap_status st = kap_alert_filter_add_matchers(filter, json_object_get(json, "matchers"), err);
+    kap_alert_filter_free(filter);
+    json_object_del(json, "filter");
+    return st;
 }

@@ -35,5 +35,8 @@ bool kap_alert_filter_matches_untagged(const struct kap_alert_filter *f);
 /* Returns true, and appends a sentence with the correction, if the filter can match no alert
  * (alerts/silences/mistakes.h). */
 bool kap_alert_filter_describe_mistake(const struct kap_alert_filter *f, struct kap_buf *out);
+/* Replaces "filter" in the definition of a silence by matchers, which is how a silence is stored. Rejects a filter that
+ * matches all alerts without its tags, unless the definition has another condition. */
+enum kap_status kap_alert_filter_expand_in_silence(json_t *json, struct kap_error *err);
 
 #endif

@@ -77,43 +77,6 @@ static void list_silences(void *ctx, struct kap_request *rq)
 
 /* --- Creating and deleting --- */
 
-/* Returns whether the definition restricts the alerts in any way besides "filter". */
-static bool has_other_condition(const json_t *json)
-{
-    static const char *const keys[] = { "topic", "event", "tags", "levels", "matchers", "alerts" };
-    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
-        const json_t *value = json_object_get(json, keys[i]);
-        if (json_string_length(value) || json_array_size(value) || json_object_size(value))
-            return true;
-    }
-    return false;
-}
-
-/* Replaces "filter" in the definition by matchers, which is how a silence is stored. Rejects a filter that matches all
- * alerts without its tags, unless the definition has another condition. */
-static enum kap_status expand_filter(json_t *json, struct kap_error *err)
-{
-    const json_t *text = json_object_get(json, "filter");
-    struct kap_alert_filter *filter;
-    if (!text)
-        return KAP_OK;
-    if (!json_is_string(text))
-        return kap_fail(err, KAP_EINVAL, "silence: \"filter\" must be a string");
-    KAP_TRY(kap_alert_filter_new(kap_json_text(text), &filter, err));
-    if (kap_alert_filter_matches_untagged(filter) && !has_other_condition(json)) {
-        kap_alert_filter_free(filter);
-        return kap_fail(err, KAP_EINVAL,
-                        "filter: it would silence all alerts that lack its tags: "
-                        "add a term such as TAG=?* to require a tag, or topic=NAME");
-    }
-    if (!json_object_get(json, "matchers"))
-        json_object_set_new(json, "matchers", json_array());
-    const enum kap_status st = kap_alert_filter_add_matchers(filter, json_object_get(json, "matchers"), err);
-    kap_alert_filter_free(filter);
-    json_object_del(json, "filter");
-    return st;
-}
-
 /* Rejects a silence that has a start, and whose intended end is in the past. A duration counts from now if the start
  * has passed, so a mistyped date would otherwise silence the present. */
 static enum kap_status check_range(const struct kap_silence *s, const json_t *json, int64_t now_ns,
@@ -188,7 +151,7 @@ static void create_silence(void *ctx, struct kap_request *rq)
         return;
     }
     struct kap_error err;
-    if (expand_filter(json, &err) != KAP_OK)
+    if (kap_alert_filter_expand_in_silence(json, &err) != KAP_OK)
         kap_reply_error(rq, 400, "%s", err.msg);
     else if (preview)
         silence_reply_preview(ctx, rq, json);

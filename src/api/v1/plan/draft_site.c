@@ -2,6 +2,7 @@
  * changes. */
 #include "api/v1/plan/draft_site.h"
 
+#include "alerts/state/listing/filter.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "config/definitions/inhibitions.h"
@@ -153,11 +154,12 @@ static void add_silences(struct kap_draft_site *site)
     {
         struct kap_silence s;
         struct kap_error err;
-        json_auto_t *named = json_copy(body);
+        json_auto_t *named = json_deep_copy(body);
         json_object_set_new(named, "id", json_string(id));
         if (json_is_null(body))
             kap_silences_drop(site->silences, kap_str(id));
-        else if (kap_silence_make(named, kap_clock_wall(site->api->clock), &s, &err) == KAP_OK)
+        else if (kap_alert_filter_expand_in_silence(named, &err) == KAP_OK &&
+                 kap_silence_make(named, kap_clock_wall(site->api->clock), &s, &err) == KAP_OK)
             put_silence(site, &s);
     }
 }
