@@ -59,4 +59,9 @@ enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path
  * values. The file is either the vars themselves, or a task file that has them under "vars". */
 enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err);
 
+/* Warns of the alerts that would no longer page after a change (definitions/apply_pages.c). Call it before making that
+ * change. `kinds` is a word such as "handlers", and `definitions` maps IDs to new bodies, or to null for a deletion.
+ * Takes ownership of `definitions`. It prints nothing if the server cannot check the change. */
+void kap_command_warn_of_lost_pages(struct kap_client *c, const char *kinds, json_t *definitions);
+
 #endif

@@ -54,6 +54,15 @@ static int call_for_each_name(struct kap_client *c, const char *method, const ch
     return code;
 }
 
+static int delete_heartbeats(struct kap_client *c, char **names, size_t n)
+{
+    json_t *deleted = json_object();
+    for (size_t i = 0; i < n; i++)
+        json_object_set_new(deleted, names[i], json_null());
+    kap_command_warn_of_lost_pages(c, "heartbeats", deleted);
+    return call_for_each_name(c, "DELETE", "/alerts/heartbeats/", names, n);
+}
+
 static int run_heartbeat(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
@@ -64,7 +73,7 @@ static int run_heartbeat(struct kap_client *c, const struct kap_command *self, c
     if (n > 1 && strcmp(args[0], "ping") == 0)
         return call_for_each_name(c, "POST", "/alerts/ping/", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "delete") == 0)
-        return call_for_each_name(c, "DELETE", "/alerts/heartbeats/", args + 1, n - 1);
+        return delete_heartbeats(c, args + 1, n - 1);
     return kap_command_report_mismatch();
 }
 

@@ -309,6 +309,8 @@ static int remove_definition(struct kap_client *c, const char *kind, const char 
         kap_buf_addf(&path, "/oncall/%s/", kinds[i][1]);
         kap_client_escape(&path, id);
         kap_buf_adds(&path, is_forced && strcmp(kind, "person") == 0 ? "?force=true" : "");
+        if (strcmp(kind, "schedule") == 0 || (is_forced && strcmp(kind, "person") == 0))
+            kap_command_warn_of_lost_pages(c, kinds[i][1], json_pack("{s:n}", id));
         if (kap_client_call(c, "DELETE", path.p, NULL, NULL, &err) == KAP_OK)
             return 0;
         const int code = kap_program_report_error(&err);

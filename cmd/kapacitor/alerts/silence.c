@@ -393,6 +393,8 @@ static int add_silence(struct kap_client *c, char **args, size_t n)
     if (st == KAP_OK && by_host)
         st = select_by_host(c, body, &err);
     if (st == KAP_OK)
+        kap_command_warn_of_lost_pages(c, "silences", json_pack("{s:O}", id ? id : "new", body));
+    if (st == KAP_OK)
         st = kap_client_call_json(c, "POST", "/alerts/silences", body, &response, &err);
     json_decref(body);
     if (st != KAP_OK)

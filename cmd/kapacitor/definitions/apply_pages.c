@@ -1,6 +1,7 @@
-/* Asks the server which alerts would stop or start paging after the changes of `kapacitor apply`, and prints that to
- * standard error. apply.h describes the function. */
+/* Asks the server which alerts would stop or start paging after the changes of `kapacitor apply` or of
+ * another command, and prints that to standard error. apply.h and commands.h describe the functions. */
 #include "base/encoding/json_member.h"
+#include "commands.h"
 #include "definitions/apply.h"
 
 #include <stdio.h>
@@ -34,7 +35,8 @@ static void print_effects(const json_t *effects, const char *severity)
             fprintf(stderr, "      and %lld more\n", kap_json_get_int(effect, "count") - SHOWN_ALERTS);
     }
     if (json_array_size(effects) > SHOWN_EFFECTS)
-        fprintf(stderr, "%s: -json lists %zu more such effects\n", severity, json_array_size(effects) - SHOWN_EFFECTS);
+        fprintf(stderr, "%s: there are %zu more such effects, which apply -json lists\n", severity,
+                json_array_size(effects) - SHOWN_EFFECTS);
 }
 
 enum kap_status apply_show_page_effects(struct kap_client *c, const json_t *changes, struct apply_run *r,
@@ -51,4 +53,13 @@ enum kap_status apply_show_page_effects(struct kap_client *c, const json_t *chan
     if (json_array_size(lost) || json_array_size(gained))
         r->pages = json_incref(response);
     return KAP_OK;
+}
+
+void kap_command_warn_of_lost_pages(struct kap_client *c, const char *kinds, json_t *definitions)
+{
+    json_auto_t *changes = json_pack("{s:o}", kinds, definitions), *response = NULL;
+    struct kap_error ignored;
+    if (json_object_size(json_object_get(changes, kinds)) &&
+        kap_client_call_json(c, "POST", "/definitions/plan", changes, &response, &ignored) == KAP_OK)
+        print_effects(json_object_get(response, "lost"), "warning");
 }

@@ -138,6 +138,7 @@ static enum kap_status create_or_update(struct kap_client *c, const char *list, 
         return kap_client_call_json(c, "POST", list, body, NULL, err);
     }
     KAP_TRY(lookup_status);
+    kap_command_warn_of_lost_pages(c, list + strlen("/"), json_pack("{s:O}", id, body));
     if (!reloads || !is_enabled)
         return kap_client_call_json(c, "PATCH", path->p, body, NULL, err);
     json_object_set_new(body, "status", json_string("enabled"));
@@ -262,6 +263,23 @@ static void suggest_handler_kind(const json_t *spec, struct kap_error *err)
         (void)kap_fail(err, KAP_EINVAL, "%s, did you mean \"%s\"?", why.msg, meant);
 }
 
+/* Returns the ID by which the server's checks know a handler, "TOPIC/ID". The caller frees it. */
+static char *make_handler_key(const json_t *spec)
+{
+    return kap_asprintf("%s/%s", kap_json_get_cstr(spec, "topic"), kap_json_get_cstr(spec, "id"));
+}
+
+/* Checks the handlers of a file together, because one may take over the alerts of another. */
+static void warn_of_lost_pages(struct kap_client *c, const json_t *list)
+{
+    json_t *handlers = json_object();
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        KAP_AUTO_FREE char *key = make_handler_key(json_array_get(list, i));
+        json_object_set(handlers, key, json_array_get(list, i));
+    }
+    kap_command_warn_of_lost_pages(c, "handlers", handlers);
+}
+
 static int define_topic_handler(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     if (n != 1)
@@ -271,11 +289,12 @@ static int define_topic_handler(struct kap_client *c, const struct kap_command *
     enum kap_status st = read_file(args[0], kap_handler_file_read, &list, &err);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
         st = kap_references_resolve(json_object_get(json_array_get(list, i), "options"), args[0], &err);
+    if (st == KAP_OK)
+        warn_of_lost_pages(c, list);
     for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
         json_t *spec = json_array_get(list, i);
         st = put_handler(c, spec, &err);
-        KAP_AUTO_FREE char *key = kap_asprintf("%s/%s", kap_json_get_cstr(spec, "topic"),
-                                               kap_json_get_cstr(spec, "id"));
+        KAP_AUTO_FREE char *key = make_handler_key(spec);
         if (st == KAP_OK)
             json_object_set(defined, key, spec);
         else

@@ -77,6 +77,20 @@ static enum kap_status delete_each(struct kap_client *c, const char *list, const
     return KAP_OK;
 }
 
+/* Warns of the pages that stop if each object in `all` gets the same change, whose reference is taken over. `topic` is
+ * that of handlers, and is empty for tasks. */
+static void warn_of_lost_pages(struct kap_client *c, const json_t *all, const char *topic, json_t *change)
+{
+    json_t *changes = json_object();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        KAP_AUTO_FREE char *key = kap_asprintf("%s%s%s", topic, *topic ? "/" : "",
+                                               kap_json_get_cstr(json_array_get(all, i), "id"));
+        json_object_set(changes, key, change);
+    }
+    json_decref(change);
+    kap_command_warn_of_lost_pages(c, *topic ? "handlers" : "tasks", changes);
+}
+
 /* Fails, and suggests a similar ID, if `name` is a plain ID and no such task exists. A pattern is allowed to match
  * nothing. */
 static enum kap_status require_task(struct kap_client *c, char *name, struct kap_error *err)
@@ -155,6 +169,8 @@ static int change_tasks(struct kap_client *c, const struct kap_command *self, ch
     if (st == KAP_OK)
         st = kap_command_list(c, "/tasks", "tasks", args, n, disables ? "&fields=status&fields=script" : "&fields=link",
                               &all, &err);
+    if (disables)
+        warn_of_lost_pages(c, all, "", json_pack("{s:s}", "status", "disabled"));
     for (size_t i = 0; i < json_array_size(all) && st == KAP_OK; i++) {
         const char *id = json_string_value(json_object_get(json_array_get(all, i), "id"));
         if (id && id[0])
@@ -190,6 +206,8 @@ static enum kap_status delete_paged(struct kap_client *c, const char *path, cons
         json_t *all;
         KAP_TRY(kap_command_list(c, path, list_key, &patterns[i], 1, query, &all, err));
         warn_if_none(c, all, what, "", patterns[i]);
+        if (strcmp(list_key, "tasks") == 0)
+            warn_of_lost_pages(c, all, "", json_null());
         const enum kap_status st = delete_each(c, path, all, doing, err);
         json_decref(all);
         KAP_TRY(st);
@@ -209,6 +227,8 @@ static enum kap_status delete_unpaged(struct kap_client *c, const char *path, co
         kap_client_escape(&url, patterns[i]);
         KAP_TRY(kap_client_call_json(c, "GET", url.p, NULL, &response, err));
         warn_if_none(c, json_object_get(response, list_key), what, topic, patterns[i]);
+        if (*topic)
+            warn_of_lost_pages(c, json_object_get(response, list_key), topic, json_null());
         const enum kap_status st = delete_each(c, path, json_object_get(response, list_key), doing, err);
         json_decref(response);
         KAP_TRY(st);

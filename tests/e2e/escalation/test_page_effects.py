@@ -172,6 +172,50 @@ class PageEffects(unittest.TestCase):
         login = {'Authorization': f'Basic {base64.b64encode(b"eva:pw").decode()}'}
         wait_for('the plan names the ended alert', lambda: 'disk:pg7' in self.server.request(*arguments, login)[1])
 
+    def run_command(self, *args):
+        """Runs the client, in which an argument (NAME, CONTENT) stands for such a file. Returns what it prints, and restores the site."""
+        with tempfile.TemporaryDirectory() as folder:
+            for name, content in (arg for arg in args if isinstance(arg, tuple)):
+                pathlib.Path(folder, name).write_text(content if isinstance(content, str) else json.dumps(content))
+            output = self.server.client('kapacitor', *(pathlib.Path(folder, arg[0]) if isinstance(arg, tuple) else arg for arg in args))[1]
+        self.assertEqual(self.apply({}).returncode, 0)
+        return output
+
+    def test_other_commands_warn_of_lost_pages(self):
+        self.site.update({'heartbeats/backup.json': {'interval': '1s', 'topic': 'db'}, 'silences/.gitkeep': ''})
+        self.assertEqual(self.apply({}).returncode, 0)
+        wait_for('the overdue heartbeat', lambda: 'heartbeat:backup' in {alert for _, alert in set(self.received)})
+        page = self.site['handlers/page.json']
+        for args, cause in ((('handler', 'define', ('h.json', {**page, 'match': '"team" == \'DB\''})), 'its match is'),
+                            (('handler', 'delete', 'ops/page'), 'ops/page is removed'),
+                            (('task', 'define', 'disk', '-tick', ('t.tick', DISK.replace("'ops'", "'opps'"))), 'no longer on the route'),
+                            (('template', 'define', 'load', '-tick', ('t.tick', TEMPLATE.replace("'ops'", "'opps'"))), 'no longer on the route'),
+                            (('task', 'disable', 'd*'), 'the task disk is disabled'),
+                            (('task', 'delete', 'disk'), 'the task disk is removed'),
+                            (('oncall', 'delete', 'person', '-force', 'ann'), 'at some times'),
+                            (('oncall', 'delete', 'schedule', 'db'), 'schedule db does not exist'),
+                            (('heartbeat', 'delete', 'backup'), 'the heartbeat backup is removed'),
+                            (('silence', 'add', 'team=db', '30d'), 'a silence matches')):
+            with self.subTest(args=args):
+                self.assertRegex(self.run_command(*args), f'warning: .* would no longer page.*{cause}')
+
+    def test_other_commands_are_silent_about_harmless_changes(self):
+        page = self.site['handlers/page.json']
+        split = [{**page, 'hours': '08:00-20:00'}, {**page, 'id': 'night', 'hours': '20:00-08:00'}]
+        for args in (('handler', 'define', ('h.yaml', '\n---\n'.join(map(json.dumps, split)))),
+                     ('task', 'define', 'disk', '-tick', ('t.tick', DISK.replace('90', '95'))),
+                     ('task', 'define', 'load', '-note', 'unchanged'),
+                     ('task', 'reload', 'disk'),
+                     ('silence', 'add', 'team=db', '2h')):
+            with self.subTest(args=args):
+                self.assertNotIn(' would ', self.run_command(*args))
+
+    def test_apply_finds_the_handlers_of_a_deleted_topic(self):
+        self.server.client('kapacitor', 'topic', 'delete', 'ops')
+        self.assertNotIn('ops', [topic['id'] for topic in self.server.get('/alerts/topics')['topics']])
+        done = self.apply({}, '-json')
+        self.assertEqual((done.returncode, json.loads(done.stdout)['changes']), (0, []))
+
     def test_invalid_changes_have_no_effect(self):
         self.assertEqual(self.server.request('POST', '/kapacitor/v1/definitions/plan', {'handlers': {'ops/page': 1}})[0], 400)
         kinds = {'handlers': 'ops/page', 'tasks': 'disk', 'templates': 'load', 'people': 'ann', 'schedules': 'db', 'silences': 's', 'inhibitions': 'i',
