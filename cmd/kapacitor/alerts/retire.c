@@ -75,12 +75,16 @@ static bool is_matched(const json_t *retired)
     return json_is_true(json_object_get(retired, "matched"));
 }
 
-/* Appends a line that says what one retirement affects, unless it affects nothing. */
+/* Appends a line that says what one retirement affects, if anything. A match of a pattern that has neither series nor
+ * alerts was retired before, and is being brought back. */
 static void describe_retirement(const json_t *retired, bool is_dry_run, struct kap_buf *out)
 {
     const json_t *tasks = json_object_get(retired, "tasks");
     const long long groups = json_integer_value(json_object_get(retired, "groups"));
     const long long alerts = json_integer_value(json_object_get(retired, "alerts"));
+    if (groups + alerts == 0 && is_matched(retired))
+        kap_buf_addf(out, "%s %s watched again when it writes\n", kap_json_get_cstr(retired, "name"),
+                     is_dry_run ? "would be" : "is");
     if (groups + alerts == 0)
         return;
     kap_buf_addf(out, "%s %s: %lld open %s, %lld series", is_dry_run ? "Would retire" : "Retired",
@@ -93,6 +97,13 @@ static void describe_retirement(const json_t *retired, bool is_dry_run, struct k
 /* Appends a line about a name that no group has. `retired` is its entry in the response. */
 static void warn_of_unknown(struct kap_str name, const json_t *retired, bool is_dry_run, struct kap_buf *out)
 {
+    if (name.n && (memchr(name.p, '*', name.n) || memchr(name.p, '?', name.n))) {
+        kap_buf_addf(out,
+                     "No task on this member has a group that matches %.*s. This ends no alert, and a pattern does not "
+                     "cover hosts that appear later.\n",
+                     KAP_STR_ARG(name));
+        return;
+    }
     if (name.n && memchr(name.p, '=', name.n))
         kap_buf_addf(out,
                      "No task on this member has a group with %.*s. Give exact values of tags that a rule groups by.",
@@ -117,6 +128,9 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
     json_auto_t *all = json_pack("{s:[], s:[]}", "unknown", "retired");
     struct kap_error err;
     for (size_t i = 0; i < n; i++) {
+        if (flags.wants_no_data && strpbrk(names[i], "*?"))
+            return kap_command_usage_error("'alert retire' has no -no-data: a pattern also retires hosts that have "
+                                           "data. -dry-run shows them");
         if (!strchr(names[i], '=')) {
             json_array_append_new(hosts, kap_json_tree_str(kap_str(names[i])));
         } else if (json_array_append_new(tags, parse_tags(names[i])) != 0) {

@@ -7,7 +7,8 @@
 struct kap_retire_flags {
     /* The values of -by and -for, or NULL. */
     const char *by, *duration;
-    bool is_dry_run;
+    /* Whether -dry-run and -no-data are given. The latter belongs to other commands. */
+    bool is_dry_run, wants_no_data;
 };
 
 /* Retires the things with these names, each of which is HOST or TAG=VALUE[,TAG=VALUE...]. Returns the exit code. */

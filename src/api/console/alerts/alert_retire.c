@@ -1,6 +1,7 @@
 /* The route POST /alerts/retire, which removes *subjects* from all rules until they write again, and alert_retire.h. A
  * subject is a host, or anything else that tags name. A *pattern* has wildcards in its values, and stands for all
- * subjects that match it and are known to a task or an open alert. */
+ * subjects that match it and are known to a task or an open alert. With a duration of 0, which undoes a retirement, it
+ * also stands for the retired subjects whose points are still ignored. */
 #include "api/console/alerts/alert_retire.h"
 
 #include "alerts/silences/matcher.h"
@@ -8,6 +9,7 @@
 #include "alerts/state/table/table.h"
 #include "api/console/routes.h"
 #include "api/v1/resource.h"
+#include "base/containers/sort.h"
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
@@ -163,6 +165,40 @@ static void match_alert(void *search, const struct kap_listed_alert *a)
         match_tags(search, a->tags);
 }
 
+/* Matches the retired subjects whose points are still ignored, because no task or alert knows them any more. */
+static enum kap_status match_retirements(const struct kap_api *api, struct pattern_search *search,
+                                         struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(kap_engine_clock(api->engine));
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_json_array(&j);
+    const enum kap_status status = kap_stored_retirements_write(api->retirements, now_ns - SHUTDOWN_MAX_NS, &j, err);
+    kap_json_array_end(&j);
+    json_auto_t *all = kap_json_tree_done(&j);
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const struct kap_tags *tags = kap_retirement_read_tags(json_object_get(json_array_get(all, i), "tags"));
+        struct kap_retirement_terms terms;
+        /* A pattern without a match was stored as a name, and must not count as an exact match now. */
+        if (tags->n == search->pattern->n && !kap_retirement_has_all_tags(tags, search->pattern) &&
+            kap_retirements_find(api->retirements->set, KAP_STR(""), NULL, tags, &terms) && terms.until_ns > now_ns)
+            match_tags(search, tags);
+        kap_tags_unref(tags);
+    }
+    return status;
+}
+
+/* Orders the matches of one pattern, which have the same keys, by their values. */
+static int compare_matches(const void *a, const void *b)
+{
+    const struct kap_tags *left = ((const struct subject *)a)->tags, *right = ((const struct subject *)b)->tags;
+    int order = 0;
+    for (uint32_t i = 0; i < left->n && order == 0; i++)
+        order = kap_str_cmp(left->v[i].val, right->v[i].val);
+    return order;
+}
+
 static bool has_wildcard(const struct kap_tags *tags)
 {
     for (const struct kap_tag *tag = tags->v; tag < tags->v + tags->n; tag++)
@@ -171,40 +207,44 @@ static bool has_wildcard(const struct kap_tags *tags)
     return false;
 }
 
-/* Adds the subjects that match the tags, and returns true if these are a pattern with matches. */
-static bool add_matches(struct retire_request *r, const struct kap_tags *pattern)
+/* Adds the subjects that match the tags, in the order of their values. Adds none unless the tags are a pattern. */
+static enum kap_status add_matches(struct retire_request *r, const struct kap_tags *pattern, struct kap_error *err)
 {
+    const size_t first = r->n;
     if (!has_wildcard(pattern) || r->n > SUBJECTS_MAX)
-        return false;
+        return KAP_OK;
     struct pattern_search search = { pattern, kap_map_new() };
     struct kap_listing *listing = kap_listing_new(r->api->topics);
     kap_listing_each(listing, match_alert, &search);
     kap_listing_free(listing);
     kap_engine_each_group(r->api->engine, match_tags, &search);
-    const bool has_matches = kap_map_len(search.matches) > 0 && !search.is_literal;
+    const enum kap_status status = r->for_ns == 0 ? match_retirements(r->api, &search, err) : KAP_OK;
     void *tags;
     for (size_t i = 0; kap_map_next(search.matches, &i, NULL, &tags);) {
-        if (has_matches)
-            add_subject(r, (struct subject){ .tags = tags, .is_matched = true });
-        else
+        if (search.is_literal)
             kap_tags_unref(tags);
+        else
+            add_subject(r, (struct subject){ .tags = tags, .is_matched = true });
     }
     kap_map_free(search.matches);
-    return has_matches;
+    if (r->n > first)
+        kap_sort(r->subjects + first, r->n - first, sizeof *r->subjects, compare_matches);
+    return status;
 }
 
 /* Adds a host. The name is that of the first of the usual tags for hosts under which a task knows it. */
 static enum kap_status add_host(struct retire_request *r, struct kap_str name, struct kap_error *err)
 {
     static const char *const keys[] = { KAP_HOST_TAGS };
+    const size_t count = r->n;
     if (!is_valid_name(name))
         return kap_fail(err, KAP_EINVAL, "the name of a host must be a text of 1 to %d bytes", NAME_BYTES_MAX);
     for (size_t k = 0; k < KAP_COUNT(keys); k++) {
         const struct kap_tags *pattern = kap_tags_new(&(struct kap_tag){ kap_sym_c(keys[k]), name }, 1);
-        const bool has_matches = add_matches(r, pattern);
+        const enum kap_status status = add_matches(r, pattern, err);
         kap_tags_unref(pattern);
-        if (has_matches)
-            return KAP_OK;
+        if (status != KAP_OK || r->n > count)
+            return status;
     }
     size_t i = 0;
     while (i < KAP_COUNT(keys) && find_groups_by_tag(r->api, keys[i], name).count == 0)
@@ -227,11 +267,13 @@ static enum kap_status add_tags(struct retire_request *r, json_t *object, struct
     if (json_object_size(object) > 1 && json_object_get(object, KAP_HOST_TAG))
         KAP_TRY(check_members(r->api, PART_OF_HOST_PROTOCOL, err));
     const struct kap_tags *tags = kap_retirement_read_tags(object);
-    if (add_matches(r, tags))
+    const size_t count = r->n;
+    const enum kap_status status = add_matches(r, tags, err);
+    if (r->n > count)
         kap_tags_unref(tags);
     else
         add_subject(r, (struct subject){ .tags = tags });
-    return KAP_OK;
+    return status;
 }
 
 static enum kap_status read_request(struct retire_request *r, const json_t *body, struct kap_error *err)
