@@ -15,7 +15,7 @@
 static const struct kap_syntax responding[] = {
     { "alert", "List, acknowledge, explain and end alerts." },
     { "alert list", "List the open alerts.", "[FILTER...]", "'host=db-*' level=critical", "alerts list",
-      "state no-data json" },
+      "state no-data for json" },
     { "alert ack", "Acknowledge alerts, which stops their escalation.", "ALERT...",
       "-by ann -note 'replacing the disk' disk/db-07", "alerts ack", "by to for note", "<alerts>", ALERT_NAMES },
     { "alert why", "Explain who was notified of an alert, and who was not.", "ALERT", "-at 03:05 disk/db-07",
@@ -29,10 +29,12 @@ static const struct kap_syntax responding[] = {
       "The alert stays open until somebody runs 'alert end'. A name means both the topic and the schedule, or "
       "else a person, and schedule:NAME only the schedule. The exit code is 3 if nobody is notified." },
     { "alert end", "End alerts that will not recover by themselves.", "ALERT... | FILTER... | -no-data [FILTER...]",
-      "disk/db-07", "alerts end", "by state no-data", "<alerts>",
+      "disk/db-07", "alerts end", "by state no-data for", "<alerts>",
       ALERT_NAMES " A FILTER needs a term such as host=db-07, and ends the alerts that 'alert list' shows for it." },
     { "alert retire", "Remove hosts or devices from all rules, and end their alerts.",
-      "HOST... | TAG=VALUE[,TAG=VALUE]...", "db-07", "alerts retire", "by for dry-run json" },
+      "HOST... | TAG=VALUE[,TAG=VALUE]...", "db-07", "alerts retire", "by for dry-run json",
+      .details = "A name or value with * or ? stands for all that match it now, whether they have data or not. To "
+                 "undo a mistake, repeat the command with -for 0s." },
     { "alert route", "Show who would be notified of such an alert.", "TOPIC [TAG=VALUE...] [level=LEVEL] [task=ID]",
       "disk team=db level=warning", "alerts route", "json",
       "<topics> level=|task=", "The exit code is 3 if nobody would be notified." },

@@ -7,6 +7,7 @@
  * `incidents` in incidents.c. In the server's responses, a "receiver" is a handler that an alert is routed to. */
 #include "alerts/alert_names.h"
 #include "base/time/clock.h"
+#include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -34,7 +35,7 @@ static const struct kap_flag flags[] = {
       "With ack: hands the alerts over to this person, who is notified. With report: the end. Default: now." },
     { KAP_FLAG_STRING, "for", &ack_duration,
       "With ack: the escalation begins again after this time. Default: never. With retire: points within this time do "
-      "not bring the host back. Default: 10m. With -no-data: only alerts that have had no data for this long." },
+      "not bring the host back. Default: 10m. With list or end, and -no-data: the least time without data." },
     { KAP_FLAG_STRING, "note", &note, "A note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "unacknowledged, acknowledged, silenced or ended, separated by commas. Default: "
@@ -75,9 +76,22 @@ static void warn_of_impossible_filter(struct kap_str text)
     kap_alert_filter_free(filter);
 }
 
+/* Warns if an age for -no-data is given in a way that has no effect. */
+static void warn_of_ignored_age(char **words, size_t n)
+{
+    int64_t age_ns;
+    if (ack_duration && !no_data)
+        fprintf(stderr, "warning: -for is ignored without -no-data\n");
+    for (size_t i = 0; no_data && i < n; i++)
+        if (kap_duration_parse_influx(kap_str(words[i]), &age_ns, NULL) == KAP_OK)
+            fprintf(stderr, "warning: \"%s\" is searched for as a text; an age is written -for %s\n", words[i],
+                    words[i]);
+}
+
 /* Appends the filter that consists of `words` and the flag -no-data. */
 static void write_filter(char **words, size_t n, struct kap_buf *filter)
 {
+    warn_of_ignored_age(words, n);
     if (no_data)
         kap_buf_addf(filter, "no-data=%s", ack_duration ? ack_duration : "true");
     for (size_t i = 0; i < n; i++)
@@ -272,6 +286,8 @@ static int end_matching_alerts(struct kap_client *c, char **words, size_t n)
     struct kap_error err;
     size_t total, count = 0;
     int code = 0;
+    if (ack_duration)
+        return kap_command_usage_error("-for needs -no-data; without that, the filter would also end alerts with data");
     write_filter(words, n, &filter);
     if (matches_untagged(kap_buf_str(&filter)))
         return kap_command_usage_error("This filter would end all alerts that lack its tags: add a term such as TAG=?* "
@@ -320,8 +336,8 @@ static int end_alerts_without_data(struct kap_client *c, char **words, size_t n)
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, out = { 0 };
     struct kap_error err;
     write_filter(words, n, &filter);
-    json_auto_t *body = json_pack("{s:b, s:o, s:s*}", "no-data", true, "filter",
-                                  kap_json_tree_str(kap_buf_str(&filter)), "by", by);
+    json_auto_t *body = json_pack("{s:b, s:o, s:s*, s:s*}", "no-data", true, "filter",
+                                  kap_json_tree_str(kap_buf_str(&filter)), "state", state, "by", by);
     json_auto_t *response = NULL;
     if (kap_client_call_json(c, "POST", "/alerts/end", body, &response, &err) != KAP_OK)
         return kap_program_report_error(&err);
@@ -488,7 +504,7 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n > 1 && strcmp(args[0], "end") == 0)
         return end_alerts(c, args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "retire") == 0)
-        return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run });
+        return kap_alerts_retire(c, args + 1, n - 1, (struct kap_retire_flags){ by, ack_duration, dry_run, no_data });
     if (n == 2 && strcmp(args[0], "why") == 0)
         return explain_named_alert(c, args[1]);
     if (n > 2 && strcmp(args[0], "why") == 0)
