@@ -5,6 +5,7 @@ usage: test_tidying.py DEBUG_BUILD [unittest arguments]
 """
 import json
 import pathlib
+import re
 import sys
 import time
 import unittest
@@ -38,8 +39,11 @@ class Site(unittest.TestCase):
     def run_client(self, *args):
         return self.member.client('kapacitor', *args, check=False)[1]
 
+    def list_open(self):
+        return {alert['id'] for alert in self.member.get('/alerts/events')['events']}
+
     def wait_open(self, *alerts):
-        wait_equal('the open alerts', lambda: {alert['id'] for alert in self.member.get('/alerts/events')['events']}, set(alerts))
+        wait_equal('the open alerts', self.list_open, set(alerts))
 
 
 class Hosts(Site):
@@ -57,6 +61,49 @@ class Hosts(Site):
         self.wait_open('db1/mnt/a', 'db3/mnt/b', 'web/')
         self.run_client('alert', 'retire', 'host=db?,path=*a')
         self.wait_open('db3/mnt/b', 'web/')
+
+    def test_a_pattern_undoes_its_retirement(self):
+        self.start()
+        self.define('disk', DISK)
+        self.assertIn('does not cover hosts that appear later', self.run_client('alert', 'retire', 'db*'))
+        hosts = ('db5', 'db3', 'db1', 'db4', 'db2', 'web')
+        points = ''.join(f'disk,host={host},path=/ v=99\n' for host in hosts)
+        self.member.write(points)
+        self.wait_open(*(host + '/' for host in hosts))
+        names = [f'host=db{number}' for number in range(1, 6)]
+        self.assertEqual(re.findall(r'host=\w+', self.run_client('alert', 'retire', 'db*', 'web')), names)
+        self.wait_open()
+        self.assertEqual(self.run_client('alert', 'retire', '-for', '0s', 'db*').splitlines(),
+                         [f'{name} is watched again when it writes' for name in names])
+
+        def write_and_list():
+            self.member.write(points)
+            return self.list_open()
+        wait_equal('the open alerts', write_and_list, {host + '/' for host in hosts if host != 'web'})
+
+    def test_a_misplaced_flag_ends_no_alert_that_has_data(self):
+        self.start()
+        self.define('disk', DISK)
+        self.member.write('disk,host=ci1,path=/ v=99')
+        self.wait_open('ci1/')
+        self.assertIn('-for needs -no-data', self.run_client('alert', 'end', '-for', '1h', 'host=ci*'))
+        self.assertIn('has no -no-data', self.run_client('alert', 'retire', '-no-data', '-for', '1h', 'ci*'))
+        self.assertIn('an age is written -for 24h', self.run_client('alert', 'end', '-no-data', '24h'))
+        self.assertIn('-for is ignored without -no-data', self.run_client('alert', 'list', '-for', '1h'))
+        self.assertEqual(self.member.get('/alerts/retire')['retirements'], [])
+        self.assertEqual(self.list_open(), {'ci1/'})
+
+    @soak_only
+    def test_a_state_limits_which_alerts_without_data_end(self):
+        self.start()
+        self.define('disk', DISK)
+        for age in (20, 10, 0):
+            self.member.write(''.join(f'disk,host={host},path=/ v=99 {time.time_ns() - age * 10**9}\n' for host in 'ab'))
+        self.wait_open('a/', 'b/')
+        self.run_client('alert', 'ack', '-by', 'ann', 'ops/a/')
+        wait_for('the silence', lambda: self.run_client('alert', 'list').count('no data since') == 2, 400, 5)
+        self.assertEqual(self.run_client('alert', 'end', '-no-data', '-state', 'acknowledged').strip(), 'Ended 1 alert without data.')
+        self.wait_open('b/')
 
     def test_an_age_must_be_a_duration(self):
         self.start()
