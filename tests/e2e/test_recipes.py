@@ -132,6 +132,8 @@ class Noise(unittest.TestCase):
     def test_error_count(self):
         burst = '\n'.join(f'errors,host=a,request={number} value=1' for number in range(200))
         self.assertEqual(list_levels('error_count', '{}', [burst] + hold(10, None) + ['other value=1']), ['CRITICAL', 'OK'])
+        hovering = ['\n'.join(burst.splitlines()[:count]) for count in (15, 19) * 10 for _ in hold(2, None)]
+        self.assertEqual(list_levels('error_count', '{}', hovering + hold(10, None) + ['other value=1']), ['CRITICAL', 'OK'])
 
     def test_autoscaling(self):
         fixed, first, second = (f'system,{tags} load1=1\n' for tags in ('host=db1', 'host=ci1,pool=ci', 'host=ci2,pool=ci'))
