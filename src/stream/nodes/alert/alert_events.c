@@ -82,9 +82,10 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
                                    const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p)
 {
     struct kap_event *ev = kap_alert_new_event(n, &s->compiled->texts, id, sub, v);
-    /* The series may be broken and not healthy, as a UPS that has run empty. */
-    if (v->level == KAP_LEVEL_OK && kap_node_graph(n)->graph->type == KAP_TASK_BATCH &&
-        kap_absent_is_filled_by_default(n, sub->group))
+    /* The series may be broken and not healthy, as a UPS that has run empty. A script's own message stays as its
+     * author has written it, because programs and task tests may compare it. */
+    if (v->level == KAP_LEVEL_OK && s->cfg->message.p == alert_default_message &&
+        kap_node_graph(n)->graph->type == KAP_TASK_BATCH && kap_absent_is_filled_by_default(n, sub->group))
         ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s" KAP_NO_ROWS_NOTE, KAP_STR_ARG(ev->message)));
     ev->topic = kap_sym_str(s->compiled->topic);
     ev->category = kap_sym_str(s->compiled->category);
