@@ -64,6 +64,8 @@ struct kap_backfill {
     /* The databases and measurements that the task reads, as one string to compare. */
     char *sources;
     bool reads_influxdb, reads_log;
+    /* The read of InfluxDB has failed, so only the input log is read. The backfill is already counted as failed. */
+    bool has_influxdb_failed;
     /* The position in the input log after which points are buffered. */
     int64_t buffered_after_ns;
     /* Position of the checkpoint that kap_backfill_replay_first() has written, or 0. */
@@ -232,7 +234,8 @@ bool kap_backfill_new_if_needed(struct kap_backfills *all, struct kap_definition
     if (kap_tasks_can_replay_after_move(all->tasks, def, from))
         return false;
     const struct kap_task_backfill *opt = &all->tasks->opt.backfill;
-    const bool reads_influxdb = kap_influxdb_check_configured(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
+    const bool reads_influxdb = kap_influxdb_check_configured(opt->influxdb, KAP_STR(""), NULL) == KAP_OK &&
+                                kap_past_may_read_influxdb(all->tasks->opt.engine, graph);
     /* After a restart, the checkpoint and the replay of the recovery already cover all points of the input log. */
     const bool reads_log = opt->log && !from->is_restart && !from->buffered.recovery;
     if ((!reads_influxdb && !reads_log) || !needs_backfill(all->tasks, def, graph, from, &lookback_ns))
@@ -389,6 +392,7 @@ static enum kap_status read_group(struct kap_backfills *all, struct kap_error *e
     const struct kap_backfill *first = all->group[0];
     struct kap_past_backfill_options options = { .log = first->reads_log ? kap_input_log_folder(opt->log) : NULL,
                                                  .influxdb = first->reads_influxdb ? opt->influxdb : NULL,
+                                                 .engine = all->tasks->opt.engine,
                                                  .services = opt->services,
                                                  .budget_bytes = opt->budget_bytes,
                                                  .now_ns = kap_clock_wall(all->tasks->opt.clock),
@@ -453,14 +457,16 @@ static void note_failure(struct kap_backfills *all, const char *why)
 /* Counts the backfill as succeeded or failed, for log_summary(). */
 static void note_result(struct kap_backfills *all, const struct kap_backfill *f)
 {
-    if (!is_still_wanted(f))
+    if (!is_still_wanted(f) || f->has_influxdb_failed)
         return;
     if (f->is_backfilled) {
         all->nsucceeded++;
         return;
     }
     const bool has_error = f->step != STEP_READING && f->past.err.msg[0];
-    note_failure(all, has_error ? f->past.err.msg : "InfluxDB has not answered in time");
+    const char *timeout = f->reads_influxdb ? "InfluxDB has not answered in time"
+                                            : "the input log was not read in time";
+    note_failure(all, has_error ? f->past.err.msg : timeout);
 }
 
 static void release_backfill(void *backfill)
@@ -599,9 +605,11 @@ static void end_read(struct kap_backfills *all)
         if (all->status != KAP_OK)
             f->past.err = all->err;
         const bool should_try_log_only = !should_retry && all->status != KAP_OK && f->reads_influxdb && f->reads_log;
-        if (should_try_log_only)
+        if (should_try_log_only) {
             note_failure(all, f->past.err.msg);
-        f->reads_influxdb = f->reads_influxdb && !should_try_log_only;
+            f->has_influxdb_failed = true;
+            f->reads_influxdb = false;
+        }
         f->step = should_retry || should_try_log_only ? STEP_QUEUED : STEP_READY;
         f->not_before_ns = should_retry ? now_ns() + RETRY_PAUSE_NS : 0;
     }

@@ -9,6 +9,7 @@
 #include "base/time/duration.h"
 #include "inputs/backfill/log_source.h"
 #include "inputs/backfill/sources.h"
+#include "stream/engine/control_entries.h"
 #include "stream/engine/input_buffer.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/backfill_run.h"
@@ -60,9 +61,23 @@ struct backfill {
 
 /* --- The query --- */
 
-static void add_sources(struct kap_past_sources *s, struct kap_graph *g)
+/* Adds the sources of a task, and restricts those that Kafka feeds to the input log. */
+static void add_sources(const struct kap_engine *engine, struct kap_past_sources *s, struct kap_graph *g)
 {
     kap_past_sources_add(s, g, g->dbrps, g->ndbrps);
+    for (size_t i = 0; i < s->n; i++)
+        s->v[i].is_log_only = kap_engine_expects_input(engine, s->v[i].db);
+}
+
+bool kap_past_may_read_influxdb(const struct kap_engine *engine, struct kap_graph *g)
+{
+    struct kap_past_sources s = { .cluster = KAP_STR("") };
+    bool may_read = false;
+    add_sources(engine, &s, g);
+    for (size_t i = 0; i < s.n; i++)
+        may_read |= !s.v[i].is_log_only;
+    kap_past_sources_done(&s);
+    return may_read;
 }
 
 /* Returns a query for the sources from `from_ns` to the present, including points of clocks that are ahead. */
@@ -87,7 +102,7 @@ static enum kap_status find_interval(const struct kap_past_backfill_options *f, 
                                      struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
-    add_sources(&s, g);
+    add_sources(f->engine, &s, g);
     const struct kap_past_query q = make_query(f, &s, f->now_ns - INTERVAL_NS);
     const enum kap_status st = kap_past_interval(&q, ret, err);
     kap_past_sources_done(&s);
@@ -97,7 +112,7 @@ static enum kap_status find_interval(const struct kap_past_backfill_options *f, 
 int64_t kap_past_lag(const struct kap_past_backfill_options *f, struct kap_graph *g)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
-    add_sources(&s, g);
+    add_sources(f->engine, &s, g);
     const struct kap_past_query q = make_query(f, &s, f->now_ns);
     struct kap_past_log *log = kap_past_log_open(&q);
     const int64_t newest_ns = kap_past_log_newest(log);
@@ -254,7 +269,7 @@ static enum kap_status read_all(struct backfill *f, struct kap_error *err)
     for (size_t i = 0; i < f->n; i++) {
         struct kap_past_task *t = f->tasks[i].request;
         from_ns = KAP_MIN(from_ns, t->from_ns);
-        add_sources(&s, t->graph);
+        add_sources(f->options->engine, &s, t->graph);
     }
     const struct kap_past_query q = make_query(f->options, &s, from_ns);
     const enum kap_status st = kap_past_read(&q, on_point, f, err);

@@ -2,6 +2,10 @@
  * windows. The points come from the input log (the recent points on the local disk) and from InfluxDB. They run through
  * a private copy of each task that sends nothing (stream/runtime/backfill_run.h). Several tasks share one read.
  *
+ * A database that Kafka feeds is never read from InfluxDB. Kafka itself delivers the points of an outage, and these
+ * must raise their alerts, which they cannot do in nodes that are already past them. InfluxDB also has the hosts of
+ * other cells, which a `deadman` would report as dead.
+ *
  * tasks/backfill.c decides when to call this, and then starts the live task with the resulting state. Arguments are
  * borrowed for the call. The functions block while they wait for InfluxDB, and can be called on any thread that may
  * block. */
@@ -12,6 +16,7 @@
 #include "lang/pipeline/graph.h"
 #include "stream/runtime/point_set.h"
 
+struct kap_engine;       /* stream/engine/engine.h */
 struct kap_input_buffer; /* stream/engine/input_buffer.h */
 struct kap_recovery;     /* stream/engine/recovery.h */
 struct kap_services;     /* stream/runtime/services.h */
@@ -64,6 +69,8 @@ struct kap_past_backfill_options {
     int64_t log_until_ns;
     /* The InfluxDB client, or NULL if InfluxDB is not read. */
     struct kap_influxdb *influxdb;
+    /* The engine of the live tasks, which knows the databases that Kafka feeds. */
+    const struct kap_engine *engine;
     /* The services that the nodes of live tasks use. */
     const struct kap_services *services;
     /* Memory limit for each task's state, or 0 for no limit. */
@@ -72,6 +79,9 @@ struct kap_past_backfill_options {
     /* Another thread sets this flag to stop the backfill. May be NULL. */
     const _Atomic bool *cancel;
 };
+
+/* Returns whether the task reads a database that may be backfilled from InfluxDB. */
+bool kap_past_may_read_influxdb(const struct kap_engine *engine, struct kap_graph *g);
 
 /* Backfills `n` tasks with one read. Fails only if the read fails or is cancelled. The failure of a single task is in
  * its `status`. */

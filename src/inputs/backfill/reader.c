@@ -21,7 +21,7 @@
 struct reading {
     struct kap_past_query q;
     struct kap_past_log *log;
-    /* The queries for each of the `nselects` sources. There are none without InfluxDB. */
+    /* The queries for each of the `nselects` sources that are read from InfluxDB. */
     struct kap_past_select *selects;
     size_t nselects;
     /* The points of all sources in the current window, by hour. */
@@ -74,9 +74,11 @@ static enum kap_status open_reading(const struct kap_past_query *q, struct readi
     r->q.to_ns = KAP_MIN(q->to_ns, EDGE_NS);
     r->selects = KAP_ARRAY(struct kap_past_select, q->nsources + 1);
     r->log = kap_past_log_open(&r->q);
-    while (q->influxdb && r->nselects < q->nsources) {
-        struct kap_past_select *s = &r->selects[r->nselects];
-        const enum kap_status st = kap_past_select_open(&r->q, &q->sources[r->nselects++], s, err);
+    for (size_t i = 0; q->influxdb && i < q->nsources; i++) {
+        if (q->sources[i].is_log_only)
+            continue;
+        struct kap_past_select *s = &r->selects[r->nselects++];
+        const enum kap_status st = kap_past_select_open(&r->q, &q->sources[i], s, err);
         if (st != KAP_OK)
             return kap_past_select_wrap_error(s, q->from_ns, q->to_ns, st, err);
     }

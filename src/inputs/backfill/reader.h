@@ -40,6 +40,8 @@ struct kap_past_source {
     struct kap_past_filter *filters;
     /* If 0, all series are needed. */
     size_t nfilters;
+    /* The points are read only from the input log, even if the query has an InfluxDB. */
+    bool is_log_only;
 };
 
 /* What to read, and from where. */

@@ -286,6 +286,15 @@ void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap
                                                            kap_asprintf("%.*s", KAP_STR_ARG(settings)) };
 }
 
+bool kap_engine_expects_input(const struct kap_engine *e, struct kap_str db)
+{
+    const struct kap_control_entries *all = e->control_entries;
+    for (size_t i = 0; i < all->ninputs; i++)
+        if (kap_str_is(db, all->inputs[i].db))
+            return true;
+    return false;
+}
+
 bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings)
 {
     const int64_t now_ns = kap_engine_now(e);

@@ -55,6 +55,8 @@ void kap_engine_set_control_proposer(struct kap_engine *e,
  * KAP_CONTROL_ENTRY_INPUT_CURRENT holds for that input. So it also lags while no member can report anything, as after a
  * start or while the leader hangs. Must be called before any task starts. */
 void kap_engine_expect_input(struct kap_engine *e, struct kap_str db, struct kap_str input, struct kap_str settings);
+/* Returns whether kap_engine_expect_input() has declared an input for the database. */
+bool kap_engine_expects_input(const struct kap_engine *e, struct kap_str db);
 /* Appends the settings of an input that another member has announced and this one does not have. Returns false if there
  * is none. */
 bool kap_engine_find_missing_input(struct kap_engine *e, struct kap_buf *settings);
