@@ -17,6 +17,7 @@ from backlog import Overload
 from cluster import ROOT, make_random, requires, self_signed, wait_for
 from endpoint import Endpoint
 from kafka import Topic
+from kafka_broker import Broker, Partition
 from problem_scene import case, edit_config, restart
 
 RULE = """stream|from().measurement('m')|alert().crit(lambda: "v" > 1).stateChangesOnly().topic('t')"""
@@ -177,6 +178,19 @@ def let_messages_expire(scene):
     yield {'input': f'{topic.name}@main'}
     assert scene.list_problems('MessagesLost')[0]['text'].startswith(f'{800 - kept} messages')
     wait_for('the others are read', lambda: scene.first.stats('kapacitor_kafka_input')['messages'] == kept)
+
+
+@case('PartitionsChanged')
+def add_a_partition_for_another_cell(scene):
+    broker = Broker(3)
+    scene.callback(broker.close)
+    scene.first.write_config(broker.make_config() + 'cells = 2\n')
+    scene.start()
+    wait_for('the cell reads', lambda: scene.first.stats('kapacitor_kafka_input')['reading'])
+    broker.partitions.append(Partition())
+    yield {'input': 'telegraf@default'}
+    assert 'from 3 to 4 partitions' in scene.list_problems('PartitionsChanged')[0]['text']
+    restart(scene.first)
 
 
 # Recovery and transfer of state

@@ -13,7 +13,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import soak_only, wait_for  # noqa: E402
 from kafka import call  # noqa: E402
-from kafka_broker import Broker, compress_zstd  # noqa: E402
+from kafka_broker import Broker, Partition, compress_zstd  # noqa: E402
 from problem_scene import Scene  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -68,6 +68,23 @@ class States(unittest.TestCase):
         self.broker.send('m v=1000')
         self.check_sum(1225)
         self.assertIn('has become shorter', str(self.scene.list_problems('MessagesLost')))
+
+    def test_only_a_cell_reports_more_partitions_even_if_it_was_down(self):
+        def restart_with(cells, added_partitions):
+            self.server.stop()
+            self.server.write_config(f'{self.broker.make_config()}cells = {cells}\n')
+            self.broker.partitions += [Partition() for _ in range(added_partitions)]
+            self.server.start()
+            wait_for('the server commits', lambda: self.server.stats('kapacitor_kafka_input')['commit_timestamp_seconds'])
+            return [problem['text'] for problem in self.scene.list_problems('PartitionsChanged')]
+        self.start()
+        self.broker.send('m v=1')
+        self.check_sum(1)
+        self.assertEqual(restart_with(cells=1, added_partitions=1), [])
+        self.assertEqual(restart_with(cells=2, added_partitions=0), [])
+        self.assertRegex(str(restart_with(cells=2, added_partitions=1)), 'from 2 to 3 partitions')
+        self.broker.partitions.append(Partition())
+        wait_for('a running cell reports it', lambda: 'from 3 to 4 partitions' in str(self.scene.list_problems('PartitionsChanged')))
 
     def test_a_new_topic_that_has_grown_past_the_old_offset_is_read_from_its_beginning(self):
         self.start()

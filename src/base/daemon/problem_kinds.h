@@ -95,6 +95,12 @@ KIND(MESSAGES_LOST, "MessagesLost", "input", CLUSTER, CRITICAL, 0, 0, 300,
      "Kafka has deleted unread messages, and reading continues at the oldest one. Or a partition has [become "
      "shorter or was replaced](../internals/cluster.md#kafka), or a server without its input log has skipped old messages.",
      "Check whether alerts were missed in that time. Keep messages in Kafka for longer than an outage can last.")
+KIND(PARTITIONS_CHANGED, "PartitionsChanged", "input", CLUSTER, CRITICAL, 0, 0, 3600,
+     "Hosts of the Kafka input {subject} [have/had] changed their cells",
+     "The number of partitions has changed, which [cells](scaling.md) cannot follow. This is shown for an hour, or until "
+     "the member restarts.",
+     "Find the live hosts that a cell reports as dead or no longer gets data from. [Retire them](scaling.md#if-partitions-were-added) "
+     "in that cell, not at the top, with `kapacitor alert retire`. Then keep the number of partitions as it is.")
 KIND(DEADMAN_SUSPENDED, "DeadmanSuspended", "task", CLUSTER, WARNING, 0, 120, 0,
      "The task {subject} [does/did] not report silent hosts",
      "Its `deadman` has left out silent groups, because writes were refused or a Kafka input was behind in the "

@@ -26,6 +26,8 @@ enum kap_offsets_note {
     KAP_NOTE_MOVE_ENDED_NS,
     /* The number of offsets between that last message and the partition's offset, such as markers of transactions. */
     KAP_NOTE_LAST_MESSAGE_GAP,
+    /* The number of partitions of the whole topic. It is stored for the cell's first partition, which never moves. */
+    KAP_NOTE_TOPIC_PARTITIONS,
 };
 
 /* Appends a note about a partition, unless its value is 0. */

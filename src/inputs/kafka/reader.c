@@ -193,6 +193,20 @@ static void report_jump(void *reader, enum kap_kafka_jump why, int32_t partition
             r->name, partition, (long long)from, texts[why].predicate, (long long)to);
 }
 
+/* Raises a problem in a cell if the started consumer has found another number of partitions than the bookmark's
+ * `offsets` have. Agents then spread their hosts anew, which cells cannot follow. The bookmark also reveals a change
+ * that was made while the cell was down. */
+static void report_changed_partitions(const struct kap_kafka_reader *r, struct kap_str offsets)
+{
+    const int64_t before = kap_offsets_find_note(offsets, KAP_NOTE_TOPIC_PARTITIONS, (int32_t)r->opts.config->cell);
+    if (r->opts.config->cells > 1 && before && before != r->partitions)
+        kap_problem_raise(
+            KAP_PROBLEM_PARTITIONS_CHANGED, kap_str(r->name),
+            "the topic of the Kafka input %s has gone from %lld to %d partitions, so many hosts now report "
+            "to another cell: their old cell takes them for dead, and keeps their alerts open",
+            r->name, (long long)before, r->partitions);
+}
+
 /* Counts and reports skipped messages. The bad line appears only in the server's log, because all users can read the
  * text of a problem. */
 static void report_skipped(struct kap_kafka_reader *r, const struct kap_kafka_message *m, int64_t count,
@@ -247,6 +261,7 @@ struct kap_kafka_move kap_kafka_reader_find_move(const struct kap_kafka_reader *
 static void write_offsets(const struct kap_kafka_reader *r, struct kap_buf *out)
 {
     kap_consumer_write_offsets(r->consumer, out);
+    kap_offsets_add_note(out, KAP_NOTE_TOPIC_PARTITIONS, (int32_t)r->opts.config->cell, r->partitions);
     kap_buf_add(out, kap_buf_str(&r->unreleased));
 }
 
@@ -523,6 +538,7 @@ static enum kap_status start_consumer(struct kap_kafka_reader *r, struct kap_err
         return KAP_OK;
     }
     r->mute_at_ns = 0;
+    report_changed_partitions(r, offsets);
     record_offsets(r);
     kap_timer_start(&r->committer, "kafka commit", commit_offsets, r, 0);
     r->is_reading = true;
@@ -624,11 +640,6 @@ static int64_t read_as_leader(struct kap_kafka_reader *r)
 {
     struct batch b = { r };
     struct kap_error err;
-    if (r->is_reading && r->opts.config->cells > 1 && have_partitions_changed(r))
-        kap_log(
-            KAP_LOG_WARN, "kafka",
-            "the number of partitions has changed: retire the hosts that now report to another cell in their old one",
-            kap_kv_s("input", r->name));
     if (have_partitions_changed(r) || (r->consumer && has_section_changed(r)))
         close_consumer(r);
     close_unfit_consumer(r);
