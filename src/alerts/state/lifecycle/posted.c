@@ -56,13 +56,19 @@ static void drop_replaced_firings(struct kap_topics *ts, struct kap_active_alert
 }
 
 /* Returns the expiry that a post gives an open firing. A post that is known to precede the latest one does not shorten
- * it. Around an absence any post may have waited in the network, so the sender keeps time to repeat the alert. */
+ * it. Around an absence any post may have waited in the network, so the sender keeps time to repeat the alert. But no
+ * post has waited for longer than the absence has lasted. */
 static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
                               const struct kap_alert_source *firing, const struct kap_post *p)
 {
     if (p->ev->level != KAP_LEVEL_OK && is_clearly_before(p->ev->time_ns, o->state->time_ns))
         return KAP_MAX(p->ends_ns, firing->expires_ns);
-    return KAP_MAX(p->ends_ns, KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing)));
+    const int64_t held_ns = KAP_MIN(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing));
+    if (p->ends_ns >= held_ns)
+        return p->ends_ns;
+    const struct kap_absence *absence = &ts->table.absence;
+    const int64_t absent_ns = KAP_MIN(absence->until_ns, kap_clock_wall(ts->opts.clock)) - absence->from_ns;
+    return KAP_MIN(held_ns, p->ends_ns + KAP_MAX(absent_ns, 0));
 }
 
 /* Adds the post's firing to an open row or extends its expiry, without raising an event. `first` is the firing that

@@ -304,6 +304,18 @@ WORLD_TEST(a_resolution_that_has_waited_ends_even_an_alert_with_a_distant_end)
     SENT(w, "log:OK");
 }
 
+WORLD_TEST(a_short_absence_delays_a_shortened_end_only_by_its_own_length)
+{
+    begin_absence_with_alert(w);
+    advance(w, 2 * KAP_S);
+    end_absence(w);
+    post_expiring(w, 3 * KAP_S);
+    advance(w, 4 * KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
 WORLD_TEST(an_open_ended_post_that_has_waited_does_not_undo_a_later_close)
 {
     add_handler(w, "log", "");
