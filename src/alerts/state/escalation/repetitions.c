@@ -32,12 +32,9 @@ static bool is_new_outage(struct kap_topics *ts, const struct kap_active_alert *
            !(kap_due_get_mutes(ts, o, ev, wall_ns) & KAP_MUTED_SILENCE);
 }
 
-void kap_repetitions_detect_new_outage(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
-                                       struct kap_effects *effects)
+void kap_repetitions_begin_new_outage(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
-    if (!is_new_outage(ts, o, ev, wall_ns))
-        return;
     struct kap_active_alert *row;
     for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));) {
         if (row->level == KAP_LEVEL_OK)
@@ -45,4 +42,11 @@ void kap_repetitions_detect_new_outage(struct kap_topics *ts, struct kap_active_
         kap_row_renew(ts, row, wall_ns);
         kap_effects_add_change(ts, effects, row);
     }
+}
+
+void kap_repetitions_detect_new_outage(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
+                                       struct kap_effects *effects)
+{
+    if (is_new_outage(ts, o, ev, kap_clock_wall(ts->opts.clock)))
+        kap_repetitions_begin_new_outage(ts, o, effects);
 }

@@ -11,6 +11,8 @@
 
 #include "alerts/state/table/table_internal.h"
 
+/* Renews the open alert in all its topics, so that its acknowledgement ends and it is sent again. */
+void kap_repetitions_begin_new_outage(struct kap_topics *ts, struct kap_active_alert *o, struct kap_effects *effects);
 /* Renews the open alert if `ev`, a repetition without a higher level, counts as a new outage. */
 void kap_repetitions_detect_new_outage(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                                        struct kap_effects *effects);

@@ -71,6 +71,21 @@ static int64_t get_new_expiry(const struct kap_topics *ts, const struct kap_acti
     return KAP_MIN(held_ns, p->ends_ns + KAP_MAX(absent_ns, 0));
 }
 
+/* Returns whether the post has begun after the stated end of all open firings, whose expiry an absence has delayed. The
+ * sender then reports a new outage, which the old acknowledgement must not cover. That holds only for a sender that is
+ * known to keep its start times, because some give each post a new one. */
+static bool begins_after_all_firings(const struct kap_active_alert *o, const struct kap_post *p)
+{
+    for (size_t i = 0; i < o->nsources; i++) {
+        const struct kap_alert_source *s = &o->sources[i];
+        const bool has_kept_start = s->time_ns && s->time_ns < o->state->time_ns - SENDER_LAG_NS;
+        if (s->level != KAP_LEVEL_OK &&
+            !(s->expires_ns && has_kept_start && is_clearly_before(s->expires_ns, p->starts_ns)))
+            return false;
+    }
+    return o->nsources > 0;
+}
+
 /* Adds the post's firing to an open row or extends its expiry, without raising an event. `first` is the firing that
  * this post's own event has just created, or NULL if the row was open before. */
 static void repeat_firing(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_post *p,
@@ -293,7 +308,10 @@ void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct ka
     } else if (fires && is_open && is_open_ended) {
         raise_level(ts, o, p, effects);
     } else if (fires && is_open) {
+        const bool is_new_outage = begins_after_all_firings(o, p);
         repeat_firing(ts, o, p, NULL, effects);
+        if (is_new_outage)
+            kap_repetitions_begin_new_outage(ts, o, effects);
     } else if (fires && !is_from_lagging_sender(ts, o, p) && !precedes_end(ts, o, p)) {
         open_posted(ts, p, effects);
     } else if (ends && o && may_be_lapsed_firing(ts, o, p)) {

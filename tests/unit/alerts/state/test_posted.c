@@ -316,6 +316,48 @@ WORLD_TEST(a_short_absence_delays_a_shortened_end_only_by_its_own_length)
     SENT(w, "log:OK");
 }
 
+/* Posts the alert "DiskFull" with this start time, for four minutes. */
+static void post_with_start(struct world *w, int64_t starts_ns)
+{
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = make_expiring(w, "t", 4 * KAP_MINUTE);
+    kap_command_post(ev, starts_ns, w->now_ns + 4 * KAP_MINUTE, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+WORLD_TEST(a_delayed_expiry_does_not_swallow_the_next_outage)
+{
+    const int64_t first_ns = w->now_ns - KAP_MINUTE;
+    add_handler(w, "log", "");
+    post_with_start(w, first_ns);
+    acknowledge(w, row_of("t", "DiskFull"), "ann", (struct kap_silence_alert){ 0 });
+    kap_topics_note_absence(leader(w), 0);
+    advance(w, 10 * KAP_MINUTE);
+    post_with_start(w, first_ns);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+    const int64_t second_ns = w->now_ns;
+    for (int i = 0; i < 3; i++) {
+        post_with_start(w, second_ns);
+        advance(w, KAP_MINUTE);
+    }
+    SENT(w, "log:CRITICAL");
+}
+
+WORLD_TEST(a_sender_that_gives_each_post_a_new_start_reports_no_new_outage_after_an_absence)
+{
+    add_handler(w, "log", "");
+    post_with_start(w, w->now_ns);
+    advance(w, KAP_MINUTE);
+    post_with_start(w, w->now_ns);
+    kap_topics_note_absence(leader(w), 0);
+    advance(w, 10 * KAP_MINUTE);
+    post_with_start(w, w->now_ns);
+    advance(w, KAP_MINUTE);
+    SENT(w, "log:CRITICAL");
+}
+
 WORLD_TEST(an_open_ended_post_that_has_waited_does_not_undo_a_later_close)
 {
     add_handler(w, "log", "");
