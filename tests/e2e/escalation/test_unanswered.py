@@ -83,6 +83,20 @@ class Unanswered(unittest.TestCase):
         self.server.client('kapacitor', 'alert', 'ack', '-by', 'eva', 'disk/db-1')
         self.assertEqual((self.get_alert()['by']['name'], self.get_alert().get('handover')), ('eva', None))
 
+    def test_a_handover_can_be_repeated_and_one_to_oneself_is_an_answer(self):
+        self.start()
+        self.set_schedule(('next', '1h'))
+        self.server.write('disk,host=db-1 used=97')
+        wait_equal('the first page', self.list_paged, ['ann'])
+        for paged in ['ann', 'eva'], ['ann', 'eva', 'eva']:
+            self.server.client('kapacitor', 'alert', 'ack', '-by', 'ann', '-to', 'eva', '-note', 'your <disk>', 'disk/db-1')
+            wait_equal('the handover', self.list_paged, paged)
+            wait_delivered(self.members)
+        self.assertIn('Handed to eva by ann: your &lt;disk&gt;', self.open_link(self.twilio.sent[-1])[1])
+        self.server.client('kapacitor', 'alert', 'ack', '-by', 'ben', '-to', 'ben', 'disk/db-1')
+        self.assertEqual((self.get_alert()['by']['name'], self.get_alert().get('handover')), ('ben', None))
+        self.assertNotIn('Handed to', self.open_link(self.twilio.sent[-1])[1])
+
     def test_everybody_is_paged_and_the_end_of_the_steps_is_reported(self):
         self.start()
         self.set_schedule(('next', '3s'), ('everybody', '6s'))

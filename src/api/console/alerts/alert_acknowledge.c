@@ -231,16 +231,23 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
     return good;
 }
 
-/* Calls `fn` with the current acknowledgement or handover of the alert that `entry` names, if there is one. */
-static void find_response(const struct targets *t, const json_t *entry, bool wants_handover, kap_silence_alert_fn fn,
-                          void *ctx)
+/* Calls `fn` with the current acknowledgement of the alert that `entry` names, if there is one. */
+static void find_acknowledgement(const struct targets *t, const json_t *entry, kap_silence_alert_fn fn, void *ctx)
 {
     const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
     struct kap_alert_timestamps timestamps;
     (void)kap_topics_get_timestamps(t->api->topics, row, &timestamps);
-    (void)(wants_handover ? kap_silences_find_handover
-                          : kap_silences_find_ack)(kap_stored_silences_registry(t->api->silences), row.topic, row.id,
-                                                   &timestamps, kap_clock_wall(t->api->clock), fn, ctx);
+    (void)kap_silences_find_ack(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &timestamps,
+                                kap_clock_wall(t->api->clock), fn, ctx);
+}
+
+void kap_alert_find_handover(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
+                             kap_silence_alert_fn fn, void *ctx)
+{
+    for (size_t i = 0; i < a->ntopics && api->silences && !a->ended_ns; i++)
+        if (kap_silences_find_handover(kap_stored_silences_registry(api->silences), kap_sym_str(a->topics[i]), a->id,
+                                       &a->timestamps, wall_ns, fn, ctx))
+            return;
 }
 
 /* A search for an acknowledgement by another user, for the option "if-free". */
@@ -268,7 +275,7 @@ static bool check_no_conflict(const struct targets *t, struct kap_str by)
     size_t i;
     json_array_foreach(t->entries, i, v)
     {
-        find_response(t, v, false, report_conflict, &r);
+        find_acknowledgement(t, v, report_conflict, &r);
     }
     return !r.found;
 }
@@ -427,13 +434,15 @@ static void note_ack_time(void *ctx, const struct kap_silence *s, const struct k
 }
 
 /* Returns the creation time for a new acknowledgement. If the same user has already acknowledged the first alert, that
- * time is kept, so that adding a note does not reset it. A repeated handover keeps its time likewise. */
+ * time is kept, so that adding a note does not reset it. A repeated handover is a new request, which notifies its person
+ * again. */
 static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
     const json_t *first = json_array_get(alerts, 0);
     const int64_t now_ns = kap_clock_wall(t->api->clock);
     struct ack_time_search search = { .by = by };
-    find_response(t, first, t->entry_flags.handed_by.n > 0, note_ack_time, &search);
+    if (t->entry_flags.handed_by.n == 0)
+        find_acknowledgement(t, first, note_ack_time, &search);
     return search.time_ns ? search.time_ns : now_ns;
 }
 
@@ -494,16 +503,17 @@ static struct kap_str get_requester(struct kap_request *rq, const json_t *body)
     return kap_request_user(rq).n ? kap_request_user(rq) : kap_str_trim(kap_json_get_str(body, "by"));
 }
 
-/* Reads who gets the alerts: the person to whom "to" hands them over, else the user of read_name(). Responds with an
- * error and returns false on failure. */
+/* Reads who gets the alerts: the person to whom "to" hands them over, else the user of read_name(). Users who name
+ * themselves have answered, so that is an acknowledgement. Responds with an error and returns false on failure. */
 static bool read_assignee(struct targets *t, const json_t *body, struct kap_str *ret)
 {
     *ret = kap_str_trim(kap_json_get_str(body, "to"));
-    t->entry_flags.notifies = ret->n > 0;
     if (ret->n == 0)
         return read_name(t->rq, body, ret);
     const struct kap_str requester = get_requester(t->rq, body);
-    t->entry_flags.handed_by = requester.n ? requester : KAP_STR("a user");
+    t->entry_flags.notifies = !kap_str_eq(requester, *ret);
+    if (t->entry_flags.notifies)
+        t->entry_flags.handed_by = requester.n ? requester : KAP_STR("a user");
     if (t->api->oncall && kap_oncall_each_contact(t->api->oncall, *ret, skip_contact, NULL))
         return true;
     kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));

@@ -6,6 +6,7 @@
 #ifndef KAP_API_CONSOLE_ALERT_ACKNOWLEDGE_H
 #define KAP_API_CONSOLE_ALERT_ACKNOWLEDGE_H
 
+#include "alerts/silences/silences.h"
 #include "alerts/state/table/table.h"
 #include "api/v1/api.h"
 
@@ -27,6 +28,9 @@ enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_aler
  * open. */
 enum kap_status kap_alert_unacknowledge(const struct kap_api *api, struct kap_alert_choice which,
                                         struct kap_error *err);
+/* Calls `fn` with the handover of the alert, if it is open and has one. */
+void kap_alert_find_handover(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
+                             kap_silence_alert_fn fn, void *ctx);
 /* Returns whether a person or a client of Opsgenie's API has raised the alert, so that no rule will ever end it. */
 bool kap_alert_is_raised(const struct kap_listed_alert *a);
 /* Returns when the sender of such an alert has last repeated it at its present level, or 0. */

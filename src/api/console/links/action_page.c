@@ -150,6 +150,8 @@ static void add_state(const struct action_page *v, const struct linked_alert *a,
     kap_buf_addc(out, '.');
     add_age(v, " No data for ", a->no_data_ns, ".", out);
     add_age(v, " Last repeated ", a->repeated_ns, " ago.", out);
+    kap_buf_adds(out, a->handover.n ? "<br>" : "");
+    kap_html_text(out, a->handover);
     kap_buf_adds(out, "</p>\n");
 }
 

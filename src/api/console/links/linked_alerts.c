@@ -13,6 +13,12 @@
 #include "config/definitions/silences.h"
 #include "oncall/oncall.h"
 
+static void describe_handover(void *text, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    kap_buf_addf(text, "Handed to %.*s by %.*s%s%.*s", KAP_STR_ARG(s->author), KAP_STR_ARG(a->handed_by),
+                 s->comment.n ? ": " : ".", KAP_STR_ARG(s->comment));
+}
+
 /* Appends a copy of the alert, which outlives the selection. */
 static void add_alert(struct linked_alerts *all, const struct alert_selection *s, const struct kap_listed_alert *a,
                       struct kap_str topic)
@@ -22,6 +28,9 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
     const struct kap_strings topics = { KAP_ARENA_ARRAY(s->arena, struct kap_str, a->ntopics), a->ntopics };
     for (size_t i = 0; i < a->ntopics; i++)
         topics.v[i] = kap_sym_str(a->topics[i]);
+    KAP_AUTO_BUF struct kap_buf handover = { 0 };
+    if (it.state != KAP_ALERT_ACKNOWLEDGED)
+        kap_alert_find_handover(s->api, a, s->now_ns, describe_handover, &handover);
     all->v = KAP_ARENA_GROW(s->arena, all->v, all->n);
     all->v[all->n++] = (struct linked_alert){ .row = { topic, kap_arena_str(s->arena, a->id) },
                                               .topics = topics,
@@ -32,6 +41,7 @@ static void add_alert(struct linked_alerts *all, const struct alert_selection *s
                                               .state = it.state,
                                               .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
                                               .ack_by = kap_arena_str(s->arena, it.ack_by),
+                                              .handover = kap_arena_str(s->arena, kap_buf_str(&handover)),
                                               .changed_ns = a->changed_ns,
                                               .repeated_ns = kap_alert_get_repetition_time(a),
                                               .no_data_ns = a->no_data_ns,

@@ -23,6 +23,8 @@ struct linked_alert {
     int64_t since_ns;
     /* Who has acknowledged the alert; empty if nobody has. */
     struct kap_str ack_by;
+    /* Who has handed the unacknowledged alert to whom, with the note, as a sentence for the page. It may be empty. */
+    struct kap_str handover;
     /* The wall-clock times of the alert's latest change, of its last repetition, and since which it has had no data.
      * The last two may be 0. */
     int64_t changed_ns, repeated_ns, no_data_ns;
