@@ -5679,6 +5679,7 @@ components:
               event: {type: string}
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
+              confirmed: {type: string, format: date-time, description: When the author has last repeated the acknowledgement of an open-ended alert.}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
@@ -5982,6 +5983,7 @@ components:
               event: {type: string}
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
               seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
+              confirmed: {type: string, format: date-time, description: When the author has last repeated the acknowledgement of an open-ended alert.}
               incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
               sent-to: {type: string, description: 'Limits incident to the alerts of one contact (ann/ntfy) or handler (TOPIC:HANDLER).'}
               notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}

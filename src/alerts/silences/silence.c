@@ -163,6 +163,8 @@ static enum kap_status read_alert(const json_t *v, struct kap_silence *s, struct
     KAP_TRY(read_text("event", json_object_get(v, "event"), s, &ret->event, err));
     if (json_object_get(v, "seen"))
         KAP_TRY(read_time("seen", json_object_get(v, "seen"), s, &ret->seen_ns, err));
+    if (json_object_get(v, "confirmed"))
+        KAP_TRY(read_time("confirmed", json_object_get(v, "confirmed"), s, &ret->confirmed_ns, err));
     if (json_object_get(v, "sent-to"))
         KAP_TRY(read_text("sent-to", json_object_get(v, "sent-to"), s, &ret->sent_to, err));
     if (json_object_get(v, "handed-by"))
@@ -333,6 +335,8 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
     write_text_if_set(j, "level", kap_str(kap_level_name(a->level)));
     if (a->seen_ns)
         kap_json_member_time(j, "seen", a->seen_ns);
+    if (a->confirmed_ns)
+        kap_json_member_time(j, "confirmed", a->confirmed_ns);
     write_flag_if_set(j, "incident", a->covers_incident);
     write_text_if_set(j, "sent-to", a->sent_to);
     write_flag_if_set(j, "notify", a->notifies);

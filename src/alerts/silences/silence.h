@@ -35,6 +35,8 @@ struct kap_silence_alert {
     enum kap_level level;
     /* "seen": the time of the alert's latest change that the author knew of, or 0 if it is not given. */
     int64_t seen_ns;
+    /* "confirmed": when the author has last repeated the acknowledgement of an open-ended alert, or 0. */
+    int64_t confirmed_ns;
     /* "incident": alerts that join this alert's incident later are acknowledged too. */
     bool covers_incident;
     /* "notify": another user has assigned the alert to the author, who is therefore notified of it. Without

@@ -148,6 +148,20 @@ class Unanswered(unittest.TestCase):
         self.assertEqual(self.server.request('POST', f'{path}?do=end&alert={current}')[0], 200)
         self.assertEqual([e['message'] for e in self.server.get('/alerts/events?state=ended')['events']], ['opsgenie:shop: ended by ann'])
 
+    def test_acknowledging_again_restarts_the_time_until_a_new_outage(self):
+        self.start(config='[alert]\nnew-outage-after = "3s"\n')
+        self.set_schedule()
+        self.post_as_sender('db')
+        wait_equal('the page', self.list_paged, ['ann'])
+        self.server.client('kapacitor', 'alert', 'ack', '-by', 'ann', 'opsgenie:shop')
+        since = self.get_alert()['by']['since']
+        time.sleep(3)
+        confirmed = time.monotonic()
+        self.server.client('kapacitor', 'alert', 'ack', '-by', 'ann', '-note', 'still on it', 'opsgenie:shop')
+        self.assertEqual(self.get_alert()['by']['since'], since)
+        wait_for('it is unacknowledged', lambda: self.post_as_sender('db') or self.get_alert()['state'] == 'free')
+        self.assertGreater(time.monotonic() - confirmed, 2.9)
+
     def test_a_person_in_two_schedules_hears_of_an_alert_once(self):
         self.start()
         self.set_contacts('ann', 'call')

@@ -49,6 +49,8 @@ struct targets {
     size_t nalerts;
     /* The latest time at which one of the alerts left OK. */
     int64_t open_ns;
+    /* One of the alerts was raised by a person or a sender, so that a repetition may end its acknowledgement. */
+    bool has_raised_alert;
     /* The flags that each element of `entries` gets. */
     struct kap_silence_alert entry_flags;
     /* When the acknowledgement expires, or 0 if it does not. */
@@ -83,6 +85,7 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
         kap_listed_alert_add_to_silence(&former, t->entry_flags, t->entries);
     }
     t->nalerts++;
+    t->has_raised_alert |= kap_alert_is_raised(a);
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
 }
 
@@ -433,17 +436,15 @@ static void note_ack_time(void *ctx, const struct kap_silence *s, const struct k
         search->time_ns = s->created_ns;
 }
 
-/* Returns the creation time for a new acknowledgement. If the same user has already acknowledged the first alert, that
- * time is kept, so that adding a note does not reset it. A repeated handover is a new request, which notifies its person
+/* Returns when the same user has already acknowledged the first of the alerts, or 0. A new acknowledgement keeps that
+ * time, so that adding a note does not reset it. A handover is always a new request, which notifies its person
  * again. */
-static int64_t get_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
+static int64_t find_earlier_ack_time(const struct targets *t, struct kap_str by, const json_t *alerts)
 {
-    const json_t *first = json_array_get(alerts, 0);
-    const int64_t now_ns = kap_clock_wall(t->api->clock);
     struct ack_time_search search = { .by = by };
     if (t->entry_flags.handed_by.n == 0)
-        find_acknowledgement(t, first, note_ack_time, &search);
-    return search.time_ns ? search.time_ns : now_ns;
+        find_acknowledgement(t, json_array_get(alerts, 0), note_ack_time, &search);
+    return search.time_ns;
 }
 
 /* Returns the definition of the silence that acknowledges the entries with an index in [`from`, `to`). The caller owns
@@ -457,7 +458,10 @@ static json_t *make_acknowledgement(const struct targets *t, struct kap_str by, 
     for (size_t i = from; i < to; i++)
         json_array_append(entries, json_array_get(t->entries, i));
     derive_silence_id(t, by, entries, id);
-    kap_time_rfc3339nano(&created, get_ack_time(t, by, entries));
+    const int64_t now_ns = kap_clock_wall(t->api->clock), earlier_ns = find_earlier_ack_time(t, by, entries);
+    kap_time_rfc3339nano(&created, earlier_ns ? earlier_ns : now_ns);
+    for (size_t i = 0; i < json_array_size(entries) && earlier_ns && t->has_raised_alert; i++)
+        kap_json_set_time(json_array_get(entries, i), "confirmed", now_ns);
     json_object_set_new(silence, "id", json_string(id));
     json_object_set_new(silence, "created", make_json_string(kap_buf_str(&created)));
     json_object_set_new(silence, "kind", json_string("on-it"));

@@ -139,12 +139,9 @@ static void write_acknowledgement(const struct alert_selection *s, const struct 
             found = kap_silences_find_ack(kap_stored_silences_registry(s->api->silences),
                                           kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id,
                                           &a->timestamps, s->now_ns, write_active_ack, j);
-    } else if (it->state != KAP_ALERT_ENDED && s->api->silences) {
-        for (size_t i = 0; i < a->ntopics; i++)
-            if (kap_silences_find_handover(kap_stored_silences_registry(s->api->silences), kap_sym_str(a->topics[i]),
-                                           a->id, &a->timestamps, s->now_ns, write_handover, j))
-                break;
-    } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
+    } else if (it->state != KAP_ALERT_ENDED) {
+        kap_alert_find_handover(s->api, a, s->now_ns, write_handover, j);
+    } else if (a->by_ns) {
         kap_json_member_object(j, "by");
         kap_json_member_str(j, "name", a->by);
         write_optional_time(j, "since", a->by_ns);
