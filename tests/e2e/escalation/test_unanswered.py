@@ -173,6 +173,19 @@ class Unanswered(unittest.TestCase):
         self.assertEqual(call.press('1'), 'Acknowledged.')
         wait_equal('both escalations stop', lambda: [e['paused'] for e in self.get_alert()['escalation']], [True, True])
 
+    def test_the_message_to_a_new_shift_does_not_call_an_unanswered_alert_acknowledged(self):
+        self.start()
+        self.set_schedule()
+        hosts = ('db-1', 'db-2', 'db-3', 'db-4')
+        for host in hosts:
+            self.assertEqual(self.server.request('POST', '/v2/alerts', {'message': 'Down', 'alias': host, 'responders': [{'name': 'db'}]})[0], 202)
+        wait_for('all are sent', lambda: [bool(e.get('told')) for e in self.server.get('/alerts/events')['events']] == [True] * 4, 40)
+        self.server.client('kapacitor', 'alert', 'ack', '-by', 'ann', *(f'opsgenie:{host}' for host in hosts[:3]))
+        wait_equal('three have stopped', lambda: sum(e['escalation'][0]['paused'] for e in self.server.get('/alerts/events')['events']), 3)
+        self.server.client('kapacitor', 'oncall', 'override', '-to', '2099-01-01', 'db', 'ben')
+        sms = wait_for('the message', lambda: [s for s in self.twilio.sent if s.to == PHONES['ben']])[0]
+        self.assertIn('Acknowledged by ann. Not acknowledged: opsgenie:db-4', sms.text)
+
     def make_clock(self):
         """Restarts the server with a clock that is ahead by the time in the returned file."""
         clock = self.server.folder / 'clock'

@@ -193,21 +193,44 @@ static void describe_handover(void *ctx, const struct kap_silence *s, const stru
         kap_buf_addf(r->text, "Handed over to %.*s", KAP_STR_ARG(s->author));
 }
 
-/* Appends which alerts of the message have no data. Nothing but a person will end them. */
-static void describe_missing_data(struct kap_topics *ts, const struct kap_link_env *links, struct kap_buf *text)
+/* Appends `heading` and the first IDs of the message's open alerts that `selects` chooses, if there are any. Returns
+ * their number. */
+static size_t list_alerts(struct kap_topics *ts, const struct kap_link_env *links,
+                          bool (*selects)(struct kap_topics *ts, const struct kap_active_alert *o), const char *heading,
+                          struct kap_buf *text)
 {
     enum { NAMED_MAX = 3, NAME_BYTES = 80 };
     size_t n = 0;
     for (size_t i = 0; i < links->nevents; i++) {
         const struct kap_event *ev = links->events[i];
         const struct kap_active_alert *o = kap_row_find(ts, ev->topic, ev->id);
-        if (!o || o->level == KAP_LEVEL_OK || !kap_no_data_get_start(o) || ++n > NAMED_MAX)
+        if (!o || o->level == KAP_LEVEL_OK || !selects(ts, o) || ++n > NAMED_MAX)
             continue;
-        kap_buf_adds(text, n == 1 ? ". Without data: " : ", ");
+        kap_buf_adds(text, n == 1 ? heading : ", ");
         kap_buf_add(text, kap_utf8_cut(ev->id, NAME_BYTES));
     }
     if (n > NAMED_MAX)
         kap_buf_addf(text, " and %zu more", n - NAMED_MAX);
+    return n;
+}
+
+static bool has_no_data(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    return kap_no_data_get_start(o) != 0;
+}
+
+static bool is_unacknowledged(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    bool notifies;
+    return !kap_due_find_acknowledgement(ts, o, kap_clock_wall(ts->opts.clock), read_notifies, &notifies);
+}
+
+/* Appends the exceptions among the alerts of a message that begins with an acknowledged one: those that still need an
+ * answer, and those without data, which nothing but a person will end. */
+static void describe_exceptions(struct kap_topics *ts, const struct kap_link_env *links, struct kap_buf *text)
+{
+    (void)list_alerts(ts, links, is_unacknowledged, ". Not acknowledged: ", text);
+    const size_t n = list_alerts(ts, links, has_no_data, ". Without data: ", text);
     if (n)
         kap_buf_addf(text, ". End %s obsolete", n == 1 ? "it if it is" : "those that are");
 }
@@ -222,7 +245,7 @@ struct kap_str kap_page_get_reason(struct kap_topics *ts, const struct kap_event
     kap_lock(&ts->lock);
     struct reason reason = { find_paging_row(ts, ev, links->handler, wall_ns), links->handler, &text };
     if (reason.alert && kap_due_find_acknowledgement(ts, reason.alert, wall_ns, describe_acknowledgement, &reason))
-        describe_missing_data(ts, links, &text);
+        describe_exceptions(ts, links, &text);
     else if (reason.alert)
         (void)kap_handover_find(ts, reason.alert, wall_ns, describe_handover, &reason);
     kap_unlock(&ts->lock);
