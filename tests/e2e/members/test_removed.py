@@ -68,8 +68,10 @@ class Removed(unittest.TestCase):
         return [(d.event['id'], d.event['level']) for d in self.sink.all() if d.member == 'removed' and d.at > self.removed_at]
 
     def check_refusals(self):
+        answer = {'by': 'ann', 'alerts': [{'topic': 'alertmanager', 'id': 'opsgenie:shop'}]}
         for method, path, body in (('GET', '/ready', None), ('POST', '/write?db=machine&rp=autogen', 'cpu v=1'), ('POST', '/api/v2/alerts', make_post()),
-                                   ('POST', '/v2/alerts', {'message': 'Down'}), ('POST', f'{API}/alerts/ping/job', '')):
+                                   ('POST', '/v2/alerts', {'message': 'Down'}), ('POST', f'{API}/alerts/ping/job', ''),
+                                   *(('POST', f'{API}/alerts/{action}', answer) for action in ('take', 'end'))):
             status, text = self.removed.request(method, path, body)
             self.assertEqual((path, status, 'was removed from its cluster' in text), (path, 503, True))
         wait_for('status says what to do', lambda: 'member add' in self.removed.client('kapacitor', 'status', check=False)[1])

@@ -19,6 +19,7 @@
 
 #include "base/daemon/actor.h"
 #include "cluster/alerts/alerts_api.h"
+#include "cluster/membership/cluster.h"
 #include "oncall/oncall.h"
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
@@ -61,6 +62,13 @@ struct targets {
     /* The user who sends the commands. */
     struct kap_str by;
 };
+
+enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct kap_error *err)
+{
+    if (api->cluster && kap_cluster_is_removed(api->cluster))
+        return kap_fail(err, KAP_ESTATE, "this server was removed from its cluster, so answer the alert at a member");
+    return KAP_OK;
+}
 
 /* --- Finding the targets --- */
 
@@ -201,6 +209,10 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
                                        .fold = fold };
     struct alert_selection s;
     struct kap_error err;
+    if (kap_alert_check_answers_count(t->api, &err) != KAP_OK) {
+        kap_reply_error(t->rq, 503, "%s", err.msg);
+        return false;
+    }
     const bool wants_no_data = t->send_command == send_end_command && json_is_true(json_object_get(body, "no-data"));
     if (wants_no_data && (fold.n || json_object_get(body, "alerts") || json_object_get(body, "taken-by"))) {
         kap_reply_error(t->rq, 400, "\"no-data\" can be combined only with \"filter\", \"state\" and \"level\"");
@@ -627,6 +639,7 @@ static void escalate_alerts(void *ctx, struct kap_request *rq)
 /* Adds the chosen alerts that are open to the targets. Returns KAP_ENOTFOUND if none is. */
 static enum kap_status find_chosen_alerts(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
+    KAP_TRY(kap_alert_check_answers_count(t->api, err));
     struct kap_listing *listing = kap_listing_new(t->api->topics);
     t->entry_flags.covers_incident = which.incident_receiver.n > 0;
     t->entry_flags.sent_to = which.incident_receiver;

@@ -20,6 +20,8 @@ struct kap_alert_choice {
     struct kap_str incident_receiver;
 };
 
+/* Returns KAP_ESTATE if this server was removed from its cluster. An answer here would not stop the cluster's pages. */
+enum kap_status kap_alert_check_answers_count(const struct kap_api *api, struct kap_error *err);
 /* Acknowledges the alerts in the name of `by`, with an optional `note`, and replaces any earlier acknowledgement.
  * Returns KAP_ENOTFOUND if none of the chosen alerts is open. */
 enum kap_status kap_alert_acknowledge(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,

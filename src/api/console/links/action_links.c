@@ -277,6 +277,11 @@ static void perform_action(struct link_request *v, enum link_action what)
         kap_reply_error(v->rq, 400, "do must be take, release, silence, end-silence or end");
         return;
     }
+    if (kap_alert_check_answers_count(v->api, &err) != KAP_OK) {
+        reply_outcome(v, what, by, 503,
+                      kap_arena_printf(kap_request_arena(v->rq), "Nothing was changed: %s.", err.msg));
+        return;
+    }
     remember_name(v, by);
     if (what == ACTION_END) {
         end_alert(v, by);
