@@ -450,6 +450,8 @@ static void describe_matching(struct kap_buf *b, json_t *silence, const json_t *
         kap_buf_addf(b, "%s%s/%s", b->n ? " " : "", first_topic, first_id);
     if (json_array_size(alerts) > 1)
         kap_buf_addf(b, " and %zu more", json_array_size(alerts) - 1);
+    if (json_object_get(first, "handed-by"))
+        kap_buf_addf(b, " (handed over by %s, not muted)", kap_json_get_cstr(first, "handed-by"));
 }
 
 static int list_silences(struct kap_client *c)
