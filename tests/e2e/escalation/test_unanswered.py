@@ -93,6 +93,7 @@ class Unanswered(unittest.TestCase):
             wait_equal('the handover', self.list_paged, paged)
             wait_delivered(self.members)
         self.assertIn('Handed to eva by ann: your &lt;disk&gt;', self.open_link(self.twilio.sent[-1])[1])
+        self.assertIn('(handed over by ann, not muted)', self.server.client('kapacitor', 'silence', 'list')[1])
         self.server.client('kapacitor', 'alert', 'ack', '-by', 'ben', '-to', 'ben', 'disk/db-1')
         self.assertEqual((self.get_alert()['by']['name'], self.get_alert().get('handover')), ('ben', None))
         self.assertNotIn('Handed to', self.open_link(self.twilio.sent[-1])[1])
