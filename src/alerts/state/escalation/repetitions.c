@@ -10,8 +10,8 @@ static void read_ack_time(void *ret_ns, const struct kap_silence *s, const struc
     *(int64_t *)ret_ns = s->expires_ns == INT64_MAX ? KAP_MAX(s->created_ns, a->confirmed_ns) : INT64_MAX;
 }
 
-/* Returns since when the row has been left alone, which is the time of its latest acknowledgement or of a last round that
- * nobody has answered. Returns INT64_MAX if it has neither. */
+/* Returns since when the row has been left alone, which is the time of its latest acknowledgement or of a last round
+ * that nobody has answered. Returns INT64_MAX if it has neither. */
 static int64_t get_rest_start(struct kap_topics *ts, const struct kap_active_alert *o, int64_t wall_ns)
 {
     int64_t since_ns = INT64_MAX;
