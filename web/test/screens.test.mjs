@@ -37,10 +37,16 @@ function random(n) {
 }
 
 test('rows show the values in which they differ', () => {
-  const row = (name, tags) => ({ id: `${name}{a="b"}`, count: 1, tags: { env: 'prod', instance: 'db-1', ...tags } })
-  const rows = [row('Full', { path: '/' }), row('Full', { path: '/var' }), row('Down'), { id: 'db-1', task: 'cpu', count: 1 }]
-  assert.deepEqual(listDistinguishingValues(rows), [['/', 'db-1'], ['/var', 'db-1'], ['db-1'], ['cpu']])
-  assert.equal(formatAlertId('Slow{env="a,\\"b",instance="api-1",severity="page"}'), 'Slow (api-1, a,"b)')
+  const row = (name, tags) => ({
+    id: `${name}{a="b"}`,
+    count: 1,
+    identity: { origin: 'prometheus', name: `${name} on db-1` },
+    tags: { env: 'prod', instance: 'db-1', ...tags }
+  })
+  const fromScript = { id: 'db-1', task: 'cpu', count: 1, identity: { origin: 'task', name: 'db-1' } }
+  const rows = [row('Full', { path: '/' }), row('Full', { path: '/var' }), row('Down'), fromScript]
+  assert.deepEqual(listDistinguishingValues(rows), [['/'], ['/var'], [], ['cpu']])
+  assert.equal(formatAlertId('Slow{env="a,\\"b",instance="api-1",severity="page"}'), 'Slow (a,"b, api-1)')
   assert.equal(formatAlertId('cpu:{host}'), 'cpu:{host}')
 })
 
@@ -105,7 +111,7 @@ test('what several members have logged is one event', () => {
 test('sentences of the server lose their long IDs', () => {
   assert.equal(formatAlertId("host=a:from1 for task 'silent'"), 'silent (host=a)')
   assert.equal(shortenIds('acknowledgement 0a9db5c0-4da1-4246-9c98-8b7629e9879c of ann'), 'the acknowledgement of ann')
-  assert.equal(shortenIds('refused Lag{env="a}",instance="pg",severity="page"} and 2 more'), 'refused Lag (pg, a}) and 2 more')
+  assert.equal(shortenIds('refused Lag{env="a}",instance="pg",severity="page"} and 2 more'), 'refused Lag (a}, pg) and 2 more')
 })
 
 test('an alert about a member has its name', () => {
