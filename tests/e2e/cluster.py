@@ -119,6 +119,17 @@ def self_signed(folder):
     return certificate, key
 
 
+def require_preloaded_libraries(command):
+    """Fails if the command preloads a library that does not exist. The loader would only warn, so the test would run without its fault."""
+    for word in map(str, command):
+        name, _, libraries = word.partition('=')
+        if name != 'LD_PRELOAD':
+            continue
+        for library in libraries.replace(':', ' ').split():
+            if not os.path.exists(library):
+                raise Failed(f'{library} does not exist. The build target for-check makes the libraries in tests/e2e.')
+
+
 class Member:
     """One kapacitord process with its own folder, ports and hostname."""
 
@@ -217,8 +228,10 @@ data_dir = "{self.folder}/data"
         return armed
 
     def start(self, wait=True):
+        command = self.command()
+        require_preloaded_libraries(command)
         stderr = open(self.folder / 'stderr.log', 'ab')
-        self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=stderr, stderr=stderr)
+        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=stderr, stderr=stderr)
         stderr.close()
         if wait:
             wait_for(f'{self.hostname} answers', self.answers)
