@@ -222,7 +222,7 @@ class Calls(WithTwilio):
         """Ann is on call, but her SMS is undeliverable. Ben has a handler of the topic."""
         self.start(edition='0.6', ann=[make_contact(ANN, call=False)])
         self.server.post('/alerts/topics/disk/handlers', make_contact(BEN, id='phone'))
-        start = int(time.time()) - 30 * 60
+        start = int(time.time()) - 90 * 60
 
         def report(host, used, minutes):
             self.server.write('\n'.join(f'disk,host={host} used={used} {start + 60 * minute}' for minute in minutes), precision='s')
@@ -233,8 +233,8 @@ class Calls(WithTwilio):
         report('db-1', 97, [5])
         wait_equal('the first pages', list_numbers, [ANN, BEN])
         next(sent for sent in self.twilio.sent if sent.to == ANN).end('undelivered')
-        report('db-2', 1, range(30))
-        report('db-1', 97, [30])
+        report('db-2', 1, range(90))
+        report('db-1', 97, [90])
         wait_equal('the second pages', list_numbers, [ANN, ANN, BEN, BEN])
 
     def test_a_silence_drops_waiting_calls_until_it_ends(self):
