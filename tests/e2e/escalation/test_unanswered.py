@@ -10,7 +10,7 @@ import urllib.parse
 from cluster import Cluster, wait_delivered, wait_equal, wait_for, wait_one_view
 from twilio_service import Twilio
 
-BUILD = pathlib.Path(sys.argv[1]).resolve()
+BUILD, RELEASE = pathlib.Path(sys.argv[1]).resolve(), pathlib.Path(sys.argv[-1]).resolve()
 FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
 PHONES = {'ann': '+12025550111', 'ben': '+12025550122', 'eva': '+12025550133'}
 RULE = """stream|from().measurement('disk').groupBy('host')|alert().id('{{ .Tags.host }}').crit(lambda: "used" > 90).topic('disk').onCall('db')"""
@@ -193,6 +193,7 @@ class Unanswered(unittest.TestCase):
         clock = self.server.folder / 'clock'
         clock.write_text('+0')
         self.server.stop()
+        self.server.build = RELEASE  # libfaketime and sanitizers exclude each other.
         command = ['env', f'LD_PRELOAD={FAKETIME}', f'FAKETIME_TIMESTAMP_FILE={clock}', 'FAKETIME_CACHE_DURATION=1',
                    'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0', *self.server.command()]
         self.server.command = lambda: command
