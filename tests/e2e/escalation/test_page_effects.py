@@ -123,6 +123,13 @@ class PageEffects(unittest.TestCase):
         self.assertEqual(self.server.request('PUT', '/kapacitor/v1/alerts/inhibitions/web', inhibition)[0], 200)
         self.assertEqual(self.plan({'handlers/page.json': None})[0], {'disk:pg7', 'load'})
 
+    def test_ending_or_shortening_a_lasting_silence_gains_pages(self):
+        silence = self.server.post('/alerts/silences', {'tags': {'host': 'pg7'}, 'duration': '2400h'})['id']
+        for change in None, {'tags': {'host': 'pg7'}, 'duration': '1h'}:
+            with self.subTest(change=change):
+                plan = self.server.post('/definitions/plan', {'silences': {silence: change}})
+                self.assertEqual({alert['id'] for group in plan['gained'] for alert in group['alerts']}, {'disk:pg7'})
+
     def test_only_the_flag_changes_the_exit_code(self):
         typo, wider = {'handlers/page.json': {'match': '"team" == \'DB\''}}, {'handlers/page.json': {'match': 'level() == CRITICAL'}}
         self.assertEqual(self.plan(wider, 'gained'), ({'disk:web1'}, '1 alert would newly page: ops/page is notified'))

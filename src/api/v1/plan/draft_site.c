@@ -118,9 +118,10 @@ static bool is_lasting(const struct kap_draft_site *site, const struct kap_silen
 }
 
 /* Adds or replaces a silence, and takes over the contents of `s`. It applies regardless of its start and expiry. */
-static void put_silence(const struct kap_draft_site *site, struct kap_silence *s)
+static void put_silence(struct kap_draft_site *site, struct kap_silence *s)
 {
     if (is_lasting(site, s)) {
+        site->is_changed |= json_object_getn(get_changes(site, "silences"), s->id.p, s->id.n) != NULL;
         s->starts_ns = 0;
         s->expires_ns = INT64_MAX;
         kap_silences_put(site->silences, s);
@@ -150,6 +151,7 @@ static void add_silences(struct kap_draft_site *site)
     json_t *changes = get_changes(site, "silences"), *body;
     const char *id;
     kap_silences_each(kap_stored_silences_registry(site->api->silences), copy_silence, site);
+    const size_t ncopied = kap_silences_len(site->silences);
     json_object_foreach(changes, id, body)
     {
         struct kap_silence s;
@@ -162,6 +164,7 @@ static void add_silences(struct kap_draft_site *site)
                  kap_silence_make(named, kap_clock_wall(site->api->clock), &s, &err) == KAP_OK)
             put_silence(site, &s);
     }
+    site->is_changed |= kap_silences_len(site->silences) != ncopied;
 }
 
 /* --- Inhibitions --- */
@@ -209,6 +212,8 @@ struct kap_draft_site *kap_draft_site_new(const struct kap_api *api, json_t *cha
 {
     struct kap_draft_site *site = KAP_NEW(struct kap_draft_site);
     *site = (struct kap_draft_site){ api, changes, side, .silences = kap_silences_new() };
+    site->is_changed = side == KAP_PLAN_AFTER &&
+                       json_object_size(changes) > (json_object_get(changes, "silences") ? 1 : 0);
     site->topics = kap_topics_new(&(struct kap_topics_options){ .types = api->handler_types,
                                                                 .env = get_handler_env,
                                                                 .env_ctx = site,

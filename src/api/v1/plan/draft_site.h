@@ -20,6 +20,8 @@ struct kap_draft_site {
     const struct kap_api *api;
     json_t *changes;
     enum kap_plan_side side;
+    /* This is false before the changes, and after changes that only concern short silences. */
+    bool is_changed;
     struct kap_topics *topics;
     struct kap_silences *silences;
     struct kap_oncall *oncall;

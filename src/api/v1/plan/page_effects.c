@@ -345,7 +345,8 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes)
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
         p.sites[side] = kap_draft_site_new(api, changes, side, alerts.v, alerts.nopen);
     struct kap_alert_entries *entries = kap_alert_entries_new(p.sites);
-    for (size_t i = 0; i < alerts.n; i++)
+    /* A short silence is usually added during an outage, when the comparison would take longest. */
+    for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++)
         classify_alert(&p, &alerts.v[i], kap_alert_entries_find(entries, &alerts.v[i]), kap_clock_wall(api->clock));
     compare_at_sample_times(&p, first_ns);
     json_t *response = make_response(&p, &alerts);
