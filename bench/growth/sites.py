@@ -104,8 +104,9 @@ class Site:
         for i in range(self.people):
             yield f'people/p{i}.json', {'contacts': [{'kind': 'post', 'options': {'url': f'{url}p{i}'}}]}
         for i in range(self.handlers if self.people else 0):
-            # The last step keeps the alerts escalating until the end of the run.
-            steps = [{'notify': 'on-call'}, {'notify': 'everybody', 'after': '2s'}, {'notify': 'everybody', 'after': '12h'}]
+            # A second step would notify the only person of a schedule again. The last step keeps the alerts escalating until the end of the run.
+            second_steps = [{'notify': 'everybody', 'after': '2s'}] if self.people_in_schedule > 1 else []
+            steps = [{'notify': 'on-call'}, *second_steps, {'notify': 'everybody', 'after': '12h'}]
             yield f'schedules/s{i}.json', {'rotations': [{'people': self.list_people(i), 'change': 'mon 09:00', 'from': '2020-01-06'}],
                                            'steps': steps}
         for i in range(self.inhibitions):
@@ -145,8 +146,8 @@ DIMENSIONS = {
 
 # The short form, on counted instructions. To save time, each site grows in several dimensions whose costs must only add up.
 SHORT_DIMENSIONS = {
-    'alerts-and-tasks': Dimension(80, lambda n: Site(alerts=n, tasks=n // 4, topics=n // 4, people=2, inhibitions=1,
-                                                     silences=n // 8, recurring_silences=n // 8)),
+    'alerts-and-tasks': Dimension(80, lambda n: Site(alerts=n, tasks=n // 4, topics=n // 4, people=2, people_in_schedule=2,
+                                                     inhibitions=1, silences=n // 8, recurring_silences=n // 8)),
     'handlers-and-inhibitions': Dimension(12, lambda n: Site(alerts=40, handlers=n, has_one_destination=True, deliver='newest',
                                                              inhibitions=n)),
 }
