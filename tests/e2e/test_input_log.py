@@ -73,8 +73,9 @@ class InputLog(unittest.TestCase):
         cpu = {'name': 'cpu', 'series': 2, 'points': 2, 'from': '1970-01-01T00:00:10Z', 'to': '1970-01-01T00:00:20Z',
                'fields': [{'name': 'idle', 'type': 'float'}, {'name': 'n', 'type': 'integer'}],
                'tags': [{'name': 'host', 'count': 2, 'values': ['a', 'b']}]}
-        self.assertEqual(self.server.get('/input/schema?db=d&rp=r&measurement=cpu'),
-                         {'truncated': False, 'databases': [{'name': 'd', 'policies': [{'name': 'r', 'measurements': [cpu]}]}]})
+        schema = self.server.get('/input/schema?db=d&rp=r&measurement=cpu')
+        self.assertEqual(schema.pop('subject-tags')[:2], ['agent_host', 'host'])
+        self.assertEqual(schema, {'truncated': False, 'databases': [{'name': 'd', 'policies': [{'name': 'r', 'measurements': [cpu]}]}]})
         self.assertEqual(self.server.get('/input/schema?db=other')['databases'], [])
 
     def test_a_size_of_zero_keeps_no_log(self):
