@@ -41,7 +41,10 @@ export exported; apply -plan -prune exported; oncall delete person ann; task dis
 handler delete ops chat; oncall delete schedule db; topic delete ops; nonsense; task nonsense; task list -nonsense
 '''
 # The intended differences. Each has a reason, and a pattern whose matches are removed from both outputs of the commands.
-DIFFERENCES = []
+DIFFERENCES = [
+    ('The step `everybody` notifies the person on call again.', 'alert list -json', r'(?<="step": 3,)\s+"people": \[(\s+"ann"\s+)?\]'),
+    ('An incident counts the page to a person, as the tables of the report do.', 'alert report', r'1 page, (?=1 message)'),
+]
 MASKS = [r'\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(\.\d+)?Z?', r'\d\d \w{3} \d\d \d\d:\d\d', r'\b\d\d:\d\d(:\d\d)?', r'(127\.0\.0\.1|server):\d+',
          r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}', r'\b[0-9a-f]{8,}\b', r'\b[\d.]+ ?[mµ]?s\b', r'\b0\.\d+\.\d+\S*']
 
