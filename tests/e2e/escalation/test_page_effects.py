@@ -117,6 +117,20 @@ class PageEffects(unittest.TestCase):
                 self.assertEqual(done.returncode, 0, done.stderr)
                 self.assertNotIn(' would ', done.stderr)
 
+    def test_a_rule_that_has_never_fired_is_moved_away_from_the_pager(self):
+        critical = DISK.replace("'disk'", "'raid'").replace('disk:', 'raid:')
+        warning = critical.replace('.crit(lambda: "used" > 90)', '')
+        self.site.update({'tasks/raid.tick': critical, 'tasks/mild.tick': warning,
+                          'handlers/news.json': {'topic': 'news', 'id': 'chat', **self.hook('news')},
+                          'handlers/night.json': {**self.site['handlers/page.json'], 'topic': 'night'},
+                          'handlers/relay.json': {'topic': 'relay', 'id': 'on', 'kind': 'publish', 'match': CRITICAL_DB, 'options': {'topics': ['ops']}}})
+        self.assertEqual(self.apply({}).returncode, 0)
+        for topic, lost in ('news', {'any alert of the task raid'}), ('opps', {'any alert of the task raid'}), ('night', set()), ('relay', set()):
+            with self.subTest(topic=topic):
+                moved = {name: self.site[name].replace("'ops'", f"'{topic}'") for name in ('tasks/raid.tick', 'tasks/mild.tick')}
+                self.assertEqual(self.plan(moved)[0], lost)
+        self.assertEqual(self.plan({'tasks/raid.tick': critical.replace('90', '95')})[0], set())
+
     def test_a_maintenance_does_not_hide_a_lost_page(self):
         self.server.post('/alerts/silences', {'tags': {'team': 'db'}, 'duration': '72h'})
         inhibition = {'source': ['team="web"'], 'target': ['team="db"']}

@@ -10,6 +10,7 @@
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
 #include "config/definitions/heartbeats.h"
+#include "lang/pipeline/bind.h"
 #include "lang/tick/tick.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/outlines.h"
@@ -338,6 +339,40 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
         enter_from_task(all, ev, entry);
     }
     return entry;
+}
+
+static bool can_be_critical(const struct kap_graph_node *node)
+{
+    if (node->type != &kap_node_alert)
+        return false;
+    const void *crit = (const char *)node->config + kap_bind_find(node->type->props, KAP_STR("crit"))->offset;
+    return *(const struct kap_expr *const *)crit != NULL;
+}
+
+void kap_alert_entries_each_edited(struct kap_alert_entries *all,
+                                   void (*fn)(void *ctx, const struct kap_alert_entry *entry,
+                                              const struct kap_event *ev),
+                                   void *ctx)
+{
+    json_t *changes = json_object_get(all->changes, "tasks");
+    struct kap_event ev = { .level = KAP_LEVEL_CRITICAL, .tags = kap_tags_new(NULL, 0) };
+    ev.id = ev.name = ev.message = ev.details = ev.group = ev.category = KAP_STR("");
+    for (void *it = json_object_iter(changes); it; it = json_object_iter_next(changes, it)) {
+        const struct task *t = get_task(all, kap_str(json_object_iter_key(it)));
+        const struct kap_graph *g = t->graphs[KAP_PLAN_BEFORE];
+        for (size_t i = 0; t->is_edited && i < g->n; i++) {
+            if (!can_be_critical(g->nodes[i]))
+                continue;
+            struct kap_alert_entry entry = { 0 };
+            ev.task = t->id;
+            ev.node = kap_str(g->nodes[i]->name);
+            ev.topic = kap_rule_get_topic(g->nodes[i]);
+            enter_from_task(all, &ev, &entry);
+            if (entry.is_edited)
+                fn(ctx, &entry, &ev);
+        }
+    }
+    kap_tags_unref(ev.tags);
 }
 
 struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sites[KAP_PLAN_SIDES])

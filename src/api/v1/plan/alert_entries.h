@@ -28,5 +28,11 @@ struct kap_alert_entries *kap_alert_entries_new(struct kap_draft_site *const sit
 void kap_alert_entries_free(struct kap_alert_entries *all);
 /* Returns the entry of the alert, which belongs to `all`. The event has the topic in which it was recorded. */
 const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *all, const struct kap_event *ev);
+/* Calls `fn` for each alert node with a critical level whose task is edited. It gets the node's entry, and a critical
+ * event without tags or fields that stands for all alerts of the node. Both are valid only during the call. */
+void kap_alert_entries_each_edited(struct kap_alert_entries *all,
+                                   void (*fn)(void *ctx, const struct kap_alert_entry *entry,
+                                              const struct kap_event *ev),
+                                   void *ctx);
 
 #endif

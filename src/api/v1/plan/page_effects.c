@@ -67,6 +67,10 @@ struct plan {
     struct kap_arena *arena;
     /* The keys of this JSON object say what the plan cannot know. */
     json_t *unknown;
+    /* The set of the tasks that have had a critical alert. */
+    struct kap_map *tried_tasks;
+    /* The other tasks that lose their pages, as an object like the alerts of a group (add_to_group()). */
+    json_t *untried_losses;
 };
 
 /* --- Routing one alert --- */
@@ -154,6 +158,8 @@ static void classify_alert(struct plan *p, const struct kap_event *alert, const 
     bool depends_on_time = false;
     if (entry->sides[KAP_PLAN_BEFORE].ntopics + entry->sides[KAP_PLAN_AFTER].ntopics == 0)
         return;
+    if (alert->level == KAP_LEVEL_CRITICAL)
+        kap_map_put(p->tried_tasks, alert->task, p);
     kap_buf_addc(&key, alert->level == KAP_LEVEL_INFO ? 'i' : 'w');
     if (entry->is_edited)
         kap_buf_add(&key, alert->task);
@@ -247,6 +253,45 @@ static void compare_at_sample_times(struct plan *p, int64_t first_ns)
                 compare_sites(p, c, at_ns);
 }
 
+/* --- Rules that have not fired --- */
+
+/* What the handlers on a route could do with some alert, whatever their conditions are. */
+struct possibilities {
+    bool has_pager;
+    /* A handler passes some alerts on to topics that were not visited. */
+    bool leads_further;
+};
+
+static void add_possibility(void *ctx, const struct kap_predicted_receiver *r)
+{
+    struct possibilities *found = ctx;
+    found->has_pager |= get_reach(r->handler) == REACHES_PAGER;
+    found->leads_further |= r->handler->type->internal && !r->is_notified;
+}
+
+/* The tags of an alert that has not occurred are unknown. Its page is still lost if the edit takes it away from all
+ * handlers that page. */
+static void compare_untried_rule(void *ctx, const struct kap_alert_entry *entry, const struct kap_event *any)
+{
+    struct plan *p = ctx;
+    struct possibilities sides[KAP_PLAN_SIDES] = { 0 };
+    if (kap_map_get(p->tried_tasks, any->task))
+        return;
+    for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++) {
+        struct kap_event ev = kap_event_borrow(any);
+        struct kap_route_query query = make_query(p, &entry->sides[side], &ev,
+                                                  kap_clock_wall(p->sites[side]->api->clock));
+        query.wants_details = true;
+        query.fn = add_possibility;
+        query.ctx = &sides[side];
+        kap_topics_predict_route(p->sites[side]->topics, &query);
+    }
+    if (!sides[KAP_PLAN_BEFORE].has_pager || sides[KAP_PLAN_AFTER].has_pager || sides[KAP_PLAN_AFTER].leads_further)
+        return;
+    KAP_AUTO_FREE char *id = kap_asprintf("any alert of the task %.*s", KAP_STR_ARG(any->task));
+    json_object_set_new_nocheck(p->untried_losses, id, json_integer(any->level));
+}
+
 /* --- The response --- */
 
 /* Adds the alerts of a class to the group for their effect. `groups` has the groups by their messages. Until
@@ -313,6 +358,8 @@ static json_t *make_response(const struct plan *p, const struct kap_past_alerts 
                                                  KAP_STR_ARG(c->alerts[0]->task)),
                                 json_true());
     }
+    if (json_object_size(p->untried_losses))
+        json_object_set(lost, "no longer page: no handler that pages is on the new route", p->untried_losses);
     if (alerts->is_cut)
         json_object_set_new(p->unknown, "the effect on older alerts, because the history has too many", json_true());
     for (void *it = json_object_iter(p->unknown); it; it = json_object_iter_next(p->unknown, it))
@@ -338,7 +385,9 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes)
     struct plan p = { .configured = read_configured_sections(changes, arena),
                       .classes = kap_map_new(),
                       .arena = arena,
-                      .unknown = json_object() };
+                      .unknown = json_object(),
+                      .tried_tasks = kap_map_new(),
+                      .untried_losses = json_object() };
     const int64_t first_ns = (kap_clock_wall(api->clock) / DAY_NS + 1) * DAY_NS + FIRST_SAMPLE_NS;
     struct kap_past_alerts alerts;
     kap_past_alerts_collect(api, &alerts);
@@ -349,12 +398,15 @@ json_t *kap_plan_find_page_effects(const struct kap_api *api, json_t *changes)
     for (size_t i = 0; p.sites[KAP_PLAN_AFTER]->is_changed && i < alerts.n; i++)
         classify_alert(&p, &alerts.v[i], kap_alert_entries_find(entries, &alerts.v[i]), kap_clock_wall(api->clock));
     compare_at_sample_times(&p, first_ns);
+    kap_alert_entries_each_edited(entries, compare_untried_rule, &p);
     json_t *response = make_response(&p, &alerts);
     kap_alert_entries_free(entries);
     for (enum kap_plan_side side = 0; side < KAP_PLAN_SIDES; side++)
         kap_draft_site_free(p.sites[side]);
     kap_past_alerts_done(&alerts);
     kap_map_free(p.classes);
+    kap_map_free(p.tried_tasks);
+    json_decref(p.untried_losses);
     json_decref(p.unknown);
     return response;
 }
