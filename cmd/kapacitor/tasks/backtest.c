@@ -533,7 +533,7 @@ static int run_backtest(struct kap_client *c, const struct kap_command *self, ch
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "data", &options.data,
-      "A recording (*.srpl, *.brpl) or a file of line protocol, plain or in gzip." },
+      "A recording (*.srpl, *.brpl) or, for a stream rule, a file of line protocol, plain or in gzip." },
     { KAP_FLAG_STRING, "config", &options.config,
       "With -data, a kapacitor.conf whose edition, [task] and [alert] apply. Default: the edition of the nearest "
       "kapacitor.conf." },
