@@ -55,6 +55,7 @@ unit_tests = {
         'alert_list',
     ],
     'api/http': [
+        'admission',
         'auth',
         'bodies',
         'connections',

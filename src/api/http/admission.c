@@ -223,6 +223,14 @@ static int64_t take_kernel_wait(const struct kap_request *rq, bool is_strict)
     return KAP_MAX(accept_ns, data_ns);
 }
 
+/* Ends the limit that a stall has left, which says nothing about the rate afterwards. */
+static void end_stall(struct kap_admission_queue *q)
+{
+    if (q->is_stalled)
+        q->limit = 0;
+    q->is_stalled = false;
+}
+
 /* Decides at its first piece whether a write is admitted, refused, or queued and suspended. */
 static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
 {
@@ -241,8 +249,10 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
     const bool is_late = waited_ns > MAX_QUEUED_NS;
-    const bool is_admitted = (!is_busy && !is_late && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns)) ||
-                             must_be_admitted(rq);
+    const bool can_admit = !is_busy && !is_late && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns);
+    const bool is_admitted = can_admit || must_be_admitted(rq);
+    if (can_admit)
+        end_stall(q);
     if (is_strict || !is_admitted)
         rq->start_mono = KAP_MIN(rq->start_mono, now_ns - waited_ns);
     if (is_admitted)
@@ -303,12 +313,14 @@ void kap_admission_end_body(struct kap_request *rq)
 }
 
 /* Removes a write from the pending ones, and adapts their limit. The target is at least twice the fastest recent write,
- * because fewer pending bytes would not shorten the delay of a distant member, but only lower the rate. */
+ * because fewer pending bytes would not shorten the delay of a distant member, but only lower the rate. A
+ * write that has failed or is empty does not show that delay. */
 static void end_pending_write(struct kap_admission_queue *q, struct kap_request *rq)
 {
     const struct kap_admission_ticket *t = &rq->ticket;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system), pending_ns = now_ns - t->since_ns;
-    if (pending_ns <= q->fastest_ns || now_ns >= q->fastest_until_ns) {
+    const bool is_committed = rq->status / 100 == 2 && t->bytes > 0;
+    if (is_committed && (pending_ns <= q->fastest_ns || now_ns >= q->fastest_until_ns)) {
         q->fastest_ns = pending_ns;
         q->fastest_until_ns = now_ns + STRICT_NS;
     }
@@ -386,9 +398,7 @@ static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, 
             refuse_write(rq);
         } else if (can_admit) {
             t->stage = KAP_ADMISSION_READING;
-            if (q->is_stalled) /* The limit says nothing about the rate after the stall. */
-                q->limit = 0;
-            q->is_stalled = false;
+            end_stall(q);
             q->admitted++;
             adapt_queue_limit(q, t);
             count_reader(a, t);
