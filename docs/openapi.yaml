@@ -6739,7 +6739,8 @@ components:
         gossip-health: {type: integer, description: '0: this member keeps up with its probes.'}
         definitions: {type: integer}
         definitions-unstored: {type: integer}
-        events-pending: {type: integer, description: Alert events with something left to do at this member.}
+        events-pending: {type: integer, description: Unfinished alert events at this member.}
+        refuses-writes: {type: string, description: 'Why, if this member does.'}
         certificates:
           type: array
           description: The certificates that this member uses.
@@ -6752,7 +6753,7 @@ components:
               expires: {type: string, format: date-time}
         warnings:
           type: array
-          description: What is no fault, and may hide one.
+          description: Not faults, but may hide one.
           items: {type: string}
         members:
           type: array
@@ -6769,7 +6770,7 @@ components:
               protocol: {type: integer, description: 'The latest supported version of the protocol between members; 0: unknown.'}
         handlers:
           type: array
-          description: Handlers, at any member, that have alerts to deliver and do not get rid of them.
+          description: Handlers, at any member, whose deliveries are stuck.
           items:
             type: object
             properties:

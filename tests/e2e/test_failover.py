@@ -7,6 +7,7 @@ import collections
 import contextlib
 import pathlib
 import signal
+import socket
 import sys
 import threading
 import time
@@ -171,6 +172,25 @@ class Failover(unittest.TestCase):
         self.assertEqual(leader.stop(), 0)
         wait_one_view([follower])
         self.assertNotIn('this member joins the alert delivery again', follower.log.read_text()[before:])
+
+    def test_a_new_task_that_waits_for_its_state_leaves_the_members_ready(self):
+        """Its backfill hangs, as InfluxDB does not respond. After a restart the task is no longer new."""
+        influxdb = self.enterContext(socket.create_server(('127.0.0.1', 0)))
+        cluster = self.enterContext(Cluster(BUILD, ['serverA', 'serverB']))
+        for member in cluster.members:
+            member.set_influxdb(f'[[influxdb]]\n  enabled = true\n  name = "hangs"\n  default = true\n  disable-subscriptions = true\n'
+                                f'  urls = ["http://127.0.0.1:{influxdb.getsockname()[1]}"]\n[task]\n  fill = true\n')
+            member.set_task_redundancy(2)
+        first, second = cluster.start().join().members
+        wait_one_view(cluster.members)
+        wait_for('both are ready', lambda: all(m.request('GET', '/ready')[0] == 200 for m in cluster.members))
+        first.post('/tasks', {'id': 't', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
+                              'script': "stream|from().measurement('m')|window().period(1h).every(1m)|sum('v')|httpOut('out')"})
+        wait_for('both are reported', lambda: sum(p['name'] == 'MemberNotReady' for p in first.get('/cluster/status')['problem-list']) >= 2)
+        self.assertEqual([m.request('GET', '/ready')[0] for m in cluster.members], [200, 200])
+        second.kill()
+        second.start()
+        wait_for('it restores the task', lambda: 'tasks wait for their state' in second.request('GET', '/ready')[1])
 
     def test_a_stop_takes_no_round_trip_for_each_task(self):
         leaving, staying = self.start(2, lambda task: SUM, 2, tasks=100)

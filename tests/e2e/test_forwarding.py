@@ -136,6 +136,20 @@ class Forwarding(unittest.TestCase):
         self.assertEqual(statuses, {503})
         self.assertEqual(old.request('POST', '/kapacitor/v1/write?db=other&rp=r', 'm v=1')[0], 503)
 
+    def test_the_status_of_a_minority_says_that_it_refuses_writes(self):
+        a, *others = self.make()
+        wait_one_view(self.members)
+        self.assertNotIn('refuses-writes', a.get('/cluster/status'))
+        for member in others:
+            self.addCleanup(member.kill)
+            member.process.send_signal(signal.SIGSTOP)
+        self.assertEqual(a.request('POST', '/kapacitor/v1/write?db=d&rp=r', 'm v=1')[0], 503)
+        line = '\nRefuses writes: this member is in a minority, and forwarding is on for d\n'
+        wait_for('the status says so', lambda: line in a.client('kapacitor', 'status')[1], 30)
+        for member in others:
+            member.process.send_signal(signal.SIGCONT)
+        wait_for('it says so no more', lambda: 'refuses-writes' not in a.get('/cluster/status'), 30)
+
     @soak_only
     def test_a_subscription_does_not_wait_for_other_members(self):
         """A member that misses the other one holds a write for 3 s."""

@@ -76,7 +76,8 @@ static void show_health(void *ctx, struct kap_request *rq)
 }
 
 /* GET /ready: responds with 200 once the tasks have their state and data is accepted, and with 503 before. A full disk
- * is reported in the message, but does not make the server unready. */
+ * is reported in the message, but does not make the server unready. New tasks count only for the health checks of other
+ * members, so that one which never starts is reported. */
 static void show_readiness(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -84,7 +85,7 @@ static void show_readiness(void *ctx, struct kap_request *rq)
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
     const bool is_disk_full = kap_disk_describe_problem(api->disk, &disk);
     KAP_AUTO_BUF struct kap_buf reason = { 0 };
-    const char *why = kap_api_is_unready(api, &reason) ? reason.p : NULL;
+    const char *why = kap_api_is_unready(api, kap_request_is_from_member(rq), &reason) ? reason.p : NULL;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");

@@ -47,7 +47,7 @@ KIND(MEMBER_DEGRADED, "MemberDegraded", "member", CLUSTER, ERROR, 10, 45, POLLED
      "the others.")
 KIND(MEMBER_NOT_READY, "MemberNotReady", "member", CLUSTER, CRITICAL, 10, 60, POLLED,
      "{subject} [is/was] not ready",
-     "The member runs, but its [`/ready`](monitoring.md#health-checks) fails.",
+     "Its [`/ready`](monitoring.md#health-checks) fails, or new tasks wait.",
      "Look for the cause in the member's log. Stop no other member until this one is ready. "
      "Tasks start slowly while `WritesRefused` lasts.")
 KIND(SERVER_REMOVED, "ServerRemoved", "", MEMBER, CRITICAL, 0, NEVER, POLLED,

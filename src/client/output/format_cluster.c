@@ -105,15 +105,17 @@ static void print_problems(const json_t *status, const char *key, const char *la
     }
 }
 
-/* Appends what to do, once for each kind of problem in the status. Servers of release 0.4.0 send no advice. */
-static void print_advice(const json_t *status, struct kap_buf *out)
+/* Appends what to do, once for each kind of warning in the status, or for each kind of the more severe problems.
+ * Servers of release 0.4.0 send no advice. */
+static void print_advice(const json_t *status, bool is_for_warnings, struct kap_buf *out)
 {
     const json_t *problems = get_array(status, "problem-list");
     json_t *printed = json_object();
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const json_t *problem = json_array_get(problems, i);
         const char *name = kap_json_get_cstr(problem, "name"), *advice = kap_json_get_cstr(problem, "advice");
-        if (!advice[0] || json_object_get(printed, name))
+        const bool is_warning = kap_str_is(kap_json_get_str(problem, "severity"), "warning");
+        if (is_warning != is_for_warnings || !advice[0] || json_object_get(printed, name))
             continue;
         KAP_AUTO_FREE char *with_name = kap_asprintf("%s [%s]", advice, name);
         add_line(out, "What to do", with_name);
@@ -152,6 +154,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
                  kap_json_get_cstr(status, "gossip-security"));
     kap_buf_addf(out, "Events pending: %lld\n",
                  (long long)json_integer_value(json_object_get(status, "events-pending")));
+    if (json_object_get(status, "refuses-writes"))
+        add_line(out, "Refuses writes", kap_json_get_cstr(status, "refuses-writes"));
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
@@ -170,7 +174,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     print_and_free_table(t, out);
     print_problems(status, "problems", "Problem", out);
     print_problems(status, "warnings", "Warning", out);
-    print_advice(status, out);
+    print_advice(status, false, out);
+    print_advice(status, true, out);
 }
 
 /* Appends a table with one row for each topic or task in `items`: its name (under `key`), and its members (under

@@ -169,6 +169,29 @@ bool kap_cluster_input_is_not_ready(struct kap_cluster_input *input, struct kap_
     return true;
 }
 
+bool kap_cluster_input_is_in_sync_since(const struct kap_cluster_input *input, int64_t wall_ns)
+{
+    return !input->has_members || (cluster_input_is_in_sync(input) && input->joined_ns <= wall_ns);
+}
+
+struct refusal_query {
+    const struct kap_cluster_input *input;
+    bool refuses;
+};
+
+static void query_refusal_on_loop(void *arg)
+{
+    struct refusal_query *query = arg;
+    query->refuses = query->input->has_members && kap_replog_refuses_load_balanced(query->input->replog);
+}
+
+bool kap_cluster_input_refuses_forwarded(struct kap_cluster_input *input)
+{
+    struct refusal_query query = { .input = input };
+    kap_loop_call(input->opts.loop, query_refusal_on_loop, &query);
+    return query.refuses;
+}
+
 /* --- Callbacks of the replicated log, on the control loop --- */
 
 static void on_entry(void *cluster_input, const struct kap_replog_entry *e)

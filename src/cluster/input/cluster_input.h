@@ -72,6 +72,11 @@ struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *in
 /* Returns true if this member has others, and since the server started has never had all the input that they have. The
  * reason is then appended to `why`. */
 bool kap_cluster_input_is_not_ready(struct kap_cluster_input *input, struct kap_buf *why);
+/* Returns true if this member has all input of its view, and has not joined a view after `wall_ns`. */
+bool kap_cluster_input_is_in_sync_since(const struct kap_cluster_input *input, int64_t wall_ns);
+/* Returns true if this member is in a minority, and so refuses the writes to databases with forwarding. It waits for
+ * the control loop. */
+bool kap_cluster_input_refuses_forwarded(struct kap_cluster_input *input);
 /* Writes the counters of writes, copies and missed input, under the name "kapacitor_forwarding". */
 void kap_cluster_input_write_stats(struct kap_cluster_input *input, struct kap_stat_writer *w);
 

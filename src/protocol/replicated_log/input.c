@@ -556,12 +556,17 @@ static void finish_write(struct kap_replog *replog, struct kap_replog_write *bef
     replog->input.reader.on_write_done(replog->input.reader.ctx, w, is_committed);
 }
 
+bool kap_replog_refuses_load_balanced(const struct kap_replog *replog)
+{
+    return replog->input.is_minority && replog->input.isolated_since &&
+           replog->now - replog->input.isolated_since >= REFUSE_NS;
+}
+
 /* Refuses the writes that have timed out, that another member can take while we are in a minority, or that were only
  * valid in the view which we have left. A member that stands back does not wait for the timeout. */
 static void refuse_overdue(struct kap_replog *replog)
 {
-    const bool is_cut_off = replog->input.is_minority && replog->input.isolated_since &&
-                            replog->now - replog->input.isolated_since >= REFUSE_NS;
+    const bool is_cut_off = kap_replog_refuses_load_balanced(replog);
     const bool has_left = replog->view.role == ROLE_OUTSIDE;
     if (!is_cut_off && !has_left && replog->now - replog->input.checked_at < CHECK_EVERY_NS)
         return;

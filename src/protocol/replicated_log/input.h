@@ -118,6 +118,8 @@ void kap_replog_propose(struct kap_replog *replog, struct kap_replog_write *w);
 /* Notes that this member has proposed again all points that it got in a partition. Its other writes are newer, so after
  * the join they wait until this call, but for 2 s at most. */
 void kap_replog_end_resubmission(struct kap_replog *replog);
+/* Returns whether this member refuses the writes with `is_load_balanced`, because it is in a minority. */
+bool kap_replog_refuses_load_balanced(const struct kap_replog *replog);
 void kap_replog_refuse_writes(struct kap_replog *replog); /* Refuses all writes that are not committed yet. */
 /* Sets whether too many entries are waiting for this member's tasks. The leader then appends none, unless this member
  * stays full for long while others work. */

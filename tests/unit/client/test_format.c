@@ -217,6 +217,18 @@ TEST(flags_are_read_as_go_reads_them)
           "invalid boolean value \"perhaps\" for -yes");
 }
 
+TEST(advice_has_the_order_of_the_problems)
+{
+    json_auto_t *status = json_pack("{s:[s], s:[s], s:[{s:s, s:s, s:s, s:s}, {s:s, s:s, s:s, s:s}]}", "problems",
+                                    "down", "warnings", "unwatched", "problem-list", "name", "W", "severity", "warning",
+                                    "text", "unwatched", "advice", "Watch it.", "name", "P", "severity", "critical",
+                                    "text", "down", "advice", "Start it.");
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    kap_format_cluster_status(status, &out);
+    assert_string_equal(strstr(out.p, "Problem: "), "Problem: down [P]\nWarning: unwatched [W]\n"
+                                                    "What to do: Start it. [P]\nWhat to do: Watch it. [W]\n");
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);

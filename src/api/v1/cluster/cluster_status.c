@@ -14,6 +14,7 @@
 #include "api/v1/metrics/stats.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "cluster/input/cluster_input.h"
 #include "cluster/membership/cluster_api.h"
 #include "tasks/task.h"
 
@@ -168,6 +169,26 @@ static void write_json(struct kap_json *j, const char *key, const json_t *value)
     free(text);
 }
 
+static void add_forwarded_database(void *names, struct kap_str database, struct kap_database_settings settings)
+{
+    struct kap_buf *out = names;
+    if (settings.forwards)
+        kap_buf_addf(out, "%s%.*s", out->n ? ", " : "", KAP_STR_ARG(database));
+}
+
+/* Writes the reason under "refuses-writes" if this member refuses writes because of its state in the cluster. */
+static void write_refusal(const struct kap_api *api, struct kap_json *j)
+{
+    KAP_AUTO_BUF struct kap_buf why = { 0 }, databases = { 0 };
+    if (!kap_api_is_waiting(api, true, &why) && api->cluster_input &&
+        kap_cluster_input_refuses_forwarded(api->cluster_input))
+        kap_cluster_input_each_database(api->cluster_input, add_forwarded_database, &databases);
+    if (databases.n)
+        kap_buf_addf(&why, "this member is in a minority, and forwarding is on for %s", databases.p);
+    if (why.n)
+        kap_json_member_str(j, "refuses-writes", kap_buf_str(&why));
+}
+
 /* GET /cluster/status: runs the health checks and responds with the problems of all members. A request from another
  * member gets only this member's problems, which the sender merges with its own. */
 static void show_status(void *ctx, struct kap_request *rq)
@@ -190,6 +211,7 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_json_member_cstr(&j, "health", json_array_size(texts) ? "degraded" : "ok");
     kap_cluster_write_status(api->cluster, &j);
     kap_json_member_i64(&j, "events-pending", pending.events);
+    write_refusal(api, &j);
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
     write_json(&j, "certificates", json_object_get(problems, "certificates"));

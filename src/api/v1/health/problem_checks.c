@@ -10,6 +10,7 @@
 #include "base/encoding/json_member.h"
 #include "base/daemon/quarantine.h"
 #include "base/daemon/shadow.h"
+#include "cluster/input/cluster_input.h"
 #include "cluster/membership/cluster.h"
 #include "cluster/membership/open_port.h"
 #include "config/certificates.h"
@@ -50,15 +51,50 @@ static void count_waiting_task(void *ctx, const struct kap_task_input *in)
     *(size_t *)ctx += in->status == KAP_TASK_AWAITING_STATE;
 }
 
-bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why)
+/* Returns whether a run of a task has begun while this member was already working in its present view. A time in the
+ * future means that the clock is wrong. */
+static bool is_new_run(const struct kap_api *api, int64_t run_ns)
+{
+    return run_ns > api->started_ns && run_ns <= kap_clock_wall(api->clock) &&
+           (!api->cluster_input || kap_cluster_input_is_in_sync_since(api->cluster_input, run_ns));
+}
+
+/* A search for a task that is not new, and waits for its state or catches up with its input. */
+struct restore_search {
+    const struct kap_api *api;
+    bool is_found;
+};
+
+static void find_restoring_task(void *ctx, const struct kap_task_input *in)
+{
+    struct restore_search *search = ctx;
+    const struct kap_api *api = search->api;
+    if (search->is_found)
+        return;
+    const struct kap_task_replica replica = kap_tasks_get_replica(api->tasks, in->id);
+    if (replica.status == KAP_TASK_AWAITING_STATE)
+        search->is_found = !is_new_run(api, replica.wait_run_ns);
+    else if (!kap_engine_await_task(api->engine, in->id, 0))
+        search->is_found = !is_new_run(api, replica.run_ns);
+}
+
+static bool is_restoring_old_task(const struct kap_api *api)
+{
+    struct restore_search search = { .api = api };
+    kap_tasks_each_enabled(api->tasks, find_restoring_task, &search);
+    return search.is_found;
+}
+
+bool kap_api_is_unready(const struct kap_api *api, bool counts_new_tasks, struct kap_buf *why)
 {
     size_t nwaiting = kap_engine_is_restoring(api->engine);
     if (kap_api_is_waiting(api, false, why))
         return true;
     kap_tasks_each_moving(api->tasks, count_waiting_task, &nwaiting);
-    if (nwaiting)
-        kap_buf_adds(why, "tasks wait for their state");
-    return nwaiting > 0;
+    if (nwaiting == 0 || (!counts_new_tasks && !is_restoring_old_task(api)))
+        return false;
+    kap_buf_adds(why, "tasks wait for their state");
+    return true;
 }
 
 /* Names the first task that waits for its state in the buffer `ctx`, as an example for the problem's text. */
@@ -118,7 +154,7 @@ static void check_readiness(struct check *c, bool is_periodic)
         c->responses = kap_fan_out(api, NULL, KAP_STR("/ready"), KAP_STR(""));
     if (is_periodic)
         kap_member_services_retry_changed(api, &c->responses);
-    if (kap_api_is_unready(api, &why)) {
+    if (kap_api_is_unready(api, true, &why)) {
         kap_tasks_each_moving(api->tasks, name_waiting_task, &example);
         kap_buf_add(&why, kap_buf_str(&example));
         c->why_unready = why.p;

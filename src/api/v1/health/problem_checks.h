@@ -21,9 +21,12 @@
  * members where it can. The result says whether one of the problems may be transient, and how far the members' clocks
  * differ. */
 struct kap_cluster_check kap_problems_run_checks(const struct kap_api *api, bool is_periodic);
-/* Returns true if GET /ready has to fail, because the server waits for its cluster or its tasks wait for their state.
- * Appends the reason to `why`. */
-bool kap_api_is_unready(const struct kap_api *api, struct kap_buf *why);
+/* Returns true if the server waits for its cluster or its tasks wait for their state, and appends the reason to `why`.
+ *
+ * A new task is one that was enabled or reloaded while this member was already working. It starts on all members at
+ * once, so a load balancer would have no member left if it made them unready. It counts only with `counts_new_tasks`.
+ */
+bool kap_api_is_unready(const struct kap_api *api, bool counts_new_tasks, struct kap_buf *why);
 
 /* Raises problems for handlers and schedules whose alerts reach nobody. Part of kap_problems_run_checks(). */
 void kap_problems_check_handlers(const struct kap_api *api);
