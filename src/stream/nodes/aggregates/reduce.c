@@ -190,6 +190,12 @@ static int64_t get_result_time(const struct kap_reduce_state *s, const struct ka
     return uses_own_time && has_time ? time_ns : g->time_ns;
 }
 
+bool kap_reduce_replaces_batch_time(const struct kap_graph_node *node)
+{
+    return node->type->run->open == kap_reduce_open && ((const struct kap_reduce_config *)node->config)->point_times &&
+           node->parents[0]->edge == KAP_EDGE_BATCH;
+}
+
 /* Emits a selector's point, whose fields the caller has put into `s->fields`. The selected field is renamed to
  * `s->as`. */
 static void emit_chosen(struct kap_node *n, struct kap_reduce_state *s, const struct kap_reduce_group *g,

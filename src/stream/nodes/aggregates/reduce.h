@@ -189,6 +189,9 @@ enum kap_status kap_reduce_load(struct kap_node *n, void *state, void *gs, struc
 /* If the only child of `window` is a selector that passes all fields on, records in `c` which field it selects by and
  * which points it prefers. The window can then discard the other fields of points that cannot be selected. */
 void kap_reduce_note_selector(const struct kap_graph_node *window, struct kap_columns *c);
+/* Returns whether the node, which may be of any type, reduces batches with usePointTimes(). The state of its groups is
+ * then a struct kap_reduce_group. */
+bool kap_reduce_replaces_batch_time(const struct kap_graph_node *node);
 /* Further callbacks of struct kap_node_run: the fields that are read, the past data that the state depends on, and the
  * time of a group's latest point. */
 void kap_reduce_needed_columns(const struct kap_graph_node *node, struct kap_columns *c);

@@ -234,7 +234,7 @@ struct usable_data {
     uint64_t routine_gap_ns;
     /* The longest recent gap that was no outage, or 0 if none is known. */
     int64_t interval_ns;
-    /* The latest gap if that was an outage, and otherwise 0. */
+    /* The latest outage while it counts as the interval, and otherwise 0. */
     int64_t outage_ns;
     /* The group has had an outage above the node, and the messages from this data time on follow it. Otherwise 0. */
     int64_t returned_ns;

@@ -10,6 +10,7 @@
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
+#include "stream/nodes/aggregates/reduce.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/runtime/group_lifecycle/time_limits.h"
@@ -17,6 +18,8 @@
 
 /* Shorter intervals than this do not change any limit. */
 #define ROUTINE_GAP_NS (SILENCE_MIN_NS / MISSED_REPORTS)
+/* The interval of a nightly job. */
+#define NIGHTLY_NS (24 * KAP_HOUR)
 
 /* Returns the nearest node above that drops repetitions, such as changeDetect, or NULL. The points that reach it show
  * that the alert has data. */
@@ -77,16 +80,61 @@ static int64_t measure_gap(const struct kap_node *n, const struct usable_data *d
     return since_s ? clamp_time(((int64_t)arrival_s - since_s) * KAP_S, GAP_MAX_NS) : 0;
 }
 
-static void judge_gap(const struct kap_node *n, const struct kap_group *kg, struct usable_data *d, int64_t gap_ns)
+/* Returns how much of an outage still counts as the interval after a further gap. An outage must not hide a later one,
+ * so usually nothing does. But the day before a nightly job has to outlast its retries, for up to an hour. */
+static int64_t fade_outage(int64_t outage_ns, int64_t gap_ns)
+{
+    const int64_t least_ns = NIGHTLY_NS / 2;
+    const int64_t rest_ns = KAP_MIN(outage_ns, NIGHTLY_NS) - gap_ns * (least_ns / KAP_HOUR);
+    return rest_ns > least_ns ? rest_ns : 0;
+}
+
+/* Learns the alert's interval from a gap. Returns whether the gap was an outage. */
+static bool learn_gap(const struct kap_node *n, const struct kap_group *kg, struct usable_data *d, int64_t gap_ns)
 {
     if (gap_ns < REPORT_NS)
-        return;
+        return false;
     const bool is_outage = gap_ns >= OUTAGE_MIN_NS && gap_ns >= get_longest_pause(n, kg, d);
-    d->is_renewal_due |= is_outage;
-    /* An outage counts as the interval only for the next gap, so that it does not hide a later outage. */
-    d->outage_ns = is_outage ? gap_ns : 0;
+    d->outage_ns = is_outage ? gap_ns : fade_outage(d->outage_ns, gap_ns);
     if (!is_outage)
         d->interval_ns = learn_interval(d->interval_ns, gap_ns);
+    return is_outage;
+}
+
+/* Learns the interval from the latest arrival at the witness, since most of its points do not reach this node. Returns
+ * false if there is nothing to compare. It renews no alert, because late points also leave a gap in the arrivals. */
+static bool learn_from_witness(const struct kap_node *n, const struct kap_group *kg, struct usable_data *d)
+{
+    const struct kap_node *witness = find_witness(n);
+    const uint32_t arrival_s = witness && kap_node_has_group(witness, kg) ? witness->arrivals_s[kg->index] : 0;
+    if (!arrival_s || !d->time_ns || !d->arrival_s || kap_lifecycle_is_below_stats(n->gn))
+        return false;
+    (void)learn_gap(n, kg, d, clamp_time(((int64_t)arrival_s - d->arrival_s) * KAP_S, GAP_MAX_NS));
+    d->arrival_s = arrival_s;
+    return true;
+}
+
+/* Returns the first node above whose results have the times of chosen points, or NULL. Such a time stands still while
+ * the same point is chosen, and then jumps, so it shows no gaps. */
+static const struct kap_node *find_selector(const struct kap_node *n)
+{
+    const struct kap_node *first = NULL;
+    for (const struct kap_graph_node *node = n->gn; node->nparents > 0; node = node->parents[0])
+        if (kap_reduce_replaces_batch_time(node))
+            first = &n->instance->nodes[node->index];
+    return first;
+}
+
+/* Makes the witness pass one more message, which is then the new problem. A window above it first emits what it had
+ * before the outage, and the witness would drop the same value after that. */
+static void repeat_return_at_witness(const struct kap_node *n, const struct kap_group *kg, struct usable_data *d)
+{
+    struct kap_node *witness = find_witness(n);
+    if (!witness || !kap_node_has_group(witness, kg))
+        return;
+    const struct kap_group_gap gap = { .returned_ns = 1 };
+    witness->run->note_gap(witness, witness->state, witness->by_index[kg->index]->group, gap);
+    d->returned_ns = gap.returned_ns;
 }
 
 void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, int64_t time_ns,
@@ -101,19 +149,26 @@ void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const
     /* A message that a timer has caused, as that of a barrier, does not show that the group has returned. */
     const bool is_from_data = instance->arrival_s != 0;
     const uint32_t arrival_s = is_from_data ? instance->arrival_s : kap_lifecycle_to_seconds(kap_node_now(n));
-    time_ns = KAP_MAX(clamp_time(time_ns, TIME_MAX_NS), 1);
+    const struct kap_node *selector = find_selector(n);
+    /* The selector knows the time of its batch. If its results are grouped anew, only the tracker judges their gaps. */
+    const struct kap_reduce_group *batch = selector ? kap_node_find_state(selector, kg) : NULL;
+    time_ns = KAP_MAX(clamp_time(batch ? batch->time_ns : time_ns, TIME_MAX_NS), 1);
     if (g->event_level == KAP_LEVEL_OK) {
         *d = (struct usable_data){ .time_ns = time_ns, .arrival_s = arrival_s };
         kap_lifecycle_check_group_in(instance, kg, SILENCE_MIN_NS);
         return;
     }
-    judge_gap(n, kg, d, measure_gap(n, d, time_ns, arrival_s));
+    if (!learn_from_witness(n, kg, d)) {
+        d->is_renewal_due |= learn_gap(n, kg, d, selector && !batch ? 0 : measure_gap(n, d, time_ns, arrival_s));
+        d->arrival_s = arrival_s;
+    }
     if (is_from_data)
         d->is_renewal_due |= (d->returned_ns && time_ns >= d->returned_ns) ||
                              (d->silent_since_s && level > g->event_level);
+    if (is_from_data && !d->is_renewal_due && time_ns < d->returned_ns)
+        repeat_return_at_witness(n, kg, d);
     if (time_ns > d->time_ns || kap_was_far_ahead(n, d->time_ns, time_ns))
         d->time_ns = time_ns;
-    d->arrival_s = arrival_s;
     if (is_from_data && d->silent_since_s && !d->is_renewal_due) {
         send_command(n, s, kg, KAP_STR(""), INT64_MAX, arrival_s, true);
         d->silent_since_s = 0;
@@ -121,7 +176,7 @@ void alert_note_data(struct kap_node *n, struct state *s, struct group *g, const
     }
     const bool is_regular = d->interval_ns && d->interval_ns < ROUTINE_GAP_NS && !d->outage_ns;
     const bool is_waiting = d->silent_since_s || d->returned_ns || d->is_renewal_due;
-    d->routine_gap_ns = is_regular && !is_waiting ? ROUTINE_GAP_NS : 0;
+    d->routine_gap_ns = is_regular && !is_waiting && !selector ? ROUTINE_GAP_NS : 0;
 }
 
 /* The table renews only a silent alert. In a backlog the outage has passed too quickly for a check to mark it. */
@@ -194,6 +249,20 @@ static void mark_id(void *since_s, const struct group *state)
         d->routine_gap_ns = 0;
 }
 
+/* The context of learn_for_id(). */
+struct checked_group {
+    const struct kap_node *node;
+    const struct kap_group *group;
+};
+
+static void learn_for_id(void *ctx, const struct group *state)
+{
+    const struct checked_group *checked = ctx;
+    struct usable_data *d = get_open_data(state);
+    if (d)
+        (void)learn_from_witness(checked->node, checked->group, d);
+}
+
 /* Returns when the latest usable message for the group's alerts arrived. `d` is NULL if the node knows no open alert.
  */
 static int64_t get_usable_arrival(const struct kap_node *n, const struct kap_group *kg, const struct usable_data *d)
@@ -236,6 +305,8 @@ int64_t alert_check_silence(struct kap_node *n, void *state, struct kap_group *k
     const struct kap_group_alerts alerts = kap_tracker_find_alerts(n->instance, kg);
     if (!d && alerts.last_ns == INT64_MIN)
         return INT64_MAX;
+    if (d && find_witness(n))
+        change_states(n, kg, learn_for_id, &(struct checked_group){ n, kg });
     const int64_t usable_ns = kap_lifecycle_is_below_stats(n->gn) ? arrival_ns : get_usable_arrival(n, kg, d);
     const int64_t due_ns = usable_ns + get_longest_pause(n, kg, d);
     const bool is_cut_off = arrival_ns >= due_ns;

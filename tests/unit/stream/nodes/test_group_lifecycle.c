@@ -803,14 +803,77 @@ TEST(an_irregular_series_notifies_once)
     }
 }
 
+static const char *const filtered_rules[] = {
+    FROM("'host'") ONLY_DB LIMIT TAIL("x"),
+    FROM("'host'") ONLY_DB "|changeDetect('v')" LIMIT TAIL("x"),
+};
+
 TEST(a_nightly_series_below_a_filter_shows_its_interval_after_one_gap)
 {
-    begin(cut_off_rules[0].script);
-    for (int night = 0; night < 4; night++) {
-        EXPECT(OTHERS BROKEN, 1, night < 2 ? "CRITICAL x;" : "");
-        EXPECT(OTHERS, 1439, "");
+    for (size_t i = 0; i < 2 * KAP_COUNT(filtered_rules); i++) {
+        const int attempts = i % 2 ? 20 : 1;
+        begin(filtered_rules[i / 2]);
+        for (int night = 0; night < 4; night++) {
+            EXPECT(OTHERS BROKEN, attempts, night < 2 ? "CRITICAL x;" : "");
+            if (night == 1)
+                acknowledge("x");
+            EXPECT(OTHERS, 1440 - attempts, "");
+        }
+        assert_int_equal(get_no_data_minute("x"), -1);
+        assert_true(is_acknowledged("x"));
+        EXPECT(OTHERS, 3 * 1440, "");
+        assert_int_equal(get_no_data_minute("x"), 3 * 1440 + attempts - 1);
+        EXPECT(OTHERS BROKEN, 1, "CRITICAL x;");
+        assert_false(is_acknowledged("x"));
     }
-    assert_int_equal(get_no_data_minute("x"), -1);
+}
+
+TEST(a_long_outage_below_a_filter_hides_no_later_one_after_an_hour_of_data)
+{
+    for (size_t i = 0; i < 2 * KAP_COUNT(filtered_rules); i++) {
+        begin(filtered_rules[i / 2]);
+        EXPECT(OTHERS BROKEN, 5, "CRITICAL x;");
+        EXPECT(OTHERS, i % 2 ? 3 * 1440 : 1440, "");
+        EXPECT(OTHERS BROKEN, 63, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT(OTHERS, 70, "");
+        EXPECT(OTHERS BROKEN, 1, "CRITICAL x;");
+        assert_false(is_acknowledged("x"));
+    }
+}
+
+TEST(the_time_between_the_points_that_a_selector_chooses_is_no_gap)
+{
+#define PEAK ONLY_DB "|window().period(4h).every(1m)|max('v').as('v').usePointTimes()"
+    static const char *const scripts[] = {
+        FROM("'host'") PEAK LIMIT TAIL("x"),
+        FROM("'host'") PEAK "|groupBy()" LIMIT TAIL("x"),
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        begin(scripts[i]);
+        EXPECT(OTHERS BROKEN, 100, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT(OTHERS "m,host=a,name=db v=100", 1, "");
+        EXPECT(OTHERS BROKEN, 200, "");
+        EXPECT(OTHERS "m,host=a,name=db v=101", 3, "");
+        assert_true(is_acknowledged("x"));
+        EXPECT(OTHERS, i ? 1000 : 70, ""); /* In the second rule, the new group has taken the jump for its interval. */
+        EXPECT(OTHERS BROKEN, 3, "CRITICAL x;");
+        assert_false(is_acknowledged("x"));
+    }
+}
+
+/* The window emits its points from before the outage first. */
+TEST(a_return_notifies_although_a_window_delays_it_above_change_detect)
+{
+    for (int returns_broken = 0; returns_broken < 2; returns_broken++) {
+        begin(FROM("'host'") "|window().period(2m).every(1m)|max('v').as('v')|changeDetect('v')" LIMIT TAIL("x"));
+        EXPECT(BROKEN, 15, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT("", 90, "");
+        EXPECT(returns_broken ? BROKEN : OTHERS, 30, returns_broken ? "CRITICAL x;" : "OK x;");
+        assert_true(!returns_broken || !is_acknowledged("x"));
+    }
 }
 
 TEST(a_return_at_a_higher_level_ends_the_acknowledgement_after_any_silence)
