@@ -118,10 +118,10 @@ static const struct kap_db_schema schema = {
 #define LINGER_NS KAP_MS
 #define APPLY_NS (5 * KAP_S) /* How long a change is kept from SQLite. Most events are deleted within this time. */
 
-/* Queues an operation that has no name and no callback. */
+/* Queues an operation that has no name and no callback, and changes no state. */
 static void queue_steps(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
 {
-    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
+    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n, .order = KAP_DB_OVERTAKING });
 }
 
 static struct kap_str key_bytes(const struct kap_alert_key *key)
@@ -357,9 +357,13 @@ void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, s
     };
     const struct kap_db_step step = { PUT_EVENT, 6, event };
     const struct operation_name name = { 'e', s->seq };
-    const struct kap_db_operation put = {
-        .steps = &step, .n = 1, .name = name_bytes(&name), .done = done, .ctx = ctx, .token = token
-    };
+    const struct kap_db_operation put = { .steps = &step,
+                                          .n = 1,
+                                          .name = name_bytes(&name),
+                                          .done = done,
+                                          .ctx = ctx,
+                                          .token = token,
+                                          .order = KAP_DB_OVERTAKING };
     s->has_row |= !kap_write_behind_run(db->db, &put) && !is_new;
 }
 
@@ -381,9 +385,14 @@ void kap_alert_db_mark_done(struct kap_alert_db *db, struct kap_alert_key key, s
                                            kap_db_text(handler), kap_db_int(wall_ns) };
     const struct kap_db_step step = { PUT_MARKER, 5, marker };
     const struct operation_name name = { 'm', number };
-    kap_write_behind_run(
-        db->db, &(struct kap_db_operation){
-                    .steps = &step, .n = 1, .name = name_bytes(&name), .done = done, .ctx = ctx, .token = token });
+    const struct kap_db_operation put = { .steps = &step,
+                                          .n = 1,
+                                          .name = name_bytes(&name),
+                                          .done = done,
+                                          .ctx = ctx,
+                                          .token = token,
+                                          .order = KAP_DB_OVERTAKING };
+    kap_write_behind_run(db->db, &put);
 }
 
 /* Removes an event from `events` and returns it, or NULL if it is unknown. The caller frees it. */
@@ -430,9 +439,10 @@ static void queue_state_change(struct kap_alert_db *db, const struct kap_db_step
     kap_buf_add(&name, topic);
     kap_buf_addc(&name, '\0');
     kap_buf_add(&name, id);
-    kap_write_behind_run(db->db,
-                         &(struct kap_db_operation){
-                             .steps = step, .n = 1, .name = kap_buf_str(&name), .is_named_by_key = topic.n > 0 });
+    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = step,
+                                                             .n = 1,
+                                                             .name = kap_buf_str(&name),
+                                                             .order = topic.n ? KAP_DB_BY_KEY : KAP_DB_IN_ORDER });
 }
 
 void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
@@ -453,7 +463,8 @@ void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, stru
 void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic)
 {
     const struct kap_db_value value = kap_db_text(topic);
-    queue_steps(db, &(struct kap_db_step){ DROP_STATES, 1, &value }, 1);
+    const struct kap_db_step step = { DROP_STATES, 1, &value };
+    kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = &step, .n = 1, .order = KAP_DB_IN_ORDER });
 }
 
 void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead *letter)

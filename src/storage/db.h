@@ -86,6 +86,15 @@ struct kap_db_step {
     size_t statement, n;
     const struct kap_db_value *values;
 };
+/* How far storage/write_behind.h may reorder an operation. */
+enum kap_db_order {
+    /* The operation follows all earlier ones, and precedes all later ones. */
+    KAP_DB_IN_ORDER,
+    /* The operation changes only the row whose key is its name. Such operations may be sorted by their names. */
+    KAP_DB_BY_KEY,
+    /* The operation touches none of those rows, so it may overtake earlier operations with KAP_DB_BY_KEY. */
+    KAP_DB_OVERTAKING,
+};
 /* An operation, whose `n` steps take effect together or not at all. Queuing copies the steps and their values. */
 struct kap_db_operation {
     const struct kap_db_step *steps;
@@ -97,8 +106,7 @@ struct kap_db_operation {
     kap_db_done_fn done;
     void *ctx;
     uint64_t token;
-    /* It changes only the row whose key is its name, so storage/write_behind.h may reorder consecutive ones. */
-    bool is_named_by_key;
+    enum kap_db_order order;
 };
 /* Queues an operation. It blocks while more than 64 MiB are queued, except on the control loop and while nothing can be
  * written. */

@@ -33,8 +33,8 @@ enum {
     LOG_BYTES = 128 << 20,
     /* Number of operations that are passed to the database at a time. */
     APPLY_OPERATIONS = 1024,
-    /* Most operations that are sorted at a time, which holds the lock for some milliseconds. */
-    SORT_OPERATIONS = 32768,
+    /* Most operations that one sort visits, which holds the lock for some milliseconds. */
+    SORT_OPERATIONS = 65536,
     /* Pause between attempts while nothing can be written. */
     RETRY_MS = 250,
     /* A disk with less free space counts as full. */
@@ -62,10 +62,10 @@ struct operation {
     /* Size of the allocation. */
     size_t bytes;
     enum stage stage;
-    /* It was cancelled while it was being logged. */
+    /* The operation was cancelled while it was being logged. */
     bool is_cancelled;
-    /* It is named by the key of its row, and has not been sorted yet. */
-    bool should_be_sorted;
+    /* A sorted operation gets KAP_DB_IN_ORDER, so that it is not sorted again. */
+    enum kap_db_order order;
     kap_db_done_fn done;
     void *ctx;
     uint64_t token;
@@ -137,20 +137,18 @@ static int64_t now_ns(void)
 
 /* --- Lists --- */
 
-static void append(struct list *l, struct operation *op)
+/* Inserts an operation before `next`, or at the end if that is NULL. */
+static void insert_before(struct list *l, struct operation *op, struct operation *next)
 {
-    op->next = NULL;
-    op->prev = l->last;
-    *(l->last ? &l->last->next : &l->first) = op;
-    l->last = op;
+    op->next = next;
+    op->prev = next ? next->prev : l->last;
+    *(op->prev ? &op->prev->next : &l->first) = op;
+    *(next ? &next->prev : &l->last) = op;
 }
 
-static void prepend(struct list *l, struct operation *op)
+static void append(struct list *l, struct operation *op)
 {
-    op->prev = NULL;
-    op->next = l->first;
-    *(l->first ? &l->first->prev : &l->last) = op;
-    l->first = op;
+    insert_before(l, op, NULL);
 }
 
 static void remove_from_list(struct list *l, struct operation *op)
@@ -198,7 +196,7 @@ static struct operation *copy_operation(struct kap_write_behind *b, const struct
                          nvalues * sizeof(struct kap_db_value) + nbytes;
     struct operation *op = kap_free_list_take(&b->free_list, bytes);
     *op = (struct operation){ .bytes = bytes,
-                              .should_be_sorted = from->is_named_by_key,
+                              .order = from->order,
                               .done = from->done,
                               .ctx = from->ctx,
                               .token = from->token,
@@ -495,23 +493,30 @@ static int compare_names(const void *a, const void *b)
     return kap_str_cmp((*(const struct operation *const *)a)->name, (*(const struct operation *const *)b)->name);
 }
 
-/* Sorts the consecutive operations at the front of the list that are named by their keys. In the order of their
- * arrival, each would change another page of a large table, and each commit would write all these pages. The caller
- * holds the lock. */
+/* If the list begins with an operation that is named by its key, sorts all of those up to the next one that must stay
+ * in order, and puts them just before that one. In the order of their arrival, each would change another page of a
+ * large table, and each commit would write all these pages. The caller holds the lock. */
 static void sort_by_key(struct list *l)
 {
+    if (l->first->order != KAP_DB_BY_KEY)
+        return;
     KAP_AUTO_FREE struct operation **v = NULL;
     size_t n = 0, cap = 0;
-    for (; l->first && l->first->should_be_sorted && n < SORT_OPERATIONS; n++) {
+    struct operation *end = l->first;
+    for (size_t visited = 0; end && end->order != KAP_DB_IN_ORDER && visited < SORT_OPERATIONS; visited++) {
+        struct operation *op = end;
+        end = op->next;
+        if (op->order != KAP_DB_BY_KEY)
+            continue;
         KAP_GROW(v, cap, n + 1);
-        v[n] = l->first;
-        v[n]->should_be_sorted = false;
-        remove_from_list(l, v[n]);
+        v[n++] = op;
+        op->order = KAP_DB_IN_ORDER;
+        remove_from_list(l, op);
     }
     if (n > 1)
         qsort((void *)v, n, sizeof *v, compare_names);
-    while (n > 0)
-        prepend(l, v[--n]);
+    for (size_t i = 0; i < n; i++)
+        insert_before(l, v[i], end);
 }
 
 /* Moves up to `most` operations from a list into the database's queue. The caller holds the lock, which is released

@@ -26,9 +26,9 @@ struct kap_http_thread *kap_http_thread_current(void);
 
 /* The thread's record of the client of one connection. Initialize it with zeros. */
 struct kap_client_pace {
-    int64_t urgent_ns;   /* When it has last prevented pauses, by the monotonic clock. */
-    bool is_interactive; /* Its next request ends a pause. */
-    bool has_written;    /* It has begun a write. */
+    int64_t urgent_ns;   /* When the client has last prevented pauses, by the monotonic clock. */
+    bool is_interactive; /* The client's next request ends a pause. */
+    bool has_written;    /* The client has begun a write on this connection. */
     unsigned refusals;   /* How many of its writes in a row have got 503 (admission.c). */
 };
 

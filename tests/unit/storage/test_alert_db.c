@@ -235,6 +235,12 @@ TEST_WITH(test_topic_states, make_test_dir, drop_test_dir)
     kap_alert_db_drop_topic(db, KAP_STR("t1"));
     load(db);
     assert_string_equal(seen, "state t2 a 3 z\n");
+    /* Queued states are sorted, but stay on their side of the deletion of their topic. */
+    kap_alert_db_put_state(db, KAP_STR("t2"), KAP_STR("c"), 5, KAP_STR("v"));
+    kap_alert_db_drop_topic(db, KAP_STR("t2"));
+    kap_alert_db_put_state(db, KAP_STR("t2"), KAP_STR("b"), 6, KAP_STR("u"));
+    load(db);
+    assert_string_equal(seen, "state t2 b 6 u\n");
     kap_alert_db_close(db);
 }
 

@@ -97,8 +97,8 @@ static void settle(struct kap_write_behind *b)
     assert_int_equal(kap_write_behind_apply_all(b, &err), KAP_OK);
 }
 
-/* Each operation appends its name, so the rows show their order. Only the small letters count as keys. */
-TEST_WITH(consecutive_operations_that_are_named_by_keys_are_sorted_and_pass_no_others, make_test_dir, drop_test_dir)
+/* Each operation appends its name, so the rows show their order. Small letters are keys, and digits may overtake them. */
+TEST_WITH(operations_that_are_named_by_keys_are_sorted_and_pass_none_that_is_in_order, make_test_dir, drop_test_dir)
 {
     static const char *const appending[] = { "INSERT INTO t (v) VALUES (?)" };
     static const struct kap_db_schema own_schema = { "test", migrations, 1, appending, 1 };
@@ -107,15 +107,17 @@ TEST_WITH(consecutive_operations_that_are_named_by_keys_are_sorted_and_pass_no_o
     struct kap_error err;
     OK(kap_write_behind_open(path, &own_schema, (struct kap_write_behind_times){ LINGER_NS, KAP_HOUR }, &b, &err),
        &err);
-    for (const char *letter = "gefZYdXcab"; *letter; letter++) {
+    for (const char *letter = "g2e1fZYd4Xc3ab"; *letter; letter++) {
         const struct kap_db_value value = kap_db_blob(kap_strn(letter, 1));
         const struct kap_db_step step = { 0, 1, &value };
-        kap_write_behind_run(b, &(struct kap_db_operation){
-                                    .steps = &step, .n = 1, .name = value.s, .is_named_by_key = *letter >= 'a' });
+        const enum kap_db_order order = *letter >= 'a'   ? KAP_DB_BY_KEY
+                                        : *letter >= 'A' ? KAP_DB_IN_ORDER
+                                                         : KAP_DB_OVERTAKING;
+        kap_write_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1, .name = value.s, .order = order });
     }
     flush(b);
     settle(b);
-    assert_rows(b, "1=e;2=f;3=g;4=Z;5=Y;6=d;7=X;8=a;9=b;10=c;");
+    assert_rows(b, "1=2;2=1;3=e;4=f;5=g;6=Z;7=Y;8=4;9=d;10=X;11=3;12=a;13=b;14=c;");
     kap_write_behind_close(b);
 }
 
