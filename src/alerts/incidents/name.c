@@ -108,10 +108,21 @@ static void add_hosts(const struct rules *r, struct kap_buf *out)
         kap_buf_adds(out, " hosts");
 }
 
+/* Returns whether all episodes of the incident are those of one alert. It works without the incident's counts. */
+static bool has_one_alert(const struct kap_incident *i)
+{
+    for (const struct kap_incident_alert *s = i->first->next; s; s = s->next) {
+        const struct episode *p = (const struct episode *)(const void *)s;
+        if (!p->earlier || p->earlier->incident != p->incident)
+            return false;
+    }
+    return true;
+}
+
 void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
 {
     struct rules r;
-    if (i->nalerts == 1 && i->first->title.n) {
+    if (i->first->title.n && has_one_alert(i)) {
         kap_buf_add(out, i->first->title);
         return;
     }
@@ -170,7 +181,7 @@ bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *eve
     const struct kap_incident *named[NAMED_MAX] = { NULL }, *open = NULL;
     size_t nnamed = 0, nothers = 0;
     bool is_one_incident = true;
-    kap_incidents_lock(x);
+    kap_incidents_lock_uncounted(x);
     for (size_t i = 0; i < n; i++) {
         const struct kap_incident *in = kap_incidents_at(x, events[i]->id, events[i]->time_ns);
         if (events[i]->level != KAP_LEVEL_OK) {
