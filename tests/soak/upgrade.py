@@ -338,6 +338,25 @@ class Upgrade(unittest.TestCase):
         for path, body in requests:
             wait_for(f'{body} is accepted', lambda: new.request('POST', f'/kapacitor/v1/{path}', body)[0] < 300)
 
+    def test_a_script_that_forwards_waits_for_the_last_member(self):
+        self.begin(RELEASE_6, lambda member: member.write_config('[alertmanager]\n  enabled = true\n  url = "http://127.0.0.1:1"\n'))
+        new, old, last = self.cluster.members
+        forwarding = SCRIPT + '        .alertmanager()\n        // To the top.\n        .forward()\n'
+        requests = [('PATCH', 'tasks/task', {'script': forwarding}), ('POST', 'tasks', {'id': 'other', 'script': forwarding}),
+                    ('POST', 'templates', {'id': 'template', 'script': forwarding})]
+        self.wait_healthy(self.upgrade_member(new))
+        for method, path, body in requests:
+            self.assertIn('works once all members are upgraded', new.request(method, f'/kapacitor/v1/{path}', body)[1], path)
+        new.post('/tasks', {'id': 'harmless', 'script': SCRIPT + ".message('.forward()').alertmanager() // .forward()"})
+        self.assertEqual(new.stop(), 0)
+        self.send(1)
+        wait_for('the members of release 6 page', self.sink.all)
+        self.wait_healthy(new.start())
+        for member in old, last:
+            self.wait_healthy(self.upgrade_member(member))
+        for method, path, body in requests:
+            wait_for(f'{path} is accepted', lambda: new.request(method, f'/kapacitor/v1/{path}', body)[0] < 300)
+
     def test_a_leader_of_release_6_follows_an_inhibition_with_terms(self):
         self.begin(RELEASE_6)
         new, old, _ = self.cluster.members

@@ -7,6 +7,7 @@
 #include "base/memory/mem.h"
 #include "base/threads/thread.h"
 #include "cluster/membership/cluster_impl.h"
+#include "lang/tick/lex.h"
 
 #include <strings.h>
 
@@ -46,6 +47,23 @@ enum { AWAY_PROTOCOL = 8, TERMS_PROTOCOL = 9, FORWARD_PROTOCOL = 9 };
 
 #define TERMS "a match of terms, instead of an expression such as \"team\" == 'db',"
 
+/* Returns whether a script calls forward() after alertmanager(). A user-defined function may have an option of that
+ * name too. */
+static bool calls_forward(struct kap_str script)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_lexer lexer;
+    bool follows_dot = false, has_alertmanager = false;
+    for (kap_lexer_init(&lexer, script, arena); !lexer.done;) {
+        const struct kap_tick_token token = kap_lexer_next(&lexer);
+        if (follows_dot && has_alertmanager && kap_str_is_nocase(token.text, "forward"))
+            return true;
+        has_alertmanager |= follows_dot && kap_str_is_nocase(token.text, "alertmanager");
+        follows_dot = token.type == KAP_TOKEN_DOT;
+    }
+    return false;
+}
+
 /* A use of a key that earlier releases misread. */
 static const struct feature {
     enum kap_definition_kind kind;
@@ -60,6 +78,8 @@ static const struct feature {
     { KAP_DEFINITION_ON_CALL, TERMS_PROTOCOL, "match", kap_match_is_terms, TERMS },
     { KAP_DEFINITION_HANDLER, TERMS_PROTOCOL, "match", kap_match_is_terms, TERMS },
     { KAP_DEFINITION_HANDLER, FORWARD_PROTOCOL, "forward", NULL, "the option forward" },
+    { KAP_DEFINITION_TASK, FORWARD_PROTOCOL, "script", calls_forward, "alertmanager().forward()" },
+    { KAP_DEFINITION_TEMPLATE, FORWARD_PROTOCOL, "script", calls_forward, "alertmanager().forward()" },
 };
 
 /* Returns whether the value of `key`, or anything in it, uses the feature. */

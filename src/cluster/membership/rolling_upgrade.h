@@ -2,8 +2,9 @@
  * definitions (definitions.h) checks each change, whether it comes from the API or from the load directory.
  *
  * Release 0.5.0 ignores an override that has "away", and reads hours such as "fri 18:00 - mon 08:00" as other ones.
- * Release 0.6.0 rejects a handler with the option "forward", and a handler or person whose `match` is written as terms,
- * and would then notify nobody. The terms of heartbeats and inhibitions are stored as matchers, which it reads. */
+ * Release 0.6.0 rejects a handler or script with the option "forward", and a handler or person whose `match` is written
+ * as terms, and would then notify nobody. The terms of heartbeats and inhibitions are stored as matchers, which it
+ * reads. */
 #ifndef KAP_CLUSTER_MEMBERSHIP_ROLLING_UPGRADE_H
 #define KAP_CLUSTER_MEMBERSHIP_ROLLING_UPGRADE_H
 
