@@ -131,6 +131,36 @@ class PageEffects(unittest.TestCase):
                 self.assertEqual(self.plan(moved)[0], lost)
         self.assertEqual(self.plan({'tasks/raid.tick': critical.replace('90', '95')})[0], set())
 
+    def test_a_rule_that_has_never_fired_is_moved_by_its_template_or_its_vars(self):
+        template = TEMPLATE.replace("'load'", "'raid'")
+        task = {**self.site['tasks/load.json'], 'template-id': 'raid'}
+        self.site.update({'templates/raid.tick': template, 'tasks/raid.json': task, 'templates/quiet.tick': template.replace("'ops'", "'none'"),
+                          'tasks/loud.json': {**task, 'template-id': 'quiet', 'vars': {'topic': {'type': 'string', 'value': 'ops'}}}})
+        self.assertEqual(self.apply({}).returncode, 0)
+        for changes, lost in (({'templates/raid.tick': template.replace("'ops'", "'opps'")}, {'any alert of the task raid'}),
+                              ({'tasks/loud.json': {'vars': {}}}, {'any alert of the task loud'}),
+                              ({'templates/raid.tick': template.replace('9', '8')}, set()),
+                              ({'templates/quiet.tick': template.replace("'ops'", "'opps'")}, set())):
+            with self.subTest(changes=changes):
+                self.assertEqual(self.plan(changes)[0], lost)
+
+    def test_the_alerts_that_a_cell_forwards_count_at_its_top(self):
+        cell, = self.enterContext(Cluster(BUILD, ('cell',))).members
+        cell.write_config(f'[alertmanager]\n  enabled = true\n  url = "{self.server.url}"\n')
+        cell.start().post('/alerts/topics/ops/handlers', {'id': 'top', 'kind': 'alertmanager', 'options': {'forward': True}})
+        for task in 'disk', 'only_in_cell':  # The top has a task of the first name too.
+            cell.post('/tasks', {'id': task, 'script': DISK.replace('disk:', f'cell-{task}:'), 'status': 'enabled'})
+        cell.write('disk,team=db,host=open used=99\ndisk,team=db,host=ended used=99')
+        forwarded = {f'cell-{task}:{host}' for task in ('disk', 'only_in_cell') for host in ('open', 'ended')}
+        wait_for('the pages', lambda: forwarded <= {alert for path, alert in set(self.received) if path != '/chat'})
+        cell.write('disk,team=db,host=ended used=1')
+        wait_for('the recovery', lambda: self.server.get('/alerts/topics/ops/events/cell-only_in_cell:ended')['state']['level'] == 'OK')
+        wait_settled([self.server])
+        for changes, lost in (({'handlers/page.json': None}, forwarded | {'disk:pg7', 'load'}), ({'tasks/disk.tick': None}, {'disk:pg7', 'disk:web1'}),
+                              ({'handlers/page.json': {'id': 'renamed'}}, set())):
+            with self.subTest(changes=changes):
+                self.assertEqual(self.plan(changes)[0], lost)
+
     def test_a_maintenance_does_not_hide_a_lost_page(self):
         self.server.post('/alerts/silences', {'tags': {'team': 'db'}, 'duration': '72h'})
         inhibition = {'source': ['team="web"'], 'target': ['team="db"']}

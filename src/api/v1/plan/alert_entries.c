@@ -1,6 +1,7 @@
 /* Implements alert_entries.h. Scripts are evaluated when the first alert of their task needs them. */
 #include "api/v1/plan/alert_entries.h"
 
+#include "alerts/state/events/forwarded_event.h"
 #include "alerts/state/events/identity.h"
 #include "alerts/state/events/posted_event.h"
 #include "alerts/state/events/rule.h"
@@ -94,7 +95,9 @@ static void change_task(const struct kap_alert_entries *all, struct task *t, jso
     t->is_enabled[KAP_PLAN_AFTER] = graph && status.n ? kap_str_is(status, "enabled") : t->is_enabled[KAP_PLAN_BEFORE];
     t->is_edited = graph && former &&
                    (!kap_str_eq(kap_json_get_str(stored, "script"), kap_json_get_str(merged, "script")) ||
-                    json_object_size(json_object_get(change, "vars")));
+                    json_object_size(json_object_get(change, "vars")) ||
+                    json_object_size(json_object_get(stored, "vars")) >
+                        json_object_size(json_object_get(merged, "vars")));
 }
 
 static const struct task *get_task(struct kap_alert_entries *all, struct kap_str id)
@@ -332,7 +335,8 @@ const struct kap_alert_entry *kap_alert_entries_find(struct kap_alert_entries *a
         enter_by_name(all, entry, KAP_PLAN_AFTER, get_addressed_name(ev));
     } else if (origin == KAP_FROM_PROMETHEUS) {
         enter_from_post(all, ev, entry);
-    } else if (kap_str_has_prefix(ev->node, KAP_STR("aggregate:"))) {
+    } else if (kap_event_is_forwarded(ev) || kap_str_has_prefix(ev->node, KAP_STR("aggregate:"))) {
+        /* No task of this server has raised the alert. */
         enter_at_topic(all, &entry->sides[KAP_PLAN_BEFORE], ev->topic);
         enter_at_topic(all, &entry->sides[KAP_PLAN_AFTER], ev->topic);
     } else {
@@ -349,12 +353,34 @@ static bool can_be_critical(const struct kap_graph_node *node)
     return *(const struct kap_expr *const *)crit != NULL;
 }
 
+static void collect_task_id(void *ids, const struct kap_task_input *task)
+{
+    json_array_append_new(ids, json_stringn(task->id.p, task->id.n));
+}
+
+/* Returns a new object whose keys are the IDs of the tasks that change, and of the enabled ones whose templates do. */
+static json_t *list_changed_tasks(const struct kap_alert_entries *all)
+{
+    json_t *changed = json_object();
+    json_auto_t *enabled = json_array();
+    json_object_update(changed, json_object_get(all->changes, "tasks"));
+    if (json_object_size(json_object_get(all->changes, "templates")))
+        kap_tasks_each_enabled(all->api->tasks, collect_task_id, enabled);
+    for (size_t i = 0; i < json_array_size(enabled); i++) {
+        const struct kap_str id = kap_json_text(json_array_get(enabled, i));
+        json_auto_t *stored = kap_tasks_get_rule(all->api->tasks, KAP_DEFINITION_TASK, id);
+        if (kap_plan_find_change(all->changes, "templates", kap_json_get_str(stored, "template-id")))
+            json_object_setn_new(changed, id.p, id.n, json_true());
+    }
+    return changed;
+}
+
 void kap_alert_entries_each_edited(struct kap_alert_entries *all,
                                    void (*fn)(void *ctx, const struct kap_alert_entry *entry,
                                               const struct kap_event *ev),
                                    void *ctx)
 {
-    json_t *changes = json_object_get(all->changes, "tasks");
+    json_auto_t *changes = list_changed_tasks(all);
     struct kap_event ev = { .level = KAP_LEVEL_CRITICAL, .tags = kap_tags_new(NULL, 0) };
     ev.id = ev.name = ev.message = ev.details = ev.group = ev.category = KAP_STR("");
     for (void *it = json_object_iter(changes); it; it = json_object_iter_next(changes, it)) {
