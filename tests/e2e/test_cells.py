@@ -344,6 +344,23 @@ class Growth(Site):
     def test_a_new_cell_continues_and_ends_the_alerts_of_its_hosts(self):
         self.check_new_cell()
 
+    def test_a_cell_that_has_only_lost_partitions_ends_the_alerts_of_a_host_that_returns_to_another_cell(self):
+        """The hosts 1 and 3 have been dead for longer than any cell reads back. Cell 0 repeats their alerts for as long as it has them."""
+        self.start(cells=1)
+        old = self.cells[0].members[0]
+        for age in 9005, 9000:
+            self.send({1: 95, 3: 95}, age)
+        self.usage |= {0: 95, 5: 5}
+        self.expect_later('CRITICAL', 'dead', 1, 3)
+        self.expect('CRITICAL', 'host_busy', 0, 1, 3)
+        self.grow(lambda: None)
+        wait_for('the release', lambda: 'released the partitions' in old.log.read_text())
+        self.usage[1] = 5
+        self.expect_later('OK', 'dead', 1)
+        self.expect('OK', 'host_busy', 1)
+        for server in old, self.top:
+            wait_equal(f'the alerts of {server.hostname}', lambda s=server: set(self.list_open(s)), {'host_busy/h0', 'host_busy/h3', 'dead/h3'}, 45)
+
     def test_a_host_that_moves_keeps_its_alert_and_its_watch_in_another_database(self):
         job = make_rule('job', '.crit(lambda: "usage_user" > 90)').replace('"telegraf"', '"jobs"')
         self.tasks = {'job': job, 'dead': DEAD.replace('"telegraf"', '"jobs"')}

@@ -5,6 +5,7 @@
 #include "alerts/state/events/labels.h"
 #include "alerts/state/table/table.h"
 #include "api/console/alerts/alert_retire.h"
+#include "base/daemon/cell_identity.h"
 #include "base/daemon/shadow.h"
 #include "base/encoding/json_member.h"
 #include "base/logging/log.h"
@@ -131,8 +132,17 @@ static void follow_other_cell(void *ctx, const struct kap_listed_alert *a)
     }
 }
 
+/* Returns whether this round is to list all open alerts of the top. */
+static bool is_search_due(const struct kap_top_sync *t)
+{
+    return t->rounds % ROUNDS_PER_SEARCH == 0 || kap_clock_wall(t->api->clock) - t->move.ended_ns < RECENT_MOVE_NS;
+}
+
+/* A cell that has only lost partitions, as the first of two has, stores no move. So each of several cells checks. */
 static enum kap_status follow_other_cells(struct kap_top_sync *t, struct kap_error *err)
 {
+    if (!(kap_cell_identity_get()->has_other_cells || t->move.ended_ns) || !is_search_due(t) || kap_is_shadow())
+        return KAP_OK;
     json_auto_t *alerts = json_object();
     KAP_TRY(kap_top_list_alerts(&t->top, "state=free,taken,silenced,ended", alerts, err));
     struct kap_listing *listing = kap_listing_new(t->api->topics);
@@ -146,8 +156,7 @@ static enum kap_status follow_other_cells(struct kap_top_sync *t, struct kap_err
 static enum kap_status settle_moved_alerts(struct kap_top_sync *t, struct kap_error *err)
 {
     json_auto_t *earlier = KAP_STEAL(t->leftovers);
-    const bool is_due = json_object_size(earlier) || t->rounds % ROUNDS_PER_SEARCH == 0 ||
-                        kap_clock_wall(t->api->clock) - t->move.ended_ns < RECENT_MOVE_NS;
+    const bool is_due = json_object_size(earlier) || is_search_due(t);
     if (!t->move.ended_ns || !is_due || kap_is_shadow())
         return KAP_OK;
     t->leftovers = json_object();
@@ -155,7 +164,7 @@ static enum kap_status settle_moved_alerts(struct kap_top_sync *t, struct kap_er
     for (void *it = json_object_iter(t->leftovers); it; it = json_object_iter_next(t->leftovers, it))
         if (json_object_get(earlier, json_object_iter_key(it)))
             KAP_TRY(kap_moved_alerts_end_leftover(&t->top, json_object_iter_value(it), err));
-    return follow_other_cells(t, err);
+    return KAP_OK;
 }
 
 static enum kap_status adopt_abandoned_alerts(struct kap_top_sync *t, struct kap_error *err)
@@ -180,7 +189,7 @@ static int64_t run_round(void *ctx)
     t->move = move;
     t->rounds++;
     const bool has_failed = follow_users(t, &err) != KAP_OK || settle_moved_alerts(t, &err) != KAP_OK ||
-                            adopt_abandoned_alerts(t, &err) != KAP_OK;
+                            follow_other_cells(t, &err) != KAP_OK || adopt_abandoned_alerts(t, &err) != KAP_OK;
     if (has_failed && !t->has_logged_failure && !t->is_stopping)
         kap_log(KAP_LOG_WARN, "kafka", "cannot learn which alerts were ended and which hosts were retired at the top",
                 kap_kv_s("err", err.msg));

@@ -4,7 +4,7 @@
  * - It copies the top's retirements, and ends the alerts that were ended there. So these actions have the same effect
  * as on a single cluster.
  * - After a move, it keeps looking for the alerts of its new hosts (moved_alerts.h), since a host may return later.
- * It also ends the alerts of its former hosts that another cell has continued.
+ * - It ends the alerts of its former hosts that another cell has continued.
  * - It continues the alerts of its hosts that no cell repeats any more.
  *
  * Nothing is stored, so any member can continue. The requests run on a timer. */
