@@ -145,7 +145,7 @@ class Forwarding(unittest.TestCase):
             member.process.send_signal(signal.SIGSTOP)
         self.assertEqual(a.request('POST', '/kapacitor/v1/write?db=d&rp=r', 'm v=1')[0], 503)
         line = '\nRefuses writes: this member is in a minority, and forwarding is on for d\n'
-        wait_for('the status says so', lambda: line in a.client('kapacitor', 'status')[1], 30)
+        wait_for('the status says so', lambda: line in a.client('kapacitor', 'status', check=False)[1], 30)
         for member in others:
             member.process.send_signal(signal.SIGCONT)
         wait_for('it says so no more', lambda: 'refuses-writes' not in a.get('/cluster/status'), 30)

@@ -107,5 +107,6 @@ class Feed:
             given[n % self.ids] = time.monotonic()
 
     def waiting(self) -> bool:
-        """Whether a member that is well has still to get something."""
-        return self.influxdb.waiting() or any(o.buffer and o.choose().well for o in list(self.outputs.values()))
+        """Whether a member that is well has still to get something. A removed server refuses all writes, so it does not count."""
+        receivers = [output.choose() for output in list(self.outputs.values()) if output.buffer]
+        return self.influxdb.waiting() or any(member.well and member in self.cluster.members for member in receivers)
