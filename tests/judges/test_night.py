@@ -95,6 +95,13 @@ class PlantedFaults(unittest.TestCase):
         self.assert_always_found({6}, lambda night, to: night.add(make_message(to, 50, 30)))
         self.assert_always_found({6}, lambda night, to: night.add(*(make_message(to, 50, delay) for delay in (1, 2, 3))))
 
+    def test_a_late_change_of_a_group_excuses_one_repeat(self):
+        for delays, promises in ([30.5], []), ([30.5, 31.5], [6]):
+            night = Night().add(*(make_message('post-groups', 50, delay) for delay in delays))
+            other = night.record.alerts['h2.cpu'] = Alert('h2.cpu', night.alert.rule, 'h2')
+            other.holds.append(Span(0, 80, what='silence'))
+            self.assertEqual(night.list_promises(), promises)
+
     def test_an_old_event_after_a_newer_one(self):
         self.assert_always_found({9}, lambda night, to: night.add(make_message(to, 10, 52), make_message(to, 50, 12.5)))
 
