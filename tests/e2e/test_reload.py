@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_delivered, wait_equal, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 DBRPS = [{'db': 'machine', 'rp': 'autogen'}]
@@ -116,6 +116,54 @@ class Reload(unittest.TestCase):
         minutes(20, 21, 10)
         wait_for('the recovery', lambda: len(sink.all()) > 1)
         self.assertEqual([(d.event['level'], d.event['duration'] // 60e9) for d in sink.all()], [('CRITICAL', 0), ('OK', 10)])
+
+    def write_to_last_node(self, sink, second, fields):
+        """Writes one point, and waits until the script's last node has posted it to the sink."""
+        known = len(sink.all())
+        self.server.write(f'm {fields} {START + second}', precision='s')
+        wait_for('the point has passed', lambda: len(sink.all()) > known)
+        wait_delivered([self.server])
+
+    def check_undone_edit(self, original, edited):
+        """The node's own topic still has the OK from before the edit, while the alert has opened again elsewhere."""
+        sink, points = Sink(), Sink()
+        self.addCleanup(sink.close)
+        self.addCleanup(points.close)
+        self.server.post('/alerts/topics/ops/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': sink.url}})
+
+        def make_script(text):
+            alert = """|alert().id('a').crit(lambda: "v" > 1).stateChangesOnly()"""
+            return ("var data = stream|from().measurement('m')\ndata" + text.format(alert=alert, url=sink.url)
+                    + f"\ndata|httpPost('{points.url}')")
+
+        self.create(make_script(original))
+        for second, step in enumerate([2, 0, edited, 2, original, 2, 0, edited, 2, original, 0]):
+            if isinstance(step, str):
+                self.define(make_script(step))
+            else:
+                self.write_to_last_node(points, second, f'v={step}')
+        wait_equal('the notifications', lambda: [d.event['level'] for d in sink.all()], ['CRITICAL', 'OK'] * 3)
+
+    def test_an_alert_goes_on_when_its_node_gets_an_earlier_number_again(self):
+        self.check_undone_edit("{alert}.post('{url}')", """|where(lambda: "v" >= 0){alert}.post('{url}')""")
+
+    def test_an_alert_goes_on_when_its_node_gets_its_handlers_back(self):
+        self.check_undone_edit("{alert}.topic('ops').log('/dev/null')", """|where(lambda: "v" >= 0){alert}.topic('ops')""")
+
+    def test_a_node_does_not_continue_the_alert_of_another_one_with_the_same_id(self):
+        sink, points = Sink(), Sink()
+        self.addCleanup(sink.close)
+        self.addCleanup(points.close)
+
+        def make_script(least):
+            alerts = (f"""data|alert().message('{field}').crit(lambda: "{field}" > 1).stateChangesOnly().post('{sink.url}')""" for field in 'ab')
+            return '\n'.join([f"""var data = stream|from().measurement('m')|where(lambda: "a" >= {least})""", *alerts, f"data|httpPost('{points.url}')"])
+
+        self.create(make_script(0))
+        self.write_to_last_node(points, 0, 'a=0,b=2')
+        self.define(make_script(-1))
+        self.write_to_last_node(points, 1, 'a=2,b=2')
+        wait_equal('the notifications', lambda: [(d.event['message'], d.event['level']) for d in sink.all()], [('b', 'CRITICAL'), ('a', 'CRITICAL')])
 
 
 class InACluster(unittest.TestCase):

@@ -43,6 +43,8 @@ struct kap_event_state {
     uint32_t silent_since_s;
 };
 
+struct kap_graph;
+
 /* Identifies a group of an alert node and its event ID. The node uses it to look up the stored state when the group
  * receives its first message with that ID. */
 struct kap_alert_lookup {
@@ -52,6 +54,8 @@ struct kap_alert_lookup {
     struct kap_str task, run, group, id;
     /* Identifies the alert node (alerts/state/events/rule.h). */
     const struct kap_sym *rule;
+    /* The graph of the node's task, or NULL if it is unknown. Commands do not carry it. */
+    const struct kap_graph *graph;
 };
 
 struct kap_event {

@@ -35,6 +35,21 @@ static struct found_state find_in_topic(struct kap_topics *ts, struct kap_str to
     return (struct found_state){ 0 };
 }
 
+/* Returns whether another alert node, which the task still has, has raised the source. Nodes without id() give a group
+ * the same event ID, so only their names tell them apart. */
+static bool is_of_other_node(const struct kap_alert_source *s, const struct kap_alert_lookup *who)
+{
+    const struct kap_alert_rule was = kap_rule_read(s->rule);
+    if (!who->graph || kap_str_eq(was.node, kap_rule_read(who->rule).node))
+        return false;
+    for (size_t i = 0; i < who->graph->n; i++) {
+        const struct kap_graph_node *node = who->graph->nodes[i];
+        if (node->type->has_handlers && kap_str_is(was.node, node->name))
+            return !was.hashes.naming || was.hashes.naming == kap_rule_compute_hashes(node).naming;
+    }
+    return false;
+}
+
 /* Looks for the group's open alert in the anonymous topic of another node. A node's number, and so its topic, changes
  * if another node is inserted above it. Rows of the present run do not count, as they really belong to other nodes. */
 static struct found_state find_renumbered(struct kap_topics *ts, const struct kap_alert_lookup *who, uint64_t key)
@@ -43,10 +58,21 @@ static struct found_state find_renumbered(struct kap_topics *ts, const struct ka
     for (size_t at = 0; (o = kap_row_next_of_task(ts, who->task, who->id, &at));) {
         const struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
         if (s && kap_topic_is_anonymous(kap_sym_str(o->topic->name)) &&
-            !kap_str_eq(kap_rule_read(s->rule).run, who->run))
+            !kap_str_eq(kap_rule_read(s->rule).run, who->run) && !is_of_other_node(s, who))
             return (struct found_state){ o->topic, o->state, s };
     }
     return (struct found_state){ 0 };
+}
+
+/* Returns whether the node's state in its anonymous topic is left from before an edit, while its alert is open in
+ * another topic. That happens if an edit gives the node an earlier number again, or gives it its handlers back. */
+static bool is_left_over(struct kap_topics *ts, const struct kap_alert_lookup *who, struct found_state own,
+                         struct found_state other)
+{
+    struct kap_str run;
+    return !own.source && other.source && !is_of_other_node(other.source, who) &&
+           kap_encoded_event_get_run(kap_state_get_event(ts, own.topic, own.state), &run) &&
+           !kap_str_eq(run, who->run) && !kap_str_eq(run, kap_rule_read(other.source->rule).run);
 }
 
 /* Returns the level and times with which the group continues. They are those of its own source if it has one. */
@@ -92,12 +118,14 @@ bool kap_topics_restore_group(struct kap_topics *ts, const struct kap_alert_look
     kap_lock(&ts->lock);
     const uint64_t key = ts->table.nopen ? kap_alert_source_make_key(who->task, who->group) : 0;
     const struct found_state own = find_in_topic(ts, who->anonymous, who, key);
-    struct found_state found = own.state ? own : find_in_topic(ts, who->named, who, key);
-    if (!found.state && key)
-        found = find_renumbered(ts, who, key);
+    struct found_state other = find_in_topic(ts, who->named, who, key);
+    if (!other.state && key)
+        other = find_renumbered(ts, who, key);
+    const bool is_own = own.state && !is_left_over(ts, who, own, other);
+    const struct found_state found = is_own ? own : other;
     if (found.state)
         *ret = read_found_state(ts, found, who->run);
-    *ret_continues = key && (has_earlier_rows(ts, who, key) || (found.source && who->anonymous.n && !own.state));
+    *ret_continues = key && (has_earlier_rows(ts, who, key) || (found.source && who->anonymous.n && !is_own));
     kap_unlock(&ts->lock);
     return found.state;
 }

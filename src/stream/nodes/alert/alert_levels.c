@@ -252,7 +252,8 @@ struct kap_alert_lookup alert_make_lookup(struct kap_node *n, const struct state
                                       .run = kap_node_task_run(n),
                                       .group = kg ? kap_group_id(kg) : KAP_STR(""),
                                       .id = event_id,
-                                      .rule = s->compiled->rule };
+                                      .rule = s->compiled->rule,
+                                      .graph = n->gn->graph };
 }
 
 /* Returns the topic's latest event of the ID. If there is none, the result has the level OK and the time INT64_MIN. */
