@@ -223,7 +223,7 @@ class Damage(unittest.TestCase):
         for kind, way in itertools.product(sorted(crashed | stopped), WAYS):
             print(kind, way.__name__, flush=True)
             self.is_whole()
-            if kind in crashed:
+            if kind in crashed or kind == 'recent-kills.checkpoint':  # Only the start after a kill writes that file.
                 self.crash_with({kind})
             else:
                 if kind.startswith('history/sent/'):  # Only the member that sends notifications writes their texts.
