@@ -195,8 +195,10 @@ class Service(unittest.TestCase):
         self.assertNotIn('warning', self.type(read_commands(page, title)))
 
     def paste(self, title):
-        """Gives a block of the upgrade page to a shell as a whole, and waits until the server is healthy."""
-        (self.system.root / 'root/block').write_text(read_block(title))
+        """Gives a block of the upgrade page to a shell as a whole, and waits until the server is healthy.
+        The test upgrades the archive to itself, so its version stands in for that of the previous release."""
+        version = re.match(r'kapacitor-(\d+\.\d+\.\d+)', ARCHIVE.name)[1]
+        (self.system.root / 'root/block').write_text(read_block(title).replace('/kapacitor-0.6.0-', f'/kapacitor-{version}-'))
         self.assertNotIn('warning', self.type('bash <block'))
         self.type("timeout 60 sh -c 'until kapacitor status >/dev/null; do sleep 0.2; done'")
 

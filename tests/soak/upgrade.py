@@ -158,7 +158,8 @@ class Upgrade(unittest.TestCase):
         wait_for('two steps', lambda: people['ben'].all(), 30)
         replace_programs()
         last = self.cluster.members[-1]
-        wait_for('the third step is next', lambda: last.get('/alerts/events/paged/Full')['escalation'][0]['step'] == 2)
+        # A migrated alert shows its escalation once the new leader has examined it, about a second after the start.
+        wait_equal('the steps taken', lambda: [e['step'] for e in last.get('/alerts/events/paged/Full').get('escalation', [])], [2])
         last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
         wait_for('the third step', people['eva'].all)
         self.assertEqual(last.request('POST', '/api/v2/alerts', [alert | {'endsAt': time.strftime('%FT%TZ', time.gmtime())}])[0], 200)
