@@ -523,6 +523,27 @@ static void play_storm(struct kap_random *random)
     assert_in_range(n.ncalls, 1, 3);
 }
 
+/* While Twilio fails, the second step names the person on call again, and its page replaces the waiting one. */
+static void play_repeated_step_during_outage(struct kap_random *random)
+{
+    struct night n;
+    init_night(&n, random);
+    n.options.contacts = SMS_THEN_CALL;
+    n.options.step_ns = KAP_MINUTE;
+    n.options.repeats_first_step = true;
+    n.fault = UNAVAILABLE;
+    n.fault_ns = START_NS;
+    n.fault_end_ns = START_NS + 2 * KAP_MINUTE;
+    plan(&n, (struct action){ START_NS, RAISE, 0, KAP_LEVEL_CRITICAL });
+    plan(&n, (struct action){ START_NS + 30 * KAP_S + draw_time(&n, 5 * KAP_S), RAISE, HOSTS, KAP_LEVEL_CRITICAL });
+    play(&n);
+}
+
+TEST(a_failing_contact_stays_a_problem_when_its_page_is_replaced)
+{
+    for_seeds(5, play_repeated_step_during_outage);
+}
+
 TEST(random_nights_reach_the_person_on_call_and_let_the_next_one_sleep)
 {
     for_seeds(40, play_random_night);

@@ -15,6 +15,9 @@
 #include <assert.h>
 #include <stdatomic.h>
 
+/* The page that replaces a dropped one reaches the dispatcher within this time. */
+#define REPLACEMENT_NS (5 * KAP_S)
+
 /* An announced event that is not queued within this time is assumed to be delivered by another member. */
 #define ANNOUNCEMENT_TTL_NS (10 * KAP_S)
 #define KEPT_QUEUES 1024 /* Up to this number of ID queues, empty ones are kept for the next event of their ID. */
@@ -183,7 +186,8 @@ static void append_delivery(struct kap_dispatch *d, struct id_queue *q, const st
     q->last = &del->next;
     struct handler_queue *hq = q->handler_queue;
     if (hq->pending++ == 0) {
-        hq->pending_since_ns = now_ns;
+        if (!hq->replaced_ns || now_ns - hq->replaced_ns > REPLACEMENT_NS)
+            hq->pending_since_ns = now_ns;
         hq->send_queue = dispatch_choose_send_queue(d, hq);
     }
     hq->send_queue->pending++;

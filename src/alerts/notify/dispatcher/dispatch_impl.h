@@ -201,6 +201,8 @@ struct handler_queue {
     int64_t failing_since_ns;
     /* Since when deliveries have been pending. */
     int64_t pending_since_ns;
+    /* When a page was last dropped in favour of a later one, which continues its wait. */
+    int64_t replaced_ns;
     /* Number of outcomes that the caller has not yet confirmed with kap_dispatch_send_all(). Until it does, it may
      * queue events that have to go first. */
     size_t unconfirmed;

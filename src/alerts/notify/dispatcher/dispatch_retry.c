@@ -126,7 +126,9 @@ static void finish_attempt(struct kap_dispatch *d, const struct attempt *a, enum
         sq->retry_after_ns = KAP_MAX(sq->retry_after_ns, dispatch_now(d) + retry_after_ns);
     dispatch_end_attempt(q);
     hq->unconfirmed += d->opts.confirms_outcomes;
-    if (a->state != KAP_PAGE_DUE) {
+    if (a->state == KAP_PAGE_REPLACED) {
+        hq->replaced_ns = dispatch_now(d);
+    } else if (a->state != KAP_PAGE_DUE) {
         /* Nothing was sent. Earlier failures no longer matter if nothing else waits. */
         hq->failing_since_ns = hq->pending > 1 ? hq->failing_since_ns : 0;
     } else if (verdict == KAP_SENT) {
