@@ -1115,6 +1115,8 @@ TEST(former_members_do_not_count_again_after_a_rolling_restart)
     const int refused = members_judge_input(m).refused;
     members_run(m, KAP_CUT_OFF_NS);
     const struct members_input_verdict v = members_judge_input(m);
+    members_end_feed(m);
+    members_run(m, KAP_S); /* Each source frees itself at its next point. */
     members_free(m);
     assert_int_equal(v.refused, refused);
     assert_true(v.longest_ns < HANGS_NS);

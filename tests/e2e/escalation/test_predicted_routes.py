@@ -156,7 +156,7 @@ class PredictedRoutes(unittest.TestCase):
         request = {}
         for kind, key, body, _, _ in changes:
             request.setdefault(kind, {})[key] = body
-        plan = self.server.post('/definitions/plan', request)
+        plan = self.server.post('/definitions/plan', request, timeout=120)  # The soak's plan routes 400 sites at 500 times each.
         named = {effect: {a['id']: group['message'] for group in plan[effect] for a in group['alerts']} for effect in ('lost', 'gained')}
         for _, _, body, method, path in changes:
             self.assertIn(self.server.request(method, f'/kapacitor/v1{path}', body)[0], (200, 201, 204))

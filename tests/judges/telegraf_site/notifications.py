@@ -15,7 +15,7 @@ from .data import INTERVAL, PROBLEMS
 from .tasks import DEADMEN
 
 AUDIT_REACH = 240  # seconds for which a gap shows in the windows of the audit
-NO_DATA_AFTER = 300  # An open alert is sent again if its series returns in a bad state after a pause of so many seconds.
+OUTAGE = 3600  # An open alert is sent again if its series returns in a bad state after a gap of so many seconds. Late points are no gap.
 # Seconds between the last bad result and the recovery, if that is more than one round. A rate skips the reset of its counter.
 RECOVERY_LAG = {'mem_peak': 60, 'net_errors': 2 * INTERVAL}
 Key = tuple[str, int, str, int]  # task, host, level, time
@@ -29,8 +29,7 @@ class Pause(NamedTuple):
 
     def predict_return(self, task: str) -> tuple[float, float]:
         """Returns the earliest and the latest time that the task's first result after this pause can have."""
-        first = self.end if self.loses_points else self.begin
-        return first - INTERVAL, first + INTERVAL + 60 * (task == 'mem_peak')
+        return self.end - INTERVAL, self.end + INTERVAL + 60 * (task == 'mem_peak')
 
 
 class Notifications:
@@ -82,11 +81,12 @@ class Notifications:
         return 'right' if task.startswith('audit') and has_gap else 'false'
 
     def judge_return(self, task: str, host: int, at: int) -> str:
-        """An open alert may be sent once more, with the first result after a long pause of its host."""
+        """An open alert may be sent once more, with the first result after an outage of its host."""
         for pause in self.pauses:
             earliest, latest = pause.predict_return(task)
             is_first = (task, host, pause.begin) not in self.returns
-            if host in pause.hosts and pause.end - pause.begin + INTERVAL >= NO_DATA_AFTER and earliest <= at <= latest and is_first:
+            is_outage = pause.loses_points and pause.end - pause.begin + INTERVAL >= OUTAGE
+            if host in pause.hosts and is_outage and earliest <= at <= latest and is_first:
                 self.returns.add((task, host, pause.begin))
                 return 'right'
         return 'false'
@@ -102,7 +102,7 @@ class Notifications:
         with self.lock:
             missing = collections.Counter(task for task, _, _, at in self.expected - self.seen if at <= due)
             for pause in self.pauses:
-                if pause.begin + NO_DATA_AFTER + INTERVAL <= pause.end < due - 60:
+                if pause.loses_points and pause.begin + OUTAGE + INTERVAL <= pause.end < due - 60:
                     missing.update(self.list_missing_returns(pause))
             for task, (_, seconds) in DEADMEN.items():
                 for hosts, begin, end, _ in self.pauses:
