@@ -9,7 +9,7 @@ from .workloads import FIGURES
 
 Figures = dict[str, Any]
 REFERENCE = 'Kapacitor 1.5.7'
-SITES = 'site', 'site-cluster', 'site-large'
+SITES = 'site-small', 'site-cluster', 'site-large'
 SITE_ROWS = {'cpu_us': 'processor µs a point', 'mib': 'resident MiB', 'disk': 'bytes written to disk for a point'}
 STACKS = {'kapacitor': 'this', 'prometheus': 'Prometheus, Alertmanager', 'victoria': 'vmalert, Alertmanager',
           'rule-files': 'this, with the rule file on Prometheus', 'fast-rule-files': 'the same, with as many queries as Prometheus'}
@@ -46,7 +46,7 @@ A program that only receives, inflates and scans the requests takes {ours['floor
 def render_sizing(*sites: list[Figures]) -> str:
     columns = {f'{ours["hosts"]:,} hosts' + f', {ours["members"]} members' * (ours['members'] > 1): ours for ours, *_ in sites}
     titles = SITE_ROWS | {'input_log': 'bytes in the input log for a point', 'sent': 'bytes sent to other members for a point'}
-    return f'''The same site is the basis for [sizing machines](../docs/start/install.md#sizing).
+    return f'''Larger sites of this kind are the basis for [sizing machines](../docs/start/install.md#sizing).
 A cluster's figures are those of its costliest member.
 
 {compare_columns(columns, titles)}'''
