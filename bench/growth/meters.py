@@ -1,4 +1,5 @@
 """Measures what the servers of one outage use in each phase: processor time and memory, or else counted instructions."""
+import mmap
 import os
 import re
 import subprocess
@@ -15,6 +16,13 @@ PERIODIC_FUNCTIONS = 'run_round*', 'write_if_due*', 'on_save_timer*', 'kap_tasks
 # A server stores and compacts its alerts up to this long after a burst. A large site is still busy then, so without the wait only its phase
 # would include that work.
 DEFERRED_S = 2
+WARM_BYTES = 1 << 30  # more than the servers and their files take anew in any phase
+
+
+def warm_free_memory() -> None:
+    """A hypervisor may take free memory back, and its next use then costs five times as much. A small site gets by with
+    pages that were just freed, so without this only the large one would pay for that."""
+    mmap.mmap(-1, WARM_BYTES, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
 
 
 class Cost(NamedTuple):

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-from meters import Cost, Meter
+from meters import Cost, Meter, warm_free_memory
 from readers import PATIENCE_S, ChangeStream, fetch, list_reads, run_client, run_together
 from receiver import Notification, Receiver, WrongResult
 from sites import Site
@@ -177,6 +177,8 @@ class Outage:
 
     def play_phase(self, name: str, action: Callable[[], None], then_check: Callable[[], None] | None = None) -> None:
         """The cost of `then_check` counts for no phase."""
+        if self.meter.is_real_time:
+            warm_free_memory()
         with self.watch_readiness(name):
             action()
             self.result.costs[name] = self.meter.end_phase()
