@@ -174,7 +174,10 @@ class Versions(unittest.TestCase):
         version = re.search(r"project\(.*version: '([\d.]+)'", (ROOT / 'meson.build').read_text())[1]
         for program in ('kapacitord', 'kapacitor', 'kapacitor-ctl'):
             self.assertIn(f' {version}', run(BUILD / 'cmd' / program, 'version'))
-        self.assertIn(f'\n## {version}\n', (ROOT / 'CHANGELOG.md').read_text())
+        # A snapshot sorts before the release of its version, so that version must not have been released yet.
+        newest, *older = re.findall(r'(?m)^## (.*)', (ROOT / 'CHANGELOG.md').read_text())
+        self.assertIn(newest, (version, 'Unreleased'))
+        self.assertNotIn(version, older)
 
 
 class Rules(unittest.TestCase):
