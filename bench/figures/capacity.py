@@ -43,7 +43,7 @@ def render_cold_start(sites: list[Figures]) -> str:
         'behind_s': 'seconds until no host is behind any more', 'refused': 'writes refused', 'timeouts': 'writes without a response in 5 s',
         'first_cpu_us': 'processor µs a point in the first 10 s', 'cpu_us': 'the same in the second minute', 'mib': 'resident MiB',
         'log_lines': 'lines in the log'})
-    return f'''All hosts begin to write to a new server, which has the machine to itself for {sites[0]['this']['seconds']} s.
+    return f'''All hosts begin to write to a new server, which is measured for {sites[0]['this']['seconds']} s.
 
 {table}'''
 

@@ -70,7 +70,7 @@ STAGES: list[Stage] = [
     {'copying': measure_copying},
     {'cold-start': partial(measure_capacity, 'cold-start')},
     {part: partial(measure_capacity, part) for part in ('point-cost', 'threads')},
-    {'overload': partial(measure_capacity, 'overload')},  # It needs a quiet machine, which it gets last.
+    {'overload': partial(measure_capacity, 'overload')},  # It needs a quiet machine, so it comes last.
 ]
 PARTS = [name for stage in (SIZING, *STAGES) for name in stage]
 OWN_PARTS = 'faults', 'cost', 'cluster', *CAPACITY_PARTS  # They can be measured alone, and need no Kapacitor 1.5.7.
