@@ -86,7 +86,7 @@ static bool read_newest_times(struct kap_dedup_window *k, struct kap_str from, s
     for (size_t i = 0; i < n; i++)
         memcpy(&v[i], from.p + i * size, sizeof *v);
     kap_newest_times_set(&k->newest_times, v, n, k->head.newest_cap);
-    return true;
+    return k->newest_times.n == n; /* It is lower if a series is listed twice. */
 }
 
 static bool read_format_1(struct kap_dedup_window *k, struct kap_str bytes)

@@ -2,6 +2,7 @@
 #include "cluster/input/arrivals.h"
 
 #include "base/memory/mem.h"
+#include "cluster/input/newest_times.h"
 #include "seeded.h"
 
 #define NOW_NS (480000 * KAP_HOUR)
@@ -606,6 +607,18 @@ TEST(damaged_copies_are_refused)
     NONE_STAYS(k, NOW_NS, "mem v=1 1\n");
     kap_dedup_window_free(k);
     kap_buf_addc(&bytes, 0);
+    assert_null(kap_dedup_window_read(kap_buf_str(&bytes)));
+}
+
+TEST(a_copy_that_lists_a_series_twice_is_refused)
+{
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    struct kap_dedup_window *k = make();
+    ALL_STAY(k, NOW_NS, "cpu v=1 1\nmem v=1 1\n");
+    kap_dedup_window_write(k, &bytes);
+    kap_dedup_window_free(k);
+    const size_t size = sizeof(struct kap_newest_time);
+    memcpy(bytes.p + bytes.n - size, bytes.p + bytes.n - 2 * size, size);
     assert_null(kap_dedup_window_read(kap_buf_str(&bytes)));
 }
 
