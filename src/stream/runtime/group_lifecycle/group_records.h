@@ -46,7 +46,7 @@ struct record {
     /* The key in `by_identity`, or 0 if the record is not there. */
     uint32_t identity;
     /* The index of the node that first emitted the group. It is 0 while the record is being created or `is_former`. */
-    uint32_t source : 24;
+    uint32_t source : 23;
     /* The number of similar gaps in a row, up to REGULAR_STREAK. */
     uint32_t streak : 4;
     bool is_silent : 1;
@@ -54,6 +54,9 @@ struct record {
     bool is_former : 1;
     /* The latest gap of an hour or more was an outage, so `interval_ns` may be far longer than the real interval. */
     bool is_after_outage : 1;
+    /* The latest wait was as long as an outage, but the timestamp after it showed none. The outage may still show, as
+     * below a window, which first emits what it had before. */
+    bool is_after_long_wait : 1;
     /* The succession with which the group began is confirmed. */
     bool is_confirmed : 1;
     /* Has one element with end-vanished-alerts, and none otherwise. */

@@ -20,12 +20,13 @@ static int64_t get_longest_pause(const struct tracker *t, const struct record *r
 }
 
 /* Returns after how long without data a group is silent. The interval of a group that reports regularly may stem from
- * an outage, which must not hide the next one. The hour leaves room for agents that send their points in bursts. */
+ * an outage, which must not hide the next one. Neither must a long wait hide its own outage. The hour leaves room for
+ * agents that send their points in bursts. */
 static int64_t get_silence_limit(const struct tracker *t, const struct record *r)
 {
     const int64_t pause_ns = get_longest_pause(t, r);
-    const bool is_regular = r && r->streak >= REGULAR_STREAK;
-    return is_regular ? KAP_MIN(pause_ns, KAP_MAX(KAP_HOUR, MISSED_REPORTS * r->gap_ns)) : pause_ns;
+    const bool is_doubtful = r && (r->streak >= REGULAR_STREAK || r->is_after_long_wait);
+    return is_doubtful ? KAP_MIN(pause_ns, KAP_MAX(KAP_HOUR, MISSED_REPORTS * r->gap_ns)) : pause_ns;
 }
 
 int64_t kap_tracker_get_retention(const struct kap_node *n, const struct kap_group *g)
@@ -165,6 +166,10 @@ static void judge_gap(struct kap_node *n, struct record *r, int64_t time_ns, int
     }
     if (is_outage || (is_forward && gap_ns >= OUTAGE_MIN_NS))
         r->is_after_outage = is_outage;
+    if (is_outage || waited_ns >= SILENCE_MIN_NS) {
+        r->is_after_long_wait = false; /* An earlier wait must not lower the limit for this one. */
+        r->is_after_long_wait = !is_outage && waited_ns >= get_outage_limit(t, r);
+    }
 }
 
 /* --- Points --- */
@@ -220,7 +225,7 @@ static void index_record(struct kap_node *n, struct record *r)
 static void note_first_point(struct kap_node *n, const struct kap_node *source, struct kap_group *g, int64_t time_ns)
 {
     struct record *r = kap_node_group_state(n, g);
-    r->source = source->gn->index & 0xffffff;
+    r->source = source->gn->index & 0x7fffff;
     r->first_ns = r->last_ns = time_ns;
     index_record(n, r);
     kap_succession_propose(n, r, time_ns);
@@ -266,7 +271,7 @@ void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time
     if (r && r->is_former) {
         kap_node_prepare_change(s->tracker, g);
         r->is_former = false;
-        r->source = source->gn->index & 0xffffff;
+        r->source = source->gn->index & 0x7fffff;
         index_record(s->tracker, r);
     }
     if (r)
@@ -297,7 +302,7 @@ void kap_tracker_note_substitute(struct kap_instance *s, const struct kap_group 
  * then their own version. That release skips a record with an unknown lineage, so it can still load the snapshot. */
 enum { OUTER_VERSION = 1, RECORD_VERSION = 2 };
 /* The byte of flags has the streak in its lower half. */
-enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20, IS_AFTER_OUTAGE = 0x40 };
+enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20, IS_AFTER_OUTAGE = 0x40, IS_AFTER_LONG_WAIT = 0x80 };
 
 static void save_link(struct kap_snap *w, const struct kap_group *g)
 {
@@ -328,7 +333,8 @@ static void save_record(struct kap_node *n, void *state, void *gs, struct kap_gr
     kap_snap_u64(&w, n->instance->nodes[r->source].gn->lineage);
     kap_snap_words(&w, times, KAP_COUNT(times));
     kap_snap_byte(&w, (uint8_t)(r->streak | (r->is_silent ? IS_SILENT : 0) | (r->is_confirmed ? IS_CONFIRMED : 0) |
-                                (r->is_after_outage ? IS_AFTER_OUTAGE : 0)));
+                                (r->is_after_outage ? IS_AFTER_OUTAGE : 0) |
+                                (r->is_after_long_wait ? IS_AFTER_LONG_WAIT : 0)));
     save_link(&w, r->predecessor);
     save_link(&w, r->successor);
 }
@@ -345,7 +351,7 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
     }
     for (size_t i = 0; i < s->n && !r->source; i++)
         if (s->nodes[i].is_tracked && s->nodes[i].gn->lineage == lineage)
-            r->source = i & 0xffffff;
+            r->source = i & 0x7fffff;
     r->first_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
     r->last_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
     const int64_t overdue_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
@@ -358,6 +364,7 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
     r->is_silent = flags & IS_SILENT;
     r->is_confirmed = flags & IS_CONFIRMED;
     r->is_after_outage = flags & IS_AFTER_OUTAGE;
+    r->is_after_long_wait = flags & IS_AFTER_LONG_WAIT;
     r->is_former = !r->source;
 }
 

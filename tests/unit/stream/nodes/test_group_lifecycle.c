@@ -863,6 +863,33 @@ TEST(the_time_between_the_points_that_a_selector_chooses_is_no_gap)
     }
 }
 
+/* The new group gets an old result after the outage, and only then one whose time shows the gap. */
+TEST(a_return_notifies_below_a_window_and_a_new_grouping_of_irregular_results)
+{
+#define REGROUPED(function) \
+    FROM("'host'") ONLY_DB "|window().period(2m).every(1m)|" function "|groupBy()" LIMIT TAIL("x")
+    static const char *const scripts[] = { REGROUPED("max('v').as('v').usePointTimes()"),
+                                           REGROUPED("mean('v').as('v')") };
+    for (size_t i = 0; i < 2 * KAP_COUNT(scripts); i++) {
+        const char *const broken = i % 2 ? OTHERS BROKEN "m,host=b,name=db v=99" : OTHERS BROKEN;
+        begin(scripts[i / 2]);
+        EXPECT(broken, 3, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT(OTHERS, 1440, "");
+        EXPECT(broken, 3, "CRITICAL x;");
+        assert_false(is_acknowledged("x"));
+    }
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) { /* A complete backlog begins with the same wait. */
+        begin(scripts[i]);
+        EXPECT(BROKEN, 3, "CRITICAL x;");
+        acknowledge("x");
+        EXPECT("", 180, "");
+        assert_string_equal(deliver_late("m,host=a,name=db v=99", 180, 1), "");
+        EXPECT(BROKEN, 30, "");
+        assert_true(is_acknowledged("x"));
+    }
+}
+
 /* The window emits its points from before the outage first. */
 TEST(a_return_notifies_although_a_window_delays_it_above_change_detect)
 {
