@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import signal
+import socket
 import sys
 import time
 import unittest
@@ -115,6 +116,23 @@ class Writes(unittest.TestCase):
             wait_equal('the refusal', lambda: scene.first.stats('httpd')['server_errors'], refused + 1)
             scene.first.write('late v=1')
             wait_equal('the point', lambda: read_node(scene.first, 'late', 'sample2')['collected'], 1)
+
+    def test_a_late_refusal_is_sent_only_to_a_client_that_still_waits(self):
+        with Scene(BUILD, 1) as scene:
+            limit_to_one_processor(scene.first)
+            overload = Overload(scene)
+            with overload.stall_workers():
+                refused = sum(status == 503 for status, _ in overload.send_backlog())
+            with contextlib.closing(scene.first.connect(30)) as patient, contextlib.closing(scene.first.connect(30)) as impatient:
+                scene.first.kill(signal.SIGSTOP)
+                for connection in patient, impatient:
+                    connection.request('POST', '/write?db=machine', 'late v=1')
+                time.sleep(3)
+                impatient.sock.shutdown(socket.SHUT_WR)
+                scene.first.kill(signal.SIGCONT)
+                self.assertEqual(patient.getresponse().status, 503)
+                self.assertRaises(ConnectionError, impatient.getresponse)
+            self.assertEqual(scene.first.stats('httpd')['server_errors'], refused + 2)
 
     def test_the_overload_of_another_database_drops_no_write(self):
         with Scene(BUILD, 1) as scene:

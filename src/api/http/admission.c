@@ -21,6 +21,8 @@
 #define STRICT_NS (15 * KAP_S)
 /* New writes are queued once the current pass has taken this long. */
 #define MAX_PASS_NS (50 * KAP_MS)
+/* The thread is behind if it finds a write that has waited for this long in the kernel. */
+#define BEHIND_NS (300 * KAP_MS)
 /* A database counts as slow while one of its writes has been pending for this long. Members whose entries wait for
  * seconds would regard their links as congested, and part. */
 #define SLOW_NS KAP_S
@@ -87,6 +89,8 @@ struct kap_admission {
     unsigned readers, previous_readers;
     /* Number of connections accepted in this pass. */
     unsigned accepted;
+    /* The longest time for which a new write of this pass has waited in the kernel. */
+    int64_t lag_ns;
 };
 
 struct kap_admission *kap_admission_new(void)
@@ -131,9 +135,13 @@ static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap
     return q;
 }
 
-/* Returns whether the database's pending writes are below their limit, so that another may be admitted. */
-static bool has_capacity(const struct kap_admission_queue *q, int64_t now_ns)
+/* Returns whether another write may be admitted, as the database's pending writes are below their limit. An overloaded
+ * queue also admits none while the thread is behind. The tasks would otherwise take the processor time that it needs to
+ * refuse writes and to serve operators, and clients that give up add to its work by connecting again. */
+static bool has_capacity(const struct kap_admission *a, const struct kap_admission_queue *q, int64_t now_ns)
 {
+    if (q->limit && a->lag_ns >= BEHIND_NS)
+        return false;
     const struct kap_request *oldest = TAILQ_FIRST(&q->pending);
     const bool is_slow = oldest && now_ns - oldest->ticket.since_ns >= SLOW_NS;
     return q->pending_bytes < (is_slow ? MIN_PENDING_BYTES : q->pending_limit_bytes);
@@ -240,16 +248,13 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
         q->limit = 0;
     q->tickets++;
     rq->ticket = (struct kap_admission_ticket){ .stage = KAP_ADMISSION_READING, .queue = q };
-    if (is_full(q, count_refusals(q, rq)) && !must_be_admitted(rq)) {
-        refuse_for_lack_of_time(rq, now_ns);
-        return;
-    }
     const bool is_strict = now_ns < q->strict_until_ns;
     const int64_t waited_ns = take_kernel_wait(rq, is_strict);
+    a->lag_ns = KAP_MAX(a->lag_ns, waited_ns);
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
-    const bool is_late = waited_ns > MAX_QUEUED_NS;
-    const bool can_admit = !is_busy && !is_late && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns);
+    const bool is_hopeless = is_full(q, count_refusals(q, rq)) || waited_ns > MAX_QUEUED_NS;
+    const bool can_admit = !is_busy && !is_hopeless && TAILQ_EMPTY(&q->queued) && has_capacity(a, q, now_ns);
     const bool is_admitted = can_admit || must_be_admitted(rq);
     if (can_admit)
         end_stall(q);
@@ -257,7 +262,7 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
         rq->start_mono = KAP_MIN(rq->start_mono, now_ns - waited_ns);
     if (is_admitted)
         return;
-    if (is_late) {
+    if (is_hopeless) {
         refuse_for_lack_of_time(rq, now_ns);
         return;
     }
@@ -385,7 +390,7 @@ static void adapt_queue_limit(struct kap_admission_queue *q, const struct kap_ad
 static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, int64_t now_ns)
 {
     const size_t max_readers = limit_readers(q);
-    bool can_admit = has_capacity(q, now_ns);
+    bool can_admit = has_capacity(a, q, now_ns);
     for (struct kap_request *rq; (rq = TAILQ_FIRST(&q->queued)); resume_write(rq)) {
         struct kap_admission_ticket *t = &rq->ticket;
         t->queued_ns = now_ns - t->since_ns;
@@ -413,6 +418,7 @@ void kap_admission_begin_pass(struct kap_admission *a)
 {
     a->pass_began_ns = kap_clock_mono(&kap_clock_system);
     a->accepted = 0;
+    a->lag_ns = 0;
 }
 
 uint64_t kap_admission_get_pass(const struct kap_admission *a)

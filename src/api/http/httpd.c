@@ -670,6 +670,14 @@ static enum MHD_Result on_body_complete(struct kap_request *rq)
     return rq->awaited_burst ? MHD_YES : send_response(rq);
 }
 
+/* Returns whether the write is refused, but its client has given up. Closing the connection is then cheaper than
+ * reading the body and responding. */
+static bool is_refusal_in_vain(const struct kap_request *rq)
+{
+    return rq->ticket.stage == KAP_ADMISSION_REFUSED && kap_request_age_ns(rq) >= KAP_CONNECTION_PATIENCE_NS &&
+           rq->connection && kap_connection_has_given_up(rq->connection);
+}
+
 /* Processes a piece of the body, or leaves it unread if the write is queued. Telegraf sends pieces of 240 bytes, and
  * recording the arrival of each would be most of the cost of a refused batch. So that is done once in a pass, and when
  * the body has turned out to be large. */
@@ -680,6 +688,10 @@ static enum MHD_Result on_body_piece(struct kap_request *rq, const char *data, s
     if (rq->recorded_pass != pass) {
         if (rq->access == ACCESS_GRANTED && is_write(rq) && !kap_admission_admit_piece(rq))
             return MHD_YES;
+        if (is_refusal_in_vain(rq)) {
+            rq->server->stats.server_errors++;
+            return MHD_NO;
+        }
         kap_connection_set_stage(rq->connection, KAP_CONNECTION_BODY, rq);
         if (rq->connection && is_large)
             kap_http_thread_note_client(kap_connection_get_pace(rq->connection), 0);

@@ -9,6 +9,8 @@ enum { KIB = 1024, WRITES_MAX = 4096 };
 
 struct kap_connection {
     struct kap_client_pace pace;
+    /* How long its latest data have waited in the kernel. */
+    int64_t data_age_ns;
 };
 
 struct write {
@@ -52,7 +54,7 @@ int64_t kap_connection_take_accept_delay(struct kap_connection *c)
 
 int64_t kap_connection_get_data_age(const struct kap_connection *c)
 {
-    return 0;
+    return c->data_age_ns;
 }
 
 bool kap_connection_has_given_up(const struct kap_connection *c)
@@ -323,6 +325,22 @@ ADMISSION_TEST(the_limit_of_the_queue_rises_while_writes_pass_quickly)
     for (int i = 0; i < 20; i++)
         admit_one_after(KAP_MS);
     assert_int_equal(send_until_refused(500), 35);
+}
+
+ADMISSION_TEST(an_overloaded_queue_admits_nothing_in_a_pass_that_is_behind)
+{
+    static struct kap_connection delayed = { .data_age_ns = BEHIND_NS }, prompt = { .data_age_ns = BEHIND_NS - 1 };
+    overload_queue();
+    commit_writes(SIZE_MAX);
+    assert_true(is_in_stage(send_write(&prompt, KIB), KAP_ADMISSION_PENDING));
+    const struct write *w = send_write(&delayed, KIB);
+    pass_time(KAP_MS);
+    assert_true(is_in_stage(w, KAP_ADMISSION_QUEUED));
+    pass_time(KAP_MS);
+    assert_true(is_in_stage(w, KAP_ADMISSION_PENDING));
+    pass_time(MAX_QUEUED_NS); /* After the overload, a delay holds nothing back. */
+    commit_writes(SIZE_MAX);
+    assert_true(is_in_stage(send_write(&delayed, KIB), KAP_ADMISSION_PENDING));
 }
 
 /* Lets a queued write be refused while no other is admitted or committed. */
