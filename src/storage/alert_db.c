@@ -332,6 +332,19 @@ static struct kap_str name_bytes(const struct operation_name *name)
     return kap_strn((const char *)name, sizeof *name);
 }
 
+/* Queues the step of an event or a marker. Returns true if it replaces a queued one of the same name. */
+static bool queue_named(struct kap_alert_db *db, const struct kap_db_step *step, struct operation_name name,
+                        kap_db_done_fn done, void *ctx, uint64_t token)
+{
+    return kap_write_behind_run(db->db, &(struct kap_db_operation){ .steps = step,
+                                                                    .n = 1,
+                                                                    .name = name_bytes(&name),
+                                                                    .done = done,
+                                                                    .ctx = ctx,
+                                                                    .token = token,
+                                                                    .order = KAP_DB_OVERTAKING });
+}
+
 /* Cancels a queued operation. Returns false if it has already been passed to the database, or does not exist. */
 static bool cancel_operation(struct kap_alert_db *db, char kind, int64_t number)
 {
@@ -356,15 +369,7 @@ void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, s
         kap_db_blob(meta),  kap_db_blob(blob),           kap_db_blob(kap_buf_str(&pending)),
     };
     const struct kap_db_step step = { PUT_EVENT, 6, event };
-    const struct operation_name name = { 'e', s->seq };
-    const struct kap_db_operation put = { .steps = &step,
-                                          .n = 1,
-                                          .name = name_bytes(&name),
-                                          .done = done,
-                                          .ctx = ctx,
-                                          .token = token,
-                                          .order = KAP_DB_OVERTAKING };
-    s->has_row |= !kap_write_behind_run(db->db, &put) && !is_new;
+    s->has_row |= !queue_named(db, &step, (struct operation_name){ 'e', s->seq }, done, ctx, token) && !is_new;
 }
 
 /* Returns the number for the event's next marker. If the event is unknown or has used all its numbers, a new sequence
@@ -384,15 +389,7 @@ void kap_alert_db_mark_done(struct kap_alert_db *db, struct kap_alert_key key, s
     const struct kap_db_value marker[] = { kap_db_int(number), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
                                            kap_db_text(handler), kap_db_int(wall_ns) };
     const struct kap_db_step step = { PUT_MARKER, 5, marker };
-    const struct operation_name name = { 'm', number };
-    const struct kap_db_operation put = { .steps = &step,
-                                          .n = 1,
-                                          .name = name_bytes(&name),
-                                          .done = done,
-                                          .ctx = ctx,
-                                          .token = token,
-                                          .order = KAP_DB_OVERTAKING };
-    kap_write_behind_run(db->db, &put);
+    (void)queue_named(db, &step, (struct operation_name){ 'm', number }, done, ctx, token);
 }
 
 /* Removes an event from `events` and returns it, or NULL if it is unknown. The caller frees it. */
