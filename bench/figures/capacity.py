@@ -34,6 +34,7 @@ def render_overload(sites: list[Figures]) -> str:
         'catch_up_s': 'seconds until no host is behind, of at most 60'})
     return f'''After a calm minute, each server gets half of the processor time that it has used in that minute, for {sites[0]['this']['seconds']} s.
 One host dies meanwhile, and must be reported afterwards. The only critical problem must be `WritesRefused`.
+A low rate, a write without a response and a slow call are findings only on a single server.
 
 {table}'''
 

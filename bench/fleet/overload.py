@@ -7,12 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from .judge import cluster, data
+from .quota import limit_processor_time
 from .site import Sample, Site
-from .throttle import Throttle
 
 DEAD_HOST = 0  # It dies when the overload begins, and has no planted problems.
 CATCH_UP_SECONDS = 60
 MAX_LOG_LINES, MAX_MEMORY_RATIO = 100, 1.5
+MIN_SHARE, MAX_CALL_SECONDS = .9, 2  # These are the limits of a single server.
 API = '/kapacitor/v1'
 
 
@@ -77,9 +78,9 @@ def is_reported_dead(site: Site) -> bool:
 def play_overload(site: Site, cores: float, rounds: int) -> tuple[Sample, int]:
     """Returns what has happened, and the peak of the resident bytes."""
     peak_bytes = 0
-    with contextlib.ExitStack() as throttles:
+    with contextlib.ExitStack() as quotas:
         for member in site.members:
-            throttles.enter_context(Throttle(member.process.pid, cores))
+            quotas.enter_context(limit_processor_time(member.process.pid, cores))
         for _ in range(rounds):
             site.wait_rounds(1)
             peak_bytes = max(peak_bytes, *site.read_resident_bytes())
@@ -134,4 +135,7 @@ def measure_overload(build: Path, hosts: int, members: int, rounds: int = 12) ->
         wrong.update({'refused while calm': calm.counts['refused'],
                       'dead host not reported': int(not is_reported_dead(site)), 'no Retry-After': counts['refused_without_retry_after'],
                       'long log': int(figures['log_lines'] >= MAX_LOG_LINES), 'memory grows': int(figures['memory_ratio'] > MAX_MEMORY_RATIO)})
+        if members == 1:  # In a cluster a refused host tries every member, so refusals take much of the quota.
+            wrong.update({'low rate': int(figures['share_of_best_rate'] < MIN_SHARE), 'no response in time': figures['timeouts'],
+                          'slow call': int(figures['longest_call_s'] > MAX_CALL_SECONDS)})
         return figures | {'wrong': dict(+wrong)}

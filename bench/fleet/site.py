@@ -18,7 +18,6 @@ from typing import Any
 
 from .agents import Agents
 from .judge import cluster, data, endpoint, notifications, tasks
-from .throttle import read_cpu_seconds
 
 LEAST_HOSTS = 60  # With fewer, two problems of one task would overlap on a host.
 DEFAULT_CONNECTIONS = 16384
@@ -44,6 +43,11 @@ class Usage:
     def subtract(self, before: 'Usage') -> 'Usage':
         return Usage(self.cpu_seconds - before.cpu_seconds, self.disk_bytes - before.disk_bytes, self.log_lines - before.log_lines,
                      self.resident_bytes, {thread: seconds - before.threads.get(thread, 0) for thread, seconds in self.threads.items()})
+
+
+def read_cpu_seconds(pid: int) -> float:
+    """Returns the time of all threads, including those that have ended."""
+    return time.clock_gettime(~pid << 3 | 2)  # This is the clock that clock_getcpuclockid() returns.
 
 
 def read_usage(member: Any) -> Usage:

@@ -1,0 +1,40 @@
+"""Limits the processor time of a process with the quota of a control group, as a container does. That needs root."""
+import contextlib
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+PERIOD_US = 100_000  # This is the kernel's default.
+
+
+def find_hierarchy() -> tuple[Path, bool]:
+    """Returns the mount point of the groups that have the controller `cpu`, and whether they are of version 2."""
+    for line in subprocess.check_output(['findmnt', '--raw', '--noheadings', '--output', 'TARGET,FSTYPE'], text=True).splitlines():
+        target, kind = line.split()
+        if kind == 'cgroup' and Path(target, 'cpu.cfs_quota_us').exists():
+            return Path(target), False
+        if kind == 'cgroup2' and 'cpu' in Path(target, 'cgroup.subtree_control').read_text().split():
+            return Path(target), True
+    raise RuntimeError('a quota needs control groups with the controller "cpu", and this machine has not enabled it')
+
+
+def find_group(pid: int, is_version_2: bool) -> str:
+    """Returns the path of the process's group below the mount point."""
+    lines = (line.split(':', 2) for line in Path(f'/proc/{pid}/cgroup').read_text().splitlines())
+    return next(path.lstrip('/') for _, controllers, path in lines if ('' if is_version_2 else 'cpu') in controllers.split(','))
+
+
+@contextlib.contextmanager
+def limit_processor_time(pid: int, cores: float) -> Iterator[None]:
+    """Within the `with` block, the process has a group of its own with a quota of so many cores."""
+    hierarchy, is_version_2 = find_hierarchy()
+    former, group = hierarchy / find_group(pid, is_version_2), hierarchy / f'kapacitor-bench-{pid}'
+    group.mkdir()
+    try:
+        (group / ('cpu.max' if is_version_2 else 'cpu.cfs_quota_us')).write_text(str(round(cores * PERIOD_US)))
+        (group / 'cgroup.procs').write_text(str(pid))
+        yield
+    finally:
+        for member in (group / 'cgroup.procs').read_text().split():
+            (former / 'cgroup.procs').write_text(member)
+        group.rmdir()
