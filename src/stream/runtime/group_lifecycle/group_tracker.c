@@ -20,8 +20,9 @@ static int64_t get_longest_pause(const struct tracker *t, const struct record *r
 }
 
 /* Returns after how long without data a group is silent. The interval of a group that reports regularly may stem from
- * an outage, which must not hide the next one. Neither must a long wait hide its own outage. The hour leaves room for
- * agents that send their points in bursts. */
+ * an outage, which must not hide the next one. The same holds after a long wait for an old point: a window first
+ * emits what it had before an outage, and only its next result shows the gap. The hour leaves room for agents that send
+ * their points in bursts. */
 static int64_t get_silence_limit(const struct tracker *t, const struct record *r)
 {
     const int64_t pause_ns = get_longest_pause(t, r);
@@ -166,8 +167,8 @@ static void judge_gap(struct kap_node *n, struct record *r, int64_t time_ns, int
     }
     if (is_outage || (is_forward && gap_ns >= OUTAGE_MIN_NS))
         r->is_after_outage = is_outage;
-    if (is_outage || waited_ns >= SILENCE_MIN_NS) {
-        r->is_after_long_wait = false; /* An earlier wait must not lower the limit for this one. */
+    if (is_outage || waited_ns >= OUTAGE_MIN_NS) {
+        r->is_after_long_wait = false; /* An earlier wait would lower the limit in the next line. */
         r->is_after_long_wait = !is_outage && waited_ns >= get_outage_limit(t, r);
     }
 }

@@ -879,6 +879,14 @@ TEST(a_return_notifies_below_a_window_and_a_new_grouping_of_irregular_results)
         EXPECT(broken, 3, "CRITICAL x;");
         assert_false(is_acknowledged("x"));
     }
+    /* Two hosts return some minutes apart, so the group gets a second old result after a short wait. */
+    begin(FROM("'host'") ONLY_DB
+          "|window().period(10m).every(10m)|max('v').as('v').usePointTimes()|groupBy()" LIMIT TAIL("x"));
+    EXPECT("m,host=b,name=db v=99\nm,host=c,name=db v=99", 35, "CRITICAL x;");
+    acknowledge("x");
+    EXPECT(OTHERS, 1440, "");
+    EXPECT("m,host=b,name=db v=99", 6, "");
+    EXPECT("m,host=b,name=db v=99\nm,host=c,name=db v=99", 25, "CRITICAL x;");
     for (size_t i = 0; i < KAP_COUNT(scripts); i++) { /* A complete backlog begins with the same wait. */
         begin(scripts[i]);
         EXPECT(BROKEN, 3, "CRITICAL x;");
