@@ -46,6 +46,8 @@ enum {
     OVERLOADED_PASS_BYTES = 256 << 10,
     /* The lowest limit for the length of an overloaded queue. */
     MIN_QUEUE_LIMIT = 16,
+    /* While the thread is behind, an overloaded queue admits one write after this many refusals. */
+    REFUSALS_PER_WRITE = 64,
     /* The most connections that libmicrohttpd accepts in one pass. */
     MAX_ACCEPTS = 10,
     /* The highest limit for a database's pending writes: 250 typical writes of Telegraf, or 12 full batches. */
@@ -73,6 +75,8 @@ struct kap_admission_queue {
     bool is_stalled;
     /* The number of writes that the queue has admitted. */
     uint64_t admitted;
+    /* The number of writes that it has refused since the latest of these. */
+    uint64_t refusals_in_a_row;
     /* A moving average of the size of the bodies. */
     size_t mean_bytes;
     /* Length of `database`, which is not null-terminated. */
@@ -135,13 +139,9 @@ static struct kap_admission_queue *get_queue(struct kap_admission *a, struct kap
     return q;
 }
 
-/* Returns whether another write may be admitted, as the database's pending writes are below their limit. An overloaded
- * queue also admits none while the thread is behind. The tasks would otherwise take the processor time that it needs to
- * refuse writes and to serve operators, and clients that give up add to its work by connecting again. */
-static bool has_capacity(const struct kap_admission *a, const struct kap_admission_queue *q, int64_t now_ns)
+/* Returns whether the database's pending writes are below their limit, so that another may be admitted. */
+static bool has_capacity(const struct kap_admission_queue *q, int64_t now_ns)
 {
-    if (q->limit && a->lag_ns >= BEHIND_NS)
-        return false;
     const struct kap_request *oldest = TAILQ_FIRST(&q->pending);
     const bool is_slow = oldest && now_ns - oldest->ticket.since_ns >= SLOW_NS;
     return q->pending_bytes < (is_slow ? MIN_PENDING_BYTES : q->pending_limit_bytes);
@@ -206,6 +206,7 @@ static void refuse_write(struct kap_request *rq)
 /* Refuses a write that its queue cannot admit in time. */
 static void refuse_for_lack_of_time(struct kap_request *rq, int64_t now_ns)
 {
+    rq->ticket.queue->refusals_in_a_row++;
     rq->ticket.queue->overloaded_until_ns = now_ns + MAX_QUEUED_NS;
     rq->ticket.queue->strict_until_ns = now_ns + STRICT_NS;
     refuse_write(rq);
@@ -254,7 +255,7 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
     const bool is_hopeless = is_full(q, count_refusals(q, rq)) || waited_ns > MAX_QUEUED_NS;
-    const bool can_admit = !is_busy && !is_hopeless && TAILQ_EMPTY(&q->queued) && has_capacity(a, q, now_ns);
+    const bool can_admit = !is_busy && !is_hopeless && TAILQ_EMPTY(&q->queued) && has_capacity(q, now_ns);
     const bool is_admitted = can_admit || must_be_admitted(rq);
     if (can_admit)
         end_stall(q);
@@ -384,13 +385,22 @@ static void adapt_queue_limit(struct kap_admission_queue *q, const struct kap_ad
     q->limit = KAP_MAX(limit, (size_t)MIN_QUEUE_LIMIT);
 }
 
-/* Admits or refuses the queued writes of one database, oldest first. A queue with capacity admits at least one write in
- * each pass, so that long bodies for other databases cannot starve it. It admits no more while connections wait in the
- * listen queue, where they cannot be refused; a pass that has accepted the maximum indicates that. */
+/* Returns whether an overloaded queue must admit nothing, because the thread is behind. The tasks would take the
+ * processor time that it needs to refuse writes and to serve operators, and clients that give up add to its work by
+ * connecting again. A few writes still pass, as clients that retry at once could keep the thread behind for ever. */
+static bool must_yield(const struct kap_admission *a, const struct kap_admission_queue *q)
+{
+    return q->limit && a->lag_ns >= BEHIND_NS && q->refusals_in_a_row < REFUSALS_PER_WRITE;
+}
+
+/* Admits or refuses the queued writes of one database, oldest first. Unless it must yield, a queue with capacity admits
+ * at least one write in each pass, so that long bodies for other databases cannot starve it. It admits no more while
+ * connections wait in the listen queue, where they cannot be refused; a pass that has accepted the maximum indicates
+ * that. */
 static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, int64_t now_ns)
 {
     const size_t max_readers = limit_readers(q);
-    bool can_admit = has_capacity(a, q, now_ns);
+    bool can_admit = has_capacity(q, now_ns) && !must_yield(a, q);
     for (struct kap_request *rq; (rq = TAILQ_FIRST(&q->queued)); resume_write(rq)) {
         struct kap_admission_ticket *t = &rq->ticket;
         t->queued_ns = now_ns - t->since_ns;
@@ -405,9 +415,11 @@ static void serve_queue(struct kap_admission *a, struct kap_admission_queue *q, 
             t->stage = KAP_ADMISSION_READING;
             end_stall(q);
             q->admitted++;
+            q->refusals_in_a_row = 0;
             adapt_queue_limit(q, t);
             count_reader(a, t);
-            can_admit = a->previous_readers + a->readers < max_readers && a->accepted < MAX_ACCEPTS;
+            can_admit = a->previous_readers + a->readers < max_readers && a->accepted < MAX_ACCEPTS &&
+                        !must_yield(a, q);
         } else {
             return;
         }

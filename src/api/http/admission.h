@@ -10,7 +10,8 @@
  * A queue is overloaded from the moment at which a write has waited too long in it, until it has refused none for as
  * long. Meanwhile its length is limited, and further writes are refused at once, which costs far less than making them
  * wait. So a site whose agents all write in the same second meets that limit only if a burst cannot be processed in
- * time. The limits of the length and of the pending bytes follow the rate at which the server actually works.
+ * time. The limits of the length and of the pending bytes follow the rate at which the server actually works. While
+ * new requests have to wait in the kernel for the thread, an overloaded queue admits hardly any writes.
  *
  * Each connection thread (http_thread.h) has its own struct kap_admission, and is its only user. */
 #ifndef KAP_API_HTTP_ADMISSION_H

@@ -327,20 +327,40 @@ ADMISSION_TEST(the_limit_of_the_queue_rises_while_writes_pass_quickly)
     assert_int_equal(send_until_refused(500), 35);
 }
 
-ADMISSION_TEST(an_overloaded_queue_admits_nothing_in_a_pass_that_is_behind)
+/* Overloads the queue, fills it again, and commits the pending writes. */
+static void refill_overloaded_queue(void)
 {
-    static struct kap_connection delayed = { .data_age_ns = BEHIND_NS }, prompt = { .data_age_ns = BEHIND_NS - 1 };
     overload_queue();
+    send_until_refused(500);
+    admit_one_after(KAP_MS);
+    send_until_refused(500);
     commit_writes(SIZE_MAX);
-    assert_true(is_in_stage(send_write(&prompt, KIB), KAP_ADMISSION_PENDING));
-    const struct write *w = send_write(&delayed, KIB);
+}
+
+/* Runs a pass that refuses `n` writes which have waited in the kernel for `ns`. Returns how many are pending then. */
+static size_t pass_with_lag(int64_t ns, int n)
+{
+    struct kap_connection client;
+    for (int i = 0; i < n; i++) {
+        client = (struct kap_connection){ .pace.has_written = true, .data_age_ns = ns };
+        assert_int_equal(send_write(&client, KIB)->rq.status, 503);
+    }
     pass_time(KAP_MS);
-    assert_true(is_in_stage(w, KAP_ADMISSION_QUEUED));
-    pass_time(KAP_MS);
-    assert_true(is_in_stage(w, KAP_ADMISSION_PENDING));
-    pass_time(MAX_QUEUED_NS); /* After the overload, a delay holds nothing back. */
-    commit_writes(SIZE_MAX);
-    assert_true(is_in_stage(send_write(&delayed, KIB), KAP_ADMISSION_PENDING));
+    return count_writes(KAP_ADMISSION_PENDING);
+}
+
+ADMISSION_TEST(an_overloaded_queue_yields_to_a_thread_that_is_behind)
+{
+    refill_overloaded_queue();
+    assert_int_equal(pass_with_lag(BEHIND_NS, 1), 0);
+    assert_int_not_equal(pass_with_lag(BEHIND_NS - 1, 1), 0);
+}
+
+ADMISSION_TEST(a_thread_that_stays_behind_still_admits_some_writes)
+{
+    refill_overloaded_queue();
+    assert_int_equal(pass_with_lag(BEHIND_NS, REFUSALS_PER_WRITE / 2), 0);
+    assert_int_equal(pass_with_lag(BEHIND_NS, REFUSALS_PER_WRITE / 2), 1);
 }
 
 /* Lets a queued write be refused while no other is admitted or committed. */
