@@ -235,7 +235,6 @@ def soak(b: Builds, seed: int) -> list[Step]:
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              'killed-site': f'bench/restart {b.release}',
-             'overloaded-site': f'bench/capacity {b.release} overload',
              **{f'judges/site.{case}': f'{JUDGE} site {ASSERTIONS} {case} --hosts 1000 --cores 2' for case in ('faults', 'overload')},
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'twin.two': 'all --members 2', 'twin.three': 'all', 'twin.table': f'{seed}..{seed + 19} --table',
@@ -265,7 +264,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *(Step(f'judges/{name}', Load.QUIET, f'{JUDGE} {name.split(".")[0]} {ASSERTIONS} {cases} --jobs 2', (ASSERTIONS,))
               for name, cases in judged.items()),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
-            *(Step(name, Load.ALONE, command, (RELEASE, ASSERTIONS)) for name, command in alone.items())]
+            *(Step(name, Load.ALONE, command, (RELEASE, ASSERTIONS)) for name, command in alone.items()),
+            Step('overloaded-site', Load.ALONE, f'bench/capacity {b.release} overload', (RELEASE,), features=('root',))]
 
 
 MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'check': list_short_steps, 'check-rest': list_remaining_steps, 'soak': soak}

@@ -4,7 +4,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
-PERIOD_US = 100_000  # This is the kernel's default.
+PERIOD_US, MIN_QUOTA_US = 100_000, 1000  # These are the kernel's default and its limit.
 
 
 def find_hierarchy() -> tuple[Path, bool]:
@@ -29,9 +29,11 @@ def limit_processor_time(pid: int, cores: float) -> Iterator[None]:
     """Within the `with` block, the process has a group of its own with a quota of so many cores."""
     hierarchy, is_version_2 = find_hierarchy()
     former, group = hierarchy / find_group(pid, is_version_2), hierarchy / f'kapacitor-bench-{pid}'
+    if not former.is_dir():  # A container may have mounted only its own group.
+        former = hierarchy
     group.mkdir()
     try:
-        (group / ('cpu.max' if is_version_2 else 'cpu.cfs_quota_us')).write_text(str(round(cores * PERIOD_US)))
+        (group / ('cpu.max' if is_version_2 else 'cpu.cfs_quota_us')).write_text(str(max(round(cores * PERIOD_US), MIN_QUOTA_US)))
         (group / 'cgroup.procs').write_text(str(pid))
         yield
     finally:
