@@ -180,8 +180,7 @@ static void put_group_record(struct kap_buf *out, uint32_t number, uint32_t orde
     KAP_INVARIANT(to == out->p + out->n);
 }
 
-/* Marks a group's state as saved, and appends its records unless it has no data. Starts a new piece when the current
- * one is full. */
+/* Marks a group's state as saved, and appends its records to the current piece unless it has no data. */
 static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
 {
     gs->last_save = n->instance->save_count;
@@ -199,17 +198,19 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
             put_group_record(&sv->out, ROOT_NUMBER,
                              SUPPLEMENT_BITS | (i == KAP_SUPPLEMENT_SINCE_0_7 ? LATER_BIT : 0) | number, gs->group,
                              kap_buf_str(&sv->supplements[i]));
+}
+
+void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
+{
+    struct kap_saving *sv = n->instance->saving;
+    if (!n->run->save || gs->last_save == n->instance->save_count)
+        return;
+    save_group(sv, n, gs);
     if (sv->out.n < PIECE_BYTES)
         return;
     KAP_GROW(sv->full_pieces, sv->cap, sv->n + 1);
     sv->full_pieces[sv->n++] = sv->out;
     sv->out = (struct kap_buf){ 0 };
-}
-
-void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
-{
-    if (n->run->save && gs->last_save != n->instance->save_count)
-        save_group(n->instance->saving, n, gs);
 }
 
 /* Writes the records with the node-wide states of all nodes. */
@@ -342,12 +343,14 @@ bool kap_instance_save_part(struct kap_instance *s, int64_t budget_ns, struct ka
     struct kap_saving *sv = s->saving;
     const int64_t start_ns = read_clock_ns();
     enum step step = STEP_SKIPPED;
-    for (unsigned i = 1, saved = 0; sv->n == 0 && step != STEP_END; i++) {
+    for (unsigned i = 1, saved = 0; sv->n == 0 && sv->out.n < PIECE_BYTES && step != STEP_END; i++) {
         step = save_next_group(s);
         const bool may_be_late = step == STEP_SAVED && (saved++ == 0 || sv->blob.n > SMALL_BLOB_BYTES);
         if ((may_be_late || i % GROUPS_PER_CLOCK_CHECK == 0) && read_clock_ns() - start_ns >= budget_ns)
             break;
     }
+    /* The piece and the caller's buffer take turns. A new buffer for each piece would be mapped anew, and its page
+     * faults would cost more than the saving. */
     if (sv->n == 0) {
         output_piece(sv, &sv->out, out);
         kap_buf_reset(&sv->out);

@@ -221,6 +221,40 @@ TEST(parts_make_the_state_of_the_beginning)
     kap_graph_unref(g);
 }
 
+static void write_groups(struct kap_runner *rig, int first, int end, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    for (int i = first; i < end; i++)
+        kap_buf_addf(&lines, "m,g=%d v=%d,i=1i,s=\"p\" %lld\n", i, i % 5, (long long)time_ns);
+    script_write(rig, lines.p);
+}
+
+/* A large state is saved in pieces. Those of groups that change during the saving wait in a queue. */
+TEST(a_state_of_many_pieces_is_complete)
+{
+    enum { GROUPS = 600, LEAST_BYTES = 1 << 20 };
+    struct kap_graph *g = graph();
+    struct kap_buf out[NODES_MAX] = { 0 };
+    KAP_AUTO_BUF struct kap_buf at_once = { 0 }, parts = { 0 }, want = { 0 }, got = { 0 };
+    struct kap_runner *rig = rig_of(g, out);
+    write_groups(rig, 0, GROUPS, 10000);
+    kap_runner_save(rig, &at_once);
+    assert_true(at_once.n > LEAST_BYTES);
+    kap_runner_save_begin(rig);
+    write_groups(rig, GROUPS / 4, GROUPS, 11000);
+    while (!kap_runner_save_part(rig, &parts))
+        continue;
+    assert_int_equal(parts.n, at_once.n);
+    resaved(g, out, &at_once, &want);
+    resaved(g, out, &parts, &got);
+    assert_int_equal(got.n, want.n);
+    assert_memory_equal(got.p, want.p, want.n);
+    kap_runner_free(rig);
+    for (size_t i = 0; i < g->n; i++)
+        kap_buf_done(&out[i]);
+    kap_graph_unref(g);
+}
+
 /* Damaged snapshots are errors, never worse. */
 TEST(damage_is_an_error)
 {
