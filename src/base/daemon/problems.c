@@ -148,6 +148,16 @@ bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject)
     return is_open;
 }
 
+bool kap_problems_has_open(enum kap_problem_kind kind)
+{
+    if (!has_any[kind])
+        return false;
+    kap_lock(&lock);
+    remove_old_entries(kind, 0, kap_clock_mono(clock_in_use));
+    kap_unlock(&lock);
+    return has_any[kind];
+}
+
 uint64_t kap_problems_new_generation(void)
 {
     kap_lock(&lock);

@@ -36,6 +36,8 @@ void kap_problem_end(enum kap_problem_kind kind, struct kap_str subject);
 void kap_problem_limit_delay(enum kap_problem_kind kind, struct kap_str subject, int alert_s);
 /* Returns whether the problem was raised and has not ended, even if it is not shown yet. */
 bool kap_problem_is_open(enum kap_problem_kind kind, struct kap_str subject);
+/* Returns whether a problem of this kind is open for any subject. */
+bool kap_problems_has_open(enum kap_problem_kind kind);
 
 /* These two functions serve a check that finds all problems of a kind at once. The check begins a generation, raises
  * each problem that it finds, and passes the generation to kap_problems_end_older(), which ends the problems of the

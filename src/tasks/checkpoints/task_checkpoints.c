@@ -14,9 +14,11 @@
  * Deleting a task discards its state. That of a disabled task is kept for a minute (parked_state.c). */
 #include "tasks/internal.h"
 
+#include "base/daemon/problems.h"
 #include "base/time/duration.h"
 #include "base/system/files.h"
 #include "base/threads/lock_order.h"
+#include "base/threads/thread.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "inputs/log/log.h"
@@ -32,6 +34,8 @@
 /* Pause after serving the requests of several tasks, so that more of them share the next sync. */
 #define BUSY_PAUSE_NS (400 * KAP_MS)
 #define CROWDED_PAUSE_NS KAP_S /* The pause after serving more than CROWDED_TASKS requests. */
+/* The longest pause after saving one task during an overload. It can delay the end of the server. */
+#define MAX_YIELD_NS (2 * KAP_S)
 /* A batch has at most MAX_BATCH_TASKS tasks, and ends when the copies for other members reach MAX_BATCH_BYTES. After
  * requested checkpoints the timer pauses at least PAUSE_FACTOR times as long as they took. */
 enum { CROWDED_TASKS = 20, MAX_BATCH_TASKS = 512, MAX_BATCH_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
@@ -482,6 +486,14 @@ static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
     return v;
 }
 
+/* While writes are refused for overload, pauses for as long as the work since `began_ns` has taken. A round at full
+ * speed would take the processor time that is needed to refuse writes before their clients give up. */
+static void yield_to_overload(const struct kap_tasks *t, int64_t began_ns)
+{
+    if (!t->is_shutting_down && kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED))
+        kap_sleep(KAP_MIN(kap_clock_mono(t->opt.clock) - began_ns, MAX_YIELD_NS));
+}
+
 /* Runs one round: saves the enabled tasks, and then stores their positions if the checkpoints are durable. With
  * `also_unchanged`, no task is skipped as unchanged or postponed, but those that are saved after the replays are. */
 static void save_all(struct kap_tasks *t, bool also_unchanged)
@@ -492,9 +504,13 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
     kap_tasks_check_log_coverage(t, v, n);
     if (!also_unchanged)
         kap_tasks_postpone_large(t, v, n);
-    for (size_t i = 0; i < n && !t->is_shutting_down; i++)
-        if (!v[i].is_postponed && !(also_unchanged && is_saved_after_replays(t, v[i].def->id)))
-            add_to_batch(t, batch, v[i].def->id, also_unchanged);
+    for (size_t i = 0; i < n && !t->is_shutting_down; i++) {
+        if (v[i].is_postponed || (also_unchanged && is_saved_after_replays(t, v[i].def->id)))
+            continue;
+        const int64_t began_ns = kap_clock_mono(t->opt.clock);
+        add_to_batch(t, batch, v[i].def->id, also_unchanged);
+        yield_to_overload(t, began_ns);
+    }
     commit_batch(t, batch);
     kap_checkpoint_remove_spares(&t->spares);
     if (t->has_unsynced_renames)

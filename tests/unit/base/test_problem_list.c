@@ -48,6 +48,19 @@ TEST_WITH(a_problem_keeps_its_beginning_until_it_ends, reset_list, reset_list)
     check_list("b=other@129 a=again@130");
 }
 
+TEST_WITH(a_kind_is_open_until_its_last_problem_expires, reset_list, reset_list)
+{
+    assert_false(kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED));
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("a"), "one");
+    now_ns += 20 * KAP_S;
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("b"), "two");
+    now_ns += 29 * KAP_S;
+    assert_true(kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED));
+    assert_false(kap_problems_has_open(KAP_PROBLEM_TASK_FAILS));
+    now_ns += KAP_S;
+    assert_false(kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED));
+}
+
 TEST_WITH(a_loss_ends_when_it_is_not_raised_again, reset_list, reset_list)
 {
     kap_problem_raise(KAP_PROBLEM_LOG_LINES_DROPPED, KAP_STR(""), "one");

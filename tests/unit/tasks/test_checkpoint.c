@@ -1,5 +1,6 @@
 #include "seeded.h"
 
+#include "base/daemon/problems.h"
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -297,6 +298,8 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
 
 /* The system's, which the tests can put forward. */
 static _Atomic int64_t ahead_ns;
+/* Each reading of the monotonic clock puts it forward by so much, so that all work seems to be slow. */
+static _Atomic int64_t step_ns;
 
 static int64_t wall(void *ctx)
 {
@@ -305,7 +308,7 @@ static int64_t wall(void *ctx)
 
 static int64_t mono(void *ctx)
 {
-    return kap_clock_mono(&kap_clock_system) + ahead_ns;
+    return kap_clock_mono(&kap_clock_system) + (ahead_ns += step_ns);
 }
 static const struct kap_clock clock_of_test = { wall, mono, NULL };
 
@@ -444,6 +447,13 @@ static bool is_saved(struct server *s)
            kap_str_eq(kap_buf_str(&saved), kap_buf_str(&present));
 }
 
+static void await_checkpoint(struct server *s)
+{
+    for (int i = 0; i < 10000 && !is_saved(s); i++)
+        usleep(1000);
+    assert_true(is_saved(s));
+}
+
 TEST_WITH(a_crash_goes_on_from_the_last_checkpoint, setup, teardown)
 {
     struct server *s = *cmocka_state;
@@ -452,14 +462,30 @@ TEST_WITH(a_crash_goes_on_from_the_last_checkpoint, setup, teardown)
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
     count_on(s, 1);
     count_on(s, 2);
-    for (int i = 0; i < 10000 && !is_saved(s); i++)
-        usleep(1000);
-    assert_true(is_saved(s));
+    await_checkpoint(s);
     s->interval_ns = 0;
     restart(s, false);
     count_on(s, 3);
     restart(s, false); /* since then nothing was written */
     count_on(s, 3);
+}
+
+TEST_WITH(an_overload_slows_checkpoints_but_does_not_stop_them, setup, teardown)
+{
+    struct server *s = *cmocka_state;
+    s->interval_ns = KAP_MS;
+    restart(s, true);
+    create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
+    count_on(s, 1);
+    await_checkpoint(s);
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    step_ns = KAP_S;
+    kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("db"), "writes are refused");
+    count_on(s, 2);
+    await_checkpoint(s);
+    step_ns = 0;
+    kap_problem_end(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("db"));
+    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= KAP_S);
 }
 
 TEST_WITH(a_checkpoint_counts_only_when_its_events_are_stored, setup, teardown)
@@ -478,9 +504,7 @@ TEST_WITH(a_checkpoint_counts_only_when_its_events_are_stored, setup, teardown)
                             kap_checkpoint_read(dir, KAP_STR("a"), 0, &state, &changed, &err) != KAP_OK;
     s->events_wait = false;
     assert_true(has_waited);
-    for (int i = 0; i < 10000 && !is_saved(s); i++)
-        usleep(1000);
-    assert_true(is_saved(s));
+    await_checkpoint(s);
 }
 
 #define SCRIPT(text) "\"script\": \"stream|from()" text "|httpOut('out')\""
