@@ -33,7 +33,7 @@ def allow_hosts(hosts: int) -> int:
 
 @dataclass
 class Usage:
-    """What a server has used. The seconds of `threads` are by name and thread ID."""
+    """What a server has used. The seconds of `threads` are by name and thread ID. A thread of a pool has the name of its latest job."""
     cpu_seconds: float = 0
     disk_bytes: int = 0
     log_lines: int = 0
@@ -41,8 +41,9 @@ class Usage:
     threads: dict[tuple[str, int], float] = field(default_factory=dict)
 
     def subtract(self, before: 'Usage') -> 'Usage':
+        earlier = {thread_id: seconds for (_, thread_id), seconds in before.threads.items()}
         return Usage(self.cpu_seconds - before.cpu_seconds, self.disk_bytes - before.disk_bytes, self.log_lines - before.log_lines,
-                     self.resident_bytes, {thread: seconds - before.threads.get(thread, 0) for thread, seconds in self.threads.items()})
+                     self.resident_bytes, {thread: seconds - earlier.get(thread[1], 0) for thread, seconds in self.threads.items()})
 
 
 def read_cpu_seconds(pid: int) -> float:
