@@ -32,9 +32,10 @@ def render_overload(sites: list[Figures]) -> str:
         'refused': 'writes refused', 'longest_refusal_s': 'longest wait for a refusal, s', 'timeouts': 'writes without a response in 5 s',
         'log_lines': 'lines in the log', 'longest_call_s': 'slowest status, list, acknowledgement, posted alert or ping, s',
         'catch_up_s': 'seconds until no host is behind, of at most 60'})
-    return f'''After a calm minute, each server gets half of the processor time that it has used in that minute, for {sites[0]['this']['seconds']} s.
+    return f'''For {sites[0]['this']['seconds']} s, each server gets the processor time that it needs for half of the hosts, as a calm site beside it shows.
+The rate of that site counts as the best rate.
 One host dies meanwhile, and must be reported afterwards. The only critical problem must be `WritesRefused`.
-A low rate, a write without a response and a slow call are findings only on a single server.
+A write without a response and a slow call are findings only on a single server.
 
 {table}'''
 

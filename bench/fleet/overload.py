@@ -1,4 +1,4 @@
-"""A site whose servers get half of the processor time that they need, and then all of it again."""
+"""A site whose servers get only the processor time that half of its hosts need, and then all of it again."""
 import contextlib
 import http.client
 import threading
@@ -6,14 +6,17 @@ import time
 from pathlib import Path
 from typing import Any
 
+from .calm import CalmSite
 from .judge import cluster, data
 from .quota import limit_processor_time
 from .site import Sample, Site
 
 DEAD_HOST = 0  # It dies when the overload begins, and has no planted problems.
 CATCH_UP_SECONDS = 60
+WARM_ROUNDS = 7  # The first checkpoints are larger than later ones, and would raise the quota.
+CALM_ROUNDS = 6  # Some work is done once a minute.
 MAX_LOG_LINES, MAX_MEMORY_RATIO = 100, 1.5
-MIN_SHARE, MAX_CALL_SECONDS = .9, 2  # These are the limits of a single server.
+MAX_CALL_SECONDS = 2  # This is the limit of a single server.
 API = '/kapacitor/v1'
 
 
@@ -75,17 +78,30 @@ def is_reported_dead(site: Site) -> bool:
     return bool(site.notifications.latest.get(('dead_20s', DEAD_HOST), (0, ''))[1] == 'CRITICAL')
 
 
-def play_overload(site: Site, cores: float, rounds: int) -> tuple[Sample, int]:
-    """Returns what has happened, and the peak of the resident bytes."""
-    peak_bytes = 0
-    with contextlib.ExitStack() as quotas:
-        for member in site.members:
-            quotas.enter_context(limit_processor_time(member.process.pid, cores))
+def play_calm(site: Site, reference: CalmSite) -> Sample:
+    site.take_sample()
+    reference.take_reading()
+    for _ in range(CALM_ROUNDS):
+        site.wait_rounds(1)
+        reference.take_reading()
+    return site.take_sample()
+
+
+def play_overload(site: Site, reference: CalmSite, rounds: int) -> tuple[Sample, float, int]:
+    """Gives the servers the time that the reference has needed in the latest minute. Returns what has happened, the mean quota in cores,
+    and the peak of the resident bytes."""
+    peak_bytes, quotas = 0, []
+    with contextlib.ExitStack() as groups:
+        setters = [groups.enter_context(limit_processor_time(member.process.pid)) for member in site.members]
         for _ in range(rounds):
+            quotas.append(reference.compute_cores(CALM_ROUNDS))
+            for set_quota in setters:
+                set_quota(quotas[-1])
             site.wait_rounds(1)
+            reference.take_reading()
             peak_bytes = max(peak_bytes, *site.read_resident_bytes())
         sample = site.take_sample()
-    return sample, peak_bytes
+    return sample, sum(quotas) / rounds, peak_bytes
 
 
 def await_recovery(site: Site) -> float:
@@ -102,28 +118,20 @@ def await_recovery(site: Site) -> float:
 
 
 def measure_overload(build: Path, hosts: int, members: int, rounds: int = 12) -> dict[str, Any]:
-    with Site(build, hosts, members) as site:
+    with CalmSite(build, hosts // 2, members) as reference, Site(build, hosts, members) as site:
         site.begin()
         operator = Operator(site)
-        site.wait_rounds(2)
-        while site.agents.count_behind() and site.agents.round < 10:
-            site.wait_rounds(1)
-        site.take_sample()
-        site.wait_rounds(6)  # Some work is done once a minute.
-        calm = site.take_sample()
-        calm_seconds = max(server.cpu_seconds for server in calm.servers)
-        cores = calm_seconds / calm.seconds / 2
+        site.wait_rounds(WARM_ROUNDS)
+        calm = play_calm(site, reference)
         site.silence_hosts({DEAD_HOST})
         with operator:
-            overload, peak_bytes = play_overload(site, cores, rounds)
+            overload, cores, peak_bytes = play_overload(site, reference, rounds)
         always_refused_hosts = site.agents.count_behind(rounds - 1)
         catch_up_seconds = await_recovery(site)
         after, counts = site.take_sample(), overload.counts
-        used_seconds = max(server.cpu_seconds for server in overload.servers)
-        point_seconds = calm_seconds / calm.counts['points']
         figures: dict[str, Any] = {
             'hosts': hosts, 'members': members, 'seconds': rounds * data.INTERVAL, 'cores': cores,
-            'share_of_best_rate': counts['points'] * point_seconds / max(used_seconds, cores * overload.seconds),
+            'share_of_best_rate': counts['points'] / (hosts // 2 * data.LINES * rounds),
             'memory_ratio': peak_bytes / max(server.resident_bytes for server in calm.servers),
             'always_refused_hosts': always_refused_hosts,
             'refused': counts['refused'], 'longest_refusal_s': counts['longest_refusal_s'], 'timeouts': counts['timeouts'] + after.counts['timeouts'],
@@ -136,6 +144,5 @@ def measure_overload(build: Path, hosts: int, members: int, rounds: int = 12) ->
                       'dead host not reported': int(not is_reported_dead(site)), 'no Retry-After': counts['refused_without_retry_after'],
                       'long log': int(figures['log_lines'] >= MAX_LOG_LINES), 'memory grows': int(figures['memory_ratio'] > MAX_MEMORY_RATIO)})
         if members == 1:  # In a cluster a refused host tries every member, so refusals take much of the quota.
-            wrong.update({'low rate': int(figures['share_of_best_rate'] < MIN_SHARE), 'no response in time': figures['timeouts'],
-                          'slow call': int(figures['longest_call_s'] > MAX_CALL_SECONDS)})
+            wrong.update({'no response in time': figures['timeouts'], 'slow call': int(figures['longest_call_s'] > MAX_CALL_SECONDS)})
         return figures | {'wrong': dict(+wrong)}

@@ -1,7 +1,7 @@
 """Limits the processor time of a process with the quota of a control group, as a container does. That needs root."""
 import contextlib
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 PERIOD_US, MIN_QUOTA_US = 100_000, 1000  # These are the kernel's default and its limit.
@@ -25,17 +25,19 @@ def find_group(pid: int, is_version_2: bool) -> str:
 
 
 @contextlib.contextmanager
-def limit_processor_time(pid: int, cores: float) -> Iterator[None]:
-    """Within the `with` block, the process has a group of its own with a quota of so many cores."""
+def limit_processor_time(pid: int) -> Iterator[Callable[[float], None]]:
+    """Within the `with` block, the process has a group of its own. Yields a function that sets its quota in cores."""
+    def set_quota(cores: float) -> None:
+        (group / ('cpu.max' if is_version_2 else 'cpu.cfs_quota_us')).write_text(str(max(round(cores * PERIOD_US), MIN_QUOTA_US)))
+
     hierarchy, is_version_2 = find_hierarchy()
     former, group = hierarchy / find_group(pid, is_version_2), hierarchy / f'kapacitor-bench-{pid}'
     if not former.is_dir():  # A container may have mounted only its own group.
         former = hierarchy
     group.mkdir()
     try:
-        (group / ('cpu.max' if is_version_2 else 'cpu.cfs_quota_us')).write_text(str(max(round(cores * PERIOD_US), MIN_QUOTA_US)))
         (group / 'cgroup.procs').write_text(str(pid))
-        yield
+        yield set_quota
     finally:
         for member in (group / 'cgroup.procs').read_text().split():
             (former / 'cgroup.procs').write_text(member)
