@@ -36,6 +36,8 @@
 #define CROWDED_PAUSE_NS KAP_S /* The pause after serving more than CROWDED_TASKS requests. */
 /* The longest pause after saving one task during an overload. It can delay the end of the server. */
 #define MAX_YIELD_NS (2 * KAP_S)
+/* A periodic round pauses only for this long after its beginning, as members regard a late copy as outdated. */
+#define YIELDING_NS (15 * KAP_S)
 /* A batch has at most MAX_BATCH_TASKS tasks, and ends when the copies for other members reach MAX_BATCH_BYTES. After
  * requested checkpoints the timer pauses at least PAUSE_FACTOR times as long as they took. */
 enum { CROWDED_TASKS = 20, MAX_BATCH_TASKS = 512, MAX_BATCH_BYTES = 4 << 20, PAUSE_FACTOR = 4 };
@@ -486,11 +488,20 @@ static struct kap_round_task *list_enabled(struct kap_tasks *t, size_t *ret_n)
     return v;
 }
 
-/* While writes are refused for overload, pauses for as long as the work since `began_ns` has taken. A round at full
- * speed would take the processor time that is needed to refuse writes before their clients give up. */
-static void yield_to_overload(const struct kap_tasks *t, int64_t began_ns)
+static bool has_save_requests(struct kap_tasks *t)
 {
-    if (!t->is_shutting_down && kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED))
+    kap_lock(&t->table_lock);
+    const bool has_any = kap_map_len(t->save_requests) > 0;
+    kap_unlock(&t->table_lock);
+    return has_any;
+}
+
+/* While writes are refused for overload, pauses for as long as has passed since `began_ns`. A round at full speed would
+ * take the processor time that is needed to refuse writes before their clients give up. There is no pause while a
+ * requested checkpoint waits for the round, because a UDF may get no input until then. */
+static void yield_to_overload(struct kap_tasks *t, int64_t began_ns)
+{
+    if (!t->is_shutting_down && kap_problems_has_open(KAP_PROBLEM_WRITES_REFUSED) && !has_save_requests(t))
         kap_sleep(KAP_MIN(kap_clock_mono(t->opt.clock) - began_ns, MAX_YIELD_NS));
 }
 
@@ -501,6 +512,7 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
     size_t n;
     KAP_AUTO_FREE struct kap_round_task *v = list_enabled(t, &n);
     KAP_AUTO_FREE struct checkpoint_batch *batch = KAP_NEW(struct checkpoint_batch);
+    const int64_t yields_until_ns = kap_clock_mono(t->opt.clock) + YIELDING_NS;
     kap_tasks_check_log_coverage(t, v, n);
     if (!also_unchanged)
         kap_tasks_postpone_large(t, v, n);
@@ -509,7 +521,8 @@ static void save_all(struct kap_tasks *t, bool also_unchanged)
             continue;
         const int64_t began_ns = kap_clock_mono(t->opt.clock);
         add_to_batch(t, batch, v[i].def->id, also_unchanged);
-        yield_to_overload(t, began_ns);
+        if (!also_unchanged && began_ns < yields_until_ns)
+            yield_to_overload(t, began_ns);
     }
     commit_batch(t, batch);
     kap_checkpoint_remove_spares(&t->spares);

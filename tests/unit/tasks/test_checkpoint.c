@@ -479,13 +479,13 @@ TEST_WITH(an_overload_slows_checkpoints_but_does_not_stop_them, setup, teardown)
     count_on(s, 1);
     await_checkpoint(s);
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    step_ns = KAP_S;
+    step_ns = 500 * KAP_MS;
     kap_problem_raise(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("db"), "writes are refused");
     count_on(s, 2);
     await_checkpoint(s);
     step_ns = 0;
     kap_problem_end(KAP_PROBLEM_WRITES_REFUSED, KAP_STR("db"));
-    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= KAP_S);
+    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= 500 * KAP_MS);
 }
 
 TEST_WITH(a_checkpoint_counts_only_when_its_events_are_stored, setup, teardown)
