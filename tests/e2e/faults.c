@@ -1,4 +1,4 @@
-/* Plants faults in a server, for test_crashes.py. Loaded by LD_PRELOAD, it takes the place of functions of the server's
+/* Plants faults in a server, mostly for test_crashes.py. Loaded by LD_PRELOAD, it takes the place of functions of the server's
  * libraries, and crashes or hangs when it sees a marker in their arguments. It does so only while the file that
  * KAP_FAULTS_ARMED names exists, so a test can also remove the fault. */
 #include "../../src/base/compat/libc.h"
@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 void *curl_slist_append(void *list, const char *header);
@@ -66,6 +67,16 @@ void *json_loadb(const char *text, size_t n, size_t flags, void *error)
     if (gettid() == getpid() && n && memmem(text, n, marker, sizeof marker - 1))
         planted_hang();
     return NEXT(json_loadb)(text, n, flags, error);
+}
+
+/* The response to a write with this unknown parameter, which the response names in a warning. */
+ssize_t send(int fd, const void *data, size_t n, int flags)
+{
+    static const char status[] = "HTTP/1.1 204", marker[] = "planted-hang";
+    if (n > sizeof status && strncmp(data, status, sizeof status - 1) == 0 &&
+        memmem(data, n, marker, sizeof marker - 1))
+        planted_hang();
+    return NEXT(send)(fd, data, n, flags);
 }
 
 /* A database with this file beside it. */

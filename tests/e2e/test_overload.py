@@ -6,6 +6,7 @@ usage: test_overload.py BUILD
 import contextlib
 import os
 import pathlib
+import select
 import signal
 import socket
 import sys
@@ -133,6 +134,39 @@ class Writes(unittest.TestCase):
                 self.assertEqual(patient.getresponse().status, 503)
                 self.assertRaises(ConnectionError, impatient.getresponse)
             self.assertEqual(scene.first.stats('httpd')['server_errors'], refused + 2)
+
+    def repeat_after_a_late_response(self, gives_up):
+        """Returns how often the point counts. Its first write is committed at once, and only the response is late."""
+        with Scene(BUILD, 2) as scene:
+            first, second = scene.members
+            armed = first.plant_hang()
+            limit_to_one_processor(first)
+            scene.start()
+            scene.define('sum', "stream|from().measurement('late')|cumulativeSum('v')|httpOut('out')")
+            await_tasks(scene, 'sum')
+
+            def read_sum():
+                return next((series['values'][0][1] for series in second.get('/tasks/sum/out')['series'] or []), 0)
+            with contextlib.closing(first.connect(30)) as connection:
+                connection.request('POST', '/write?db=machine&planted-hang=1', 'late v=1 1')
+                wait_equal('the commit', read_sum, 1)
+                self.assertEqual(select.select([connection.sock], [], [], .3)[0], [], 'the response is held back')
+                if gives_up:
+                    connection.close()
+                armed.unlink()
+                if not gives_up:
+                    self.assertEqual(connection.getresponse().status, 204)
+            wait_for('the request has ended', lambda: first.request('GET', '/ping')[0] == 204)
+            first.write('late v=1 1')
+            first.write('late v=100 2')
+            wait_for('the last point', lambda: read_sum() > 100)
+            return read_sum() - 100
+
+    def test_a_write_counts_once_if_its_client_gives_up_between_the_commit_and_the_response(self):
+        self.assertEqual(self.repeat_after_a_late_response(gives_up=True), 1)
+
+    def test_a_write_counts_again_if_its_client_has_got_the_late_response(self):
+        self.assertEqual(self.repeat_after_a_late_response(gives_up=False), 2)
 
     def test_the_overload_of_another_database_drops_no_write(self):
         with Scene(BUILD, 1) as scene:

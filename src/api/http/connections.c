@@ -67,6 +67,13 @@ bool kap_connection_is_hung_up(const struct kap_connection *c)
     return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
 }
 
+/* A client that closes the connection after the response acknowledges that with its FIN. */
+bool kap_connection_has_missed_response(const struct kap_connection *c)
+{
+    int unacknowledged = 0;
+    return kap_connection_is_hung_up(c) && ioctl(c->fd, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0;
+}
+
 /* Returns whether the client has hung up and all its data has been read. It polls the socket again, because
  * `is_hung_up` may have been set for an earlier connection with the same descriptor. */
 static bool peer_is_gone(struct kap_connection *c)

@@ -57,6 +57,8 @@ void kap_connection_close(struct kap_connection *c);
 struct kap_client_pace *kap_connection_get_pace(struct kap_connection *c);
 /* Returns whether the client has closed the connection, or its sending side. */
 bool kap_connection_is_hung_up(const struct kap_connection *c);
+/* Returns whether the client has closed the connection without having received all that was sent to it. */
+bool kap_connection_has_missed_response(const struct kap_connection *c);
 /* Returns the nanoseconds since the last kap_connection_set_stage(), or since the connection was opened. */
 int64_t kap_connection_get_stage_age(const struct kap_connection *c);
 /* Returns the nanoseconds that the connection has waited in the kernel's listen queue, and 0 on all later calls. Call

@@ -458,6 +458,7 @@ static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cl
     if (rq == NULL)
         return;
     *con_cls = NULL;
+    rq->is_aborted = why != MHD_REQUEST_TERMINATED_COMPLETED_OK;
     kap_admission_end_request(rq);
     kap_connection_set_stage(rq->connection, KAP_CONNECTION_IDLE, NULL);
     if (should_log(h, rq))

@@ -338,6 +338,9 @@ void kap_request_resume(struct kap_request *rq);
 /* Makes the connection's thread call fn(ctx) several times a second until the request ends, even while another thread
  * works on the request. Call it on the connection's thread. */
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
+/* Sets the function that is called when the request ends. `has_response` is false if the response could not be sent,
+ * or if the client had closed the connection before it arrived. */
+void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx, bool has_response), void *ctx);
 /* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);
 /* Returns how long ago the complete request reached this machine, or 0 if that was less than a second ago. Unlike the
@@ -345,7 +348,8 @@ int64_t kap_request_age_ns(const struct kap_request *rq);
 int64_t kap_request_get_delay_ns(const struct kap_request *rq);
 /* Returns the part of the request's age that it has waited in the admission queue for writes (api/http/admission.h). */
 int64_t kap_request_get_queued_ns(const struct kap_request *rq);
-/* Returns whether the client has closed the connection, or its sending side. */
+/* Returns whether the client has closed the connection, or its sending side. Returns false once the response is being
+ * sent, because the client may then have got it. */
 bool kap_request_client_left(const struct kap_request *rq);
 /* For inline handlers, which must return after this call. Suspends the request, and runs check() on a thread for
  * password checks. check() sets the response, and returns whether the password of the user `name` was right. The

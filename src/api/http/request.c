@@ -53,6 +53,12 @@ void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx)
     kap_http_watch_begin(rq->thread, &rq->watch);
 }
 
+void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx, bool has_response), void *ctx)
+{
+    rq->on_end = fn;
+    rq->end_ctx = ctx;
+}
+
 int64_t kap_request_age_ns(const struct kap_request *rq)
 {
     return kap_clock_mono(&kap_clock_system) - rq->start_mono;
@@ -82,12 +88,15 @@ struct kap_str kap_request_find_database(const struct kap_request *rq)
 
 bool kap_request_client_left(const struct kap_request *rq)
 {
-    return rq->connection && kap_connection_is_hung_up(rq->connection);
+    return rq->connection && kap_connection_is_hung_up(rq->connection) && !rq->is_responding;
 }
 
 void kap_request_free(struct kap_request *rq)
 {
     kap_http_watch_end(&rq->watch);
+    if (rq->on_end)
+        rq->on_end(rq->end_ctx,
+                   !rq->is_aborted && !(rq->connection && kap_connection_has_missed_response(rq->connection)));
     if (rq->has_stream && rq->stream.done)
         rq->stream.done(rq->stream.ctx);
     kap_buf_done(&rq->joined);
@@ -579,6 +588,7 @@ enum MHD_Result kap_request_send_response(struct kap_request *rq)
     if (!MHD_get_response_header(response, "Cache-Control"))
         MHD_add_response_header(response, "Cache-Control", "no-store");
     add_cors(rq, response);
+    rq->is_responding = true;
     const enum MHD_Result st = MHD_queue_response(rq->conn, (unsigned)rq->status, response);
     MHD_destroy_response(response);
     return st;

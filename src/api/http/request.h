@@ -92,6 +92,13 @@ struct kap_request {
     void *data;
     /* The periodic callback from kap_request_watch(). */
     struct kap_http_watch watch;
+    /* The callback from kap_request_on_end(), or NULL, and its context. */
+    void (*on_end)(void *ctx, bool has_response);
+    void *end_ctx;
+    /* The response has been passed to the library, which sends it in this pass or the next. */
+    _Atomic bool is_responding;
+    /* The library has ended the request without having sent a whole response. */
+    bool is_aborted;
     /* Links in the server's list of requests in progress. */
     struct kap_request *prev_active, *next_active;
     /* The watchdog's record of the connection (connections.h), or NULL if there is none. */

@@ -42,6 +42,8 @@ struct pending_write {
     /* The result that the cluster has reported for the write. `why` is the reason for a failure. */
     enum kap_status status;
     const char *why;
+    /* The cluster's record of the client from the commit until the request ends, or NULL. */
+    struct cluster_input_client *client;
     /* The client, a subscription of InfluxDB, never repeats a write, so this one is not refused for waiting too
      * long. */
     bool must_be_taken;
@@ -141,7 +143,7 @@ static void try_submit(struct pending_write *p)
         kap_request_resume(p->rq);
     } else if (kap_engine_has_capacity(api->engine, p->input, on_queue_space, p)) {
         kap_cluster_input_send_input(api->cluster_input, KAP_STEAL(p->input), p->must_be_taken, on_forwarded,
-                                     has_client_left, p);
+                                     has_client_left, p, &p->client);
     }
 }
 
@@ -181,6 +183,14 @@ static void check_deadline(void *ctx)
         refuse_waiting(p, "the tasks are behind: try again at any member; the points count once");
 }
 
+/* Tells the cluster whether the client of a committed write has got its response. */
+static void on_request_end(void *ctx, bool has_response)
+{
+    struct pending_write *p = ctx;
+    if (p->client)
+        kap_cluster_input_end_client(p->api->cluster_input, KAP_STEAL(p->client), has_response);
+}
+
 /* Copies the write into the request's arena, sets its deadline, suspends the connection, and makes the first attempt to
  * submit it. */
 static void suspend_write(const struct pending_write *original)
@@ -192,6 +202,8 @@ static void suspend_write(const struct pending_write *original)
                             kap_request_age_ns(p->rq) - kap_request_get_queued_ns(p->rq) + MIN_WAIT_NS);
     kap_request_set_data(p->rq, p);
     kap_request_watch(p->rq, check_deadline, p);
+    if (p->needs_replication)
+        kap_request_on_end(p->rq, on_request_end, p);
     kap_request_suspend(p->rq);
     try_submit(p);
 }

@@ -50,17 +50,6 @@ static void write_free(struct cluster_input_write *w)
     kap_free(w);
 }
 
-/* Closes and frees the keys and markers of a client's write. The numbers of its points are released unless a
- * confirmation can be sent and the client still waits for it, as the client will otherwise repeat the write. */
-static void close_dedup_write(struct kap_cluster_input *input, struct kap_dedup_write *t, bool can_confirm)
-{
-    const bool is_confirmed = can_confirm && !(t->has_client_left && t->has_client_left(t->ctx));
-    kap_lock(&input->lock);
-    kap_arrivals_close_write(&input->arrivals, t, is_confirmed);
-    kap_unlock(&input->lock);
-    kap_dedup_write_done(t);
-}
-
 /* Removes a client from the list of those whose wait can be cancelled. The caller holds `lock`. */
 static void unlist_client(struct cluster_input_client *c)
 {
@@ -85,7 +74,16 @@ bool kap_cluster_input_cancel_wait(struct kap_cluster_input *input, const void *
     return waited;
 }
 
-/* Reports the result to a client whose writes have all completed, and frees it. */
+void kap_cluster_input_end_client(struct kap_cluster_input *input, struct cluster_input_client *c, bool has_response)
+{
+    kap_lock(&input->lock);
+    kap_arrivals_close_write(&input->arrivals, &c->dedup.points, has_response && !c->may_repeat);
+    kap_unlock(&input->lock);
+    kap_dedup_write_done(&c->dedup.points);
+    kap_free(c);
+}
+
+/* Reports the result to a client whose writes have all completed. Frees the client, or passes it to its caller. */
 static void complete_client(struct kap_cluster_input *input, struct cluster_input_client *c)
 {
     kap_lock(&input->lock);
@@ -93,10 +91,14 @@ static void complete_client(struct kap_cluster_input *input, struct cluster_inpu
     kap_unlock(&input->lock);
     const bool is_confirmed = !c->is_refused && !c->is_cancelled;
     input->refused += !is_confirmed;
-    close_dedup_write(input, &c->dedup.points, is_confirmed && !c->may_repeat);
-    if (!c->is_cancelled)
-        c->done(c->ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
-    kap_free(c);
+    const kap_write_result_fn done = c->is_cancelled ? NULL : c->done;
+    void *ctx = c->ctx;
+    if (is_confirmed && c->ret_client)
+        *c->ret_client = c;
+    else
+        kap_cluster_input_end_client(input, c, is_confirmed);
+    if (done)
+        done(ctx, is_confirmed ? KAP_OK : KAP_ETIMEOUT, NOT_COMMITTED);
 }
 
 void cluster_input_complete_write(struct kap_cluster_input *input, struct cluster_input_write *w, bool is_committed)
@@ -286,16 +288,16 @@ static void add_markers(struct kap_cluster_input *input, struct cluster_input_de
 }
 
 /* Splits a batch into writes with the options `how`, and queues all or none of them. Takes ownership of the arrays of
- * `dedup`. `done` gets the result later, unless a refusal is returned. */
+ * `dedup`. `done` gets the result later, unless a refusal is returned. `ret_client` may be NULL. */
 static struct refusal queue_points(struct kap_cluster_input *input, const struct kap_line_batch *b,
                                    const struct cluster_input_dedup_write *dedup, const struct kap_replog_write *how,
-                                   kap_write_result_fn done, void *ctx)
+                                   kap_write_result_fn done, void *ctx, struct cluster_input_client **ret_client)
 {
     struct cluster_input_client *c = KAP_NEW(struct cluster_input_client);
     struct cluster_input_write *first = NULL, **end = &first;
     struct refusal refusal = { KAP_OK, "" };
     size_t points = b->n;
-    *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .dedup = *dedup };
+    *c = (struct cluster_input_client){ .done = done, .ctx = ctx, .ret_client = ret_client, .dedup = *dedup };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
         struct cluster_input_write *w = *end = encode_next_write(
             &rest, how->is_resubmitted ? CLUSTER_INPUT_RESUBMITTED : 0, &points);
@@ -359,7 +361,8 @@ const char *kap_cluster_input_get_refusal(struct kap_cluster_input *input, struc
 }
 
 void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
-                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx)
+                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx,
+                                  struct cluster_input_client **ret_client)
 {
     const struct kap_line_batch *b = kap_input_points(in);
     const struct kap_str db = cluster_input_get_database_name(b);
@@ -375,8 +378,8 @@ void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_in
                                                                        .ctx = done_ctx },
                                        &dedup);
     const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
-                                       : queue_points(input, b, &dedup, &how, is_early ? ignore_result : done,
-                                                      done_ctx);
+                                       : queue_points(input, b, &dedup, &how, is_early ? ignore_result : done, done_ctx,
+                                                      is_subscription ? NULL : ret_client);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -398,7 +401,7 @@ void kap_cluster_input_send_messages(struct kap_cluster_input *input, struct kap
     struct cluster_input_dedup_write dedup;
     cluster_input_make_dedup_write(
         input, b, &(struct cluster_input_origin){ .has_client_left = has_reader_left, .messages = messages }, &dedup);
-    const struct refusal refusal = queue_points(input, b, &dedup, &how, done, done_ctx);
+    const struct refusal refusal = queue_points(input, b, &dedup, &how, done, done_ctx, NULL);
     if (refusal.status != KAP_OK)
         done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
@@ -409,7 +412,7 @@ void cluster_input_resubmit(struct kap_cluster_input *input, const struct kap_li
 {
     const struct cluster_input_dedup_write dedup = { .points.markers = markers };
     const struct refusal refusal = queue_points(input, b, &dedup, &(struct kap_replog_write){ .is_resubmitted = true },
-                                                done, input);
+                                                done, input, NULL);
     if (refusal.status != KAP_OK)
         done(input, refusal.status, refusal.why);
 }

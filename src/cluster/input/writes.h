@@ -13,6 +13,7 @@ struct kap_input; /* Defined in stream/engine/engine.h. */
 struct kap_write;
 struct kap_cluster_input;
 struct kap_line_batch;
+struct cluster_input_client;
 
 /* The maximum size of a single point is what a message between members can hold, less space for its head. */
 enum { KAP_CLUSTER_POINT_BYTES = 24 << 20 };
@@ -49,9 +50,16 @@ void kap_cluster_input_note_offered_alerts(struct kap_cluster_input *input);
  * `in`, which must have at least one point, and must have been parsed with kap_write.is_ordered.
  *
  * An InfluxDB subscription (`is_subscription`) never repeats a write. So its write has no time limit, and is usually
- * acknowledged before the commit. */
+ * acknowledged before the commit.
+ *
+ * Another client repeats even a committed write if it gives up before the response arrives. So `*ret_client` may be set
+ * before `done` reports success. The caller must then call kap_cluster_input_end_client() after the response, and
+ * `has_client_left` may be called until then. */
 void kap_cluster_input_send_input(struct kap_cluster_input *input, struct kap_input *in, bool is_subscription,
-                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx);
+                                  kap_write_result_fn done, kap_has_client_left_fn has_client_left, void *done_ctx,
+                                  struct cluster_input_client **ret_client);
+/* Frees the client. Unless it has got the response, a repetition of its write will not count again. */
+void kap_cluster_input_end_client(struct kap_cluster_input *input, struct cluster_input_client *c, bool has_response);
 
 /* Describes the Kafka messages from which a write was made. */
 struct kap_cluster_input_messages {

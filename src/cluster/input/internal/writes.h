@@ -14,6 +14,8 @@ struct cluster_input_client {
     /* Called with `ctx` when all writes have completed. */
     kap_write_result_fn done;
     void *ctx;
+    /* Receives the client and its ownership if the points are confirmed. May be NULL. */
+    struct cluster_input_client **ret_client;
     /* Number of writes that have not completed yet. */
     _Atomic size_t pending_writes;
     /* At least one write was not committed. */
