@@ -26,7 +26,7 @@ def compare_builds(sites: list[Figures], titles: dict[str, str], has_ratios: boo
 
 def render_overload(sites: list[Figures]) -> str:
     table = compare_builds(sites, {
-        'cores': 'cores that each server gets', 'share_of_best_rate': 'accepted points, as a share of what that time is enough for when calm',
+        'cores': 'cores that each server gets', 'share_of_best_rate': 'accepted points, as a share of the best rate',
         'memory_ratio': 'peak memory, as a ratio to the calm state',
         'always_refused_hosts': 'hosts that were refused all the time',
         'refused': 'writes refused', 'longest_refusal_s': 'longest wait for a refusal, s', 'timeouts': 'writes without a response in 5 s',
