@@ -222,7 +222,8 @@ data_dir = "{self.folder}/data"
         self.command = lambda: command
 
     def plant_hang(self):
-        """Before its start. Its worker then hangs at the nodes HANG for a point with v=667, until the returned file is deleted."""
+        """Call it before the start. The server then hangs at the markers of faults.c, such as a point with v=667 at the nodes HANG,
+        until the returned file is deleted."""
         armed = self.folder / 'armed'
         armed.touch()
         self.preload(self.build.resolve() / 'tests/e2e/libfaults.so', f'KAP_FAULTS_ARMED={armed}')

@@ -1,4 +1,4 @@
-/* Plants faults in a server, mostly for test_crashes.py. Loaded by LD_PRELOAD, it takes the place of functions of the server's
+/* Plants faults in a server, for the end-to-end tests. Loaded by LD_PRELOAD, it replaces functions of the server's
  * libraries, and crashes or hangs when it sees a marker in their arguments. It does so only while the file that
  * KAP_FAULTS_ARMED names exists, so a test can also remove the fault. */
 #include "../../src/base/compat/libc.h"
@@ -69,7 +69,7 @@ void *json_loadb(const char *text, size_t n, size_t flags, void *error)
     return NEXT(json_loadb)(text, n, flags, error);
 }
 
-/* The response to a write with this unknown parameter, which the response names in a warning. */
+/* The status 204 for a request with this unknown parameter, which the response names in a warning. */
 ssize_t send(int fd, const void *data, size_t n, int flags)
 {
     static const char status[] = "HTTP/1.1 204", marker[] = "planted-hang";

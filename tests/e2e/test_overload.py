@@ -135,39 +135,6 @@ class Writes(unittest.TestCase):
                 self.assertRaises(ConnectionError, impatient.getresponse)
             self.assertEqual(scene.first.stats('httpd')['server_errors'], refused + 2)
 
-    def repeat_after_a_late_response(self, gives_up):
-        """Returns how often the point counts. Its first write is committed at once, and only the response is late."""
-        with Scene(BUILD, 2) as scene:
-            first, second = scene.members
-            armed = first.plant_hang()
-            limit_to_one_processor(first)
-            scene.start()
-            scene.define('sum', "stream|from().measurement('late')|cumulativeSum('v')|httpOut('out')")
-            await_tasks(scene, 'sum')
-
-            def read_sum():
-                return next((series['values'][0][1] for series in second.get('/tasks/sum/out')['series'] or []), 0)
-            with contextlib.closing(first.connect(30)) as connection:
-                connection.request('POST', '/write?db=machine&planted-hang=1', 'late v=1 1')
-                wait_equal('the commit', read_sum, 1)
-                self.assertEqual(select.select([connection.sock], [], [], .3)[0], [], 'the response is held back')
-                if gives_up:
-                    connection.close()
-                armed.unlink()
-                if not gives_up:
-                    self.assertEqual(connection.getresponse().status, 204)
-            wait_for('the request has ended', lambda: first.request('GET', '/ping')[0] == 204)
-            first.write('late v=1 1')
-            first.write('late v=100 2')
-            wait_for('the last point', lambda: read_sum() > 100)
-            return read_sum() - 100
-
-    def test_a_write_counts_once_if_its_client_gives_up_between_the_commit_and_the_response(self):
-        self.assertEqual(self.repeat_after_a_late_response(gives_up=True), 1)
-
-    def test_a_write_counts_again_if_its_client_has_got_the_late_response(self):
-        self.assertEqual(self.repeat_after_a_late_response(gives_up=False), 2)
-
     def test_the_overload_of_another_database_drops_no_write(self):
         with Scene(BUILD, 1) as scene:
             limit_to_one_processor(scene.first)
@@ -192,6 +159,53 @@ class Writes(unittest.TestCase):
             wait_for('both withhold the alert', lambda: any(len(p['members']) == 2 for p in scene.list_problems('DeadmanSuspended')), 30, .5)
             for member in scene.members:
                 self.assertEqual(read_node(member, 'dead', 'alert5')['crits_triggered'], 0)
+
+
+class LateResponses(unittest.TestCase):
+    """A write is committed while the HTTP thread of its member hangs, and the client later sends it again."""
+
+    def setUp(self):
+        scene = Scene(BUILD, 2)
+        self.addCleanup(scene.close)
+        self.first, self.second = scene.members
+        self.armed = self.first.plant_hang()
+        limit_to_one_processor(self.first)
+        scene.start()
+        scene.define('sum', "stream|from().measurement('late')|cumulativeSum('v')|httpOut('out')")
+        await_tasks(scene, 'sum')
+
+    def send_request(self, method, path, body=None):
+        """Returns the connection, on which no response has arrived for a moment."""
+        connection = self.first.connect(30)
+        self.addCleanup(connection.close)
+        connection.request(method, path, body)
+        self.assertEqual(select.select([connection.sock], [], [], .3)[0], [], 'the response is late')
+        return connection
+
+    def read_sum(self):
+        return next((series['values'][0][1] for series in self.second.get('/tasks/sum/out')['series'] or []), 0)
+
+    def count_after_a_repetition(self):
+        self.assertEqual(self.first.request('GET', '/ping')[0], 204)  # The thread works again.
+        self.first.write('late v=1 1')
+        self.first.write('late v=100 2')
+        wait_for('the last point', lambda: self.read_sum() > 100)
+        return self.read_sum() - 100
+
+    def test_it_counts_again_if_the_client_has_got_the_response(self):
+        connection = self.send_request('POST', '/write?db=machine&planted-hang=1', 'late v=1 1')
+        wait_equal('the commit', self.read_sum, 1)
+        self.armed.unlink()
+        self.assertEqual(connection.getresponse().status, 204)
+        connection.close()
+        self.assertEqual(self.count_after_a_repetition(), 2)
+
+    def test_it_counts_once_if_the_client_gives_up_while_the_response_is_sent(self):
+        connection = self.send_request('POST', '/write?db=machine&planted-hang=1', 'late v=1 1')
+        wait_equal('the commit', self.read_sum, 1)
+        connection.close()
+        self.armed.unlink()
+        self.assertEqual(self.count_after_a_repetition(), 1)
 
 
 class Groups(unittest.TestCase):

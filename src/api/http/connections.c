@@ -67,7 +67,8 @@ bool kap_connection_is_hung_up(const struct kap_connection *c)
     return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
 }
 
-/* A client that closes the connection after the response acknowledges that with its FIN. */
+/* The FIN of a client that has received the response also acknowledges it. A reset does not, so a client that resets
+ * the connection at once may wrongly seem to have missed the response. */
 bool kap_connection_has_missed_response(const struct kap_connection *c)
 {
     int unacknowledged = 0;

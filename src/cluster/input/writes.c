@@ -93,7 +93,7 @@ static void complete_client(struct kap_cluster_input *input, struct cluster_inpu
     input->refused += !is_confirmed;
     const kap_write_result_fn done = c->is_cancelled ? NULL : c->done;
     void *ctx = c->ctx;
-    if (is_confirmed && c->ret_client)
+    if (is_confirmed && !c->may_repeat && c->ret_client)
         *c->ret_client = c;
     else
         kap_cluster_input_end_client(input, c, is_confirmed);
