@@ -252,6 +252,7 @@ static void issue_ticket(struct kap_admission *a, struct kap_request *rq)
     const bool is_strict = now_ns < q->strict_until_ns;
     const int64_t waited_ns = take_kernel_wait(rq, is_strict);
     a->lag_ns = KAP_MAX(a->lag_ns, waited_ns);
+    rq->ticket.is_thread_behind = waited_ns >= BEHIND_NS;
     const bool is_busy = KAP_MAX(a->readers, a->previous_readers) >= MAX_READERS ||
                          now_ns - a->pass_began_ns > MAX_PASS_NS;
     const bool is_hopeless = is_full(q, count_refusals(q, rq)) || waited_ns > MAX_QUEUED_NS;

@@ -73,7 +73,7 @@ struct kap_httpd {
     void *access_check_ctx;
     kap_warning_fn get_warning;
     void *warning_ctx;
-    void (*on_overload)(void *ctx, struct kap_str database);
+    kap_overload_fn on_overload;
     void *overload_ctx;
     /* There is no watcher if its `before` is NULL. */
     struct kap_httpd_watcher watcher;
@@ -168,7 +168,7 @@ void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx)
     h->warning_ctx = ctx;
 }
 
-void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx)
+void kap_httpd_on_overload(struct kap_httpd *h, kap_overload_fn fn, void *ctx)
 {
     h->on_overload = fn;
     h->overload_ctx = ctx;
@@ -448,7 +448,7 @@ void kap_request_report_overload(const struct kap_request *rq)
         return;
     const struct kap_str database = kap_request_find_database(rq);
     if (database.n && kap_request_may_write(rq, database))
-        h->on_overload(h->overload_ctx, database);
+        h->on_overload(h->overload_ctx, database, rq->ticket.is_thread_behind);
 }
 
 static void on_request_end(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)

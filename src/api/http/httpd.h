@@ -174,9 +174,11 @@ typedef enum kap_access (*kap_access_check_fn)(void *ctx, struct kap_request *rq
 void kap_httpd_set_access_check(struct kap_httpd *h, kap_access_check_fn fn, void *ctx);
 /* Sets the callback that supplies warnings. Call it before kap_httpd_start(). */
 void kap_httpd_set_warning_fn(struct kap_httpd *h, kap_warning_fn fn, void *ctx);
-/* Sets the callback that is called, on any thread, for each write that is refused because the server is overloaded.
- * Call it before kap_httpd_start(). */
-void kap_httpd_on_overload(struct kap_httpd *h, void (*fn)(void *ctx, struct kap_str database), void *ctx);
+/* Is called, on any thread, for each write that is refused because the server is overloaded. `is_thread_behind` means
+ * that its connection thread could not even read it promptly. */
+typedef void (*kap_overload_fn)(void *ctx, struct kap_str database, bool is_thread_behind);
+/* Sets the callback for refused writes. Call it before kap_httpd_start(). */
+void kap_httpd_on_overload(struct kap_httpd *h, kap_overload_fn fn, void *ctx);
 /* Callbacks around each handler that runs in a thread pool, on the handler's thread. The audit log uses them. after()
  * gets a NULL `rq` for a function of kap_request_run_in_pool(), because the request may have been freed by then. */
 struct kap_httpd_watcher {
@@ -338,8 +340,8 @@ void kap_request_resume(struct kap_request *rq);
 /* Makes the connection's thread call fn(ctx) several times a second until the request ends, even while another thread
  * works on the request. Call it on the connection's thread. */
 void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
-/* Sets the function that is called when the request ends. `has_response` is false if the response could not be sent,
- * or if the client had closed the connection before it arrived. */
+/* Sets the function that the connection's thread calls when the request ends. `has_response` is false if the response
+ * could not be sent, or if the client had already closed the connection. Otherwise it is on its way to the client. */
 void kap_request_on_end(struct kap_request *rq, void (*fn)(void *ctx, bool has_response), void *ctx);
 /* Returns the time since the request began to arrive, by the monotonic clock. */
 int64_t kap_request_age_ns(const struct kap_request *rq);

@@ -63,9 +63,13 @@ static void acknowledge_write(const struct pending_write *p)
         kap_reply(p->rq, 204);
 }
 
-void kap_write_report_overload(void *api, struct kap_str database)
+void kap_write_report_overload(void *api, struct kap_str database, bool is_thread_behind)
 {
-    if (!kap_engine_publish_control_entry(((const struct kap_api *)api)->engine,
+    struct kap_engine *engine = ((const struct kap_api *)api)->engine;
+    /* Refusing this member's writes does not suffice, as the workers also get those that other members accept. */
+    if (is_thread_behind)
+        kap_engine_slow_workers(engine);
+    if (!kap_engine_publish_control_entry(engine,
                                           (struct kap_control_entry){ KAP_CONTROL_ENTRY_WRITES_REFUSED, database }))
         return;
     if (!kap_problem_is_open(KAP_PROBLEM_WRITES_REFUSED, database))

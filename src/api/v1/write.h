@@ -47,8 +47,9 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
                    const struct kap_write_responses *responses);
 
 /* Reports that a write to `database` was refused because of overload: to the tasks, in the server's log, and as a
- * problem of the server. This is the callback for kap_httpd_on_overload(), and `api` is the struct kap_api. */
-void kap_write_report_overload(void *api, struct kap_str database);
+ * problem of the server. If the connection thread is behind, it also slows the workers. This is the callback for
+ * kap_httpd_on_overload(), and `api` is the struct kap_api. */
+void kap_write_report_overload(void *api, struct kap_str database, bool is_thread_behind);
 
 /* These four functions implement a route's struct kap_intake, which parses line protocol while the body is still being
  * received. kap_api_write() then uses the parsed points.

@@ -511,6 +511,9 @@ struct kap_engine {
     /* The longest elapsed time and processor time that one part of a snapshot has taken. */
     _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
 
+    /* The monotonic time until which kap_engine_slow_workers() has slowed the workers, or 0. */
+    _Atomic int64_t slowed_until_ns;
+
     /* Wall clock time at which the series cache was last aged. */
     _Atomic int64_t aged_ns;
     /* Wall clock time of the latest points that this server did not make itself. */

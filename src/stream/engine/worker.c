@@ -65,6 +65,13 @@ enum { POINTS_AHEAD = 24 };
 #define STEADY_NS (250 * KAP_MS)
 enum { GATHER_TASKS = 8, GATHER_WRITES = 40, GATHER_BYTES = 512 << 10 };
 
+/* For SLOWED_NS after kap_engine_slow_workers(), a worker pauses after each message for PAUSE_FACTOR times as long as
+ * it has taken, but at most for MAX_PAUSE_NS. A lower priority would not do, as an unprivileged process cannot raise it
+ * again. */
+#define SLOWED_NS (300 * KAP_MS)
+#define MAX_PAUSE_NS (200 * KAP_MS)
+enum { PAUSE_FACTOR = 4 };
+
 /* --- The message queue --- */
 
 void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
@@ -614,6 +621,25 @@ static void update_idle(struct kap_worker *w, bool has_messages)
     }
 }
 
+void kap_engine_slow_workers(struct kap_engine *e)
+{
+    e->slowed_until_ns = kap_clock_mono(e->clock) + SLOWED_NS;
+}
+
+/* Processes a message, and then pauses if the workers are slowed. */
+static void run_message(struct kap_worker *w, struct kap_msg *m)
+{
+    const struct kap_engine *e = w->engine;
+    const int64_t slowed_until_ns = e->slowed_until_ns;
+    const int64_t began_ns = slowed_until_ns ? kap_clock_mono(e->clock) : 0;
+    bundle_alerts(w, true);
+    m->run(w, m);
+    bundle_alerts(w, false);
+    kap_progress_made();
+    if (began_ns < slowed_until_ns)
+        kap_sleep(KAP_MIN(PAUSE_FACTOR * (kap_clock_mono(e->clock) - began_ns), MAX_PAUSE_NS));
+}
+
 static _Thread_local struct kap_worker *self;
 
 struct kap_worker *kap_worker_self(void)
@@ -638,10 +664,7 @@ static void *run_worker(void *arg)
             w->taken = m->next;
             if (m->run == kap_worker_process_input)
                 input_ns = w->last_message_ns;
-            bundle_alerts(w, true);
-            m->run(w, m);
-            bundle_alerts(w, false);
-            kap_progress_made();
+            run_message(w, m);
             m = w->taken;
             if (m)
                 (void)fire_timers(w);
