@@ -275,6 +275,27 @@ TEST(a_lasting_overload_adds_no_critical_problem_and_the_dead_host_is_reported_a
     kap_engine_free(s.engine);
 }
 
+static void take_50_ms(void *ctx, const struct kap_point *p)
+{
+    now_ns += 50 * KAP_MS;
+}
+
+TEST(a_slowed_worker_pauses_but_still_alerts)
+{
+    struct server s;
+    open_server(&s, (struct kap_engine_limits){ 0 }, false);
+    start_task(&s, "t", BY_ALL, KAP_STR(""));
+    const uint64_t tap = kap_engine_tap(s.engine, &(struct kap_dbrp){ KAP_STR("db"), KAP_STR("rp") }, 1, take_50_ms,
+                                        NULL);
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
+    kap_engine_slow_workers(s.engine);
+    write_lines(&s, "m,host=a v=1 1\nm,host=a v=1 2\n");
+    assert_true(kap_clock_mono(&kap_clock_system) - began_ns >= 200 * KAP_MS);
+    assert_int_equal(s.events, 1);
+    kap_engine_untap(s.engine, tap);
+    kap_engine_free(s.engine);
+}
+
 TEST(an_input_of_another_member_is_missing_until_its_notice_expires)
 {
     struct server s;
