@@ -189,6 +189,23 @@ class OnTelegraf(Forms):
         self.member.request('PUT', '/kapacitor/v1/alerts/heartbeats/backup', {'interval': '26h', 'topic': 'db'})
         self.assertEqual(self.member.get('/alerts/sources')['topics']['db'], {'tasks': [], 'heartbeats': ['backup'], 'handlers': ['pass']})
 
+    def test_the_limits_do_not_move_while_the_backtest_runs_again(self):
+        self.open('/new?form=limit&example=disk', '0 alerts in')
+        self.browser.until('!document.querySelector(".backtest progress")', 20)
+        shift = self.browser.eval("""new Promise((resolve) => {
+            const pane = document.querySelector('.backtest')
+            const readTop = () => pane.querySelector('.limit-line.colour-CRITICAL').getBoundingClientRect().top
+            new MutationObserver(() => {
+              const progress = pane.querySelector('progress')
+              if (!progress) return
+              const top = readTop()
+              progress.style.display = 'none'
+              resolve(top - readTop())
+            }).observe(pane, { childList: true, subtree: true })
+            Array.from(pane.querySelectorAll('button')).find((button) => button.innerText === 'Read the data again').click()
+        })""")
+        self.assertEqual(shift, 0)
+
     def test_the_example_fires_when_its_limit_is_dragged_below_the_value(self):
         self.open('/new?form=limit&example=disk', '0 alerts in')
         self.browser.drag('.limit-line.colour-CRITICAL', 135)
