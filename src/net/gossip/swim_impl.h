@@ -139,6 +139,8 @@ struct swim_stream {
 /* The latest join or leave intent about a member that is not in the table yet. */
 struct swim_intent {
     bool is_leave;
+    /* A peer lists the member as left, so it has restarted if it appears. */
+    bool has_left;
     uint64_t ltime;
     int64_t received_ns;
 };

@@ -54,7 +54,7 @@ void swim_serf_on_alive(struct kap_swim *s, struct swim_node *node)
 {
     if (node->serf == SERF_NONE) {
         struct swim_intent *const intent = kap_map_del(s->intents, swim_name(node));
-        const bool leaving = intent && intent->is_leave && intent->ltime > node->status_ltime;
+        const bool leaving = intent && intent->is_leave && !intent->has_left && intent->ltime > node->status_ltime;
         if (intent)
             node->status_ltime = KAP_MAX(node->status_ltime, intent->ltime);
         kap_free(intent);
@@ -349,6 +349,15 @@ static bool has_rejoined(const struct kap_swim *s, struct kap_str name)
     return node && node != s->self && node->state == KAP_WIRE_STATE_ALIVE;
 }
 
+/* Applies a peer's report that a member has left. `ltime` is the peer's time of its status. */
+static void apply_departure(struct kap_swim *s, struct kap_str name, uint64_t ltime)
+{
+    apply_leave_intent(s, name, ltime + 1, false);
+    struct swim_intent *const intent = kap_map_get(s->intents, name);
+    if (intent && intent->ltime == ltime + 1)
+        intent->has_left = true;
+}
+
 /* Applies the status of each member in a peer's state as a join or leave intent. */
 static void merge_statuses(struct kap_swim *s, const struct kap_serf_push_pull *state)
 {
@@ -362,7 +371,7 @@ static void merge_statuses(struct kap_swim *s, const struct kap_serf_push_pull *
         if (name.n == 0)
             continue;
         if (state->left_members.p && list_has_name(state->left_members, name) && !has_rejoined(s, name))
-            apply_leave_intent(s, name, ltime + 1, false);
+            apply_departure(s, name, ltime);
         else
             apply_join_intent(s, name, ltime);
     }

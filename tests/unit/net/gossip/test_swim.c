@@ -816,6 +816,17 @@ TEST(a_member_that_left_earlier_is_known_as_left_until_it_has_returned_and_faile
     rig_free(r);
 }
 
+TEST(a_member_that_left_earlier_is_alive_when_it_returns)
+{
+    struct rig *r = rig_new();
+    exchange_status_of_x(r, true);
+    give_alive(r, "x", 2, 6);
+    assert_int_equal(status(r, "x"), KAP_SWIM_ALIVE);
+    accuse(r, KAP_WIRE_DEAD, "x", 6, "x");
+    assert_int_equal(status(r, "x"), KAP_SWIM_LEFT);
+    rig_free(r);
+}
+
 /* Stock members before 0.3.1 list former members as left until they are restarted; a member that has just moved has
  * left for a moment. */
 TEST(a_table_that_still_lists_a_member_as_left_does_not_end_it)
