@@ -185,6 +185,19 @@ static void resaved(struct kap_graph *g, struct kap_buf *out, const struct kap_b
     kap_runner_free(rig);
 }
 
+/* Two snapshots of the same state may list their groups in different orders, so they are loaded and saved again. */
+static void assert_same_state(struct kap_graph *g, const struct kap_buf *expected, const struct kap_buf *actual)
+{
+    struct kap_buf out[NODES_MAX] = { 0 };
+    KAP_AUTO_BUF struct kap_buf want = { 0 }, got = { 0 };
+    resaved(g, out, expected, &want);
+    resaved(g, out, actual, &got);
+    assert_int_equal(got.n, want.n);
+    assert_memory_equal(got.p, want.p, want.n);
+    for (size_t i = 0; i < g->n; i++)
+        kap_buf_done(&out[i]);
+}
+
 /* A snapshot that is taken in parts, while points continue to arrive, is the state at its beginning. */
 TEST(parts_make_the_state_of_the_beginning)
 {
@@ -192,7 +205,7 @@ TEST(parts_make_the_state_of_the_beginning)
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct kap_random r;
         struct kap_buf out[NODES_MAX] = { 0 };
-        KAP_AUTO_BUF struct kap_buf b = { 0 }, at_once = { 0 }, parts = { 0 }, want = { 0 }, got = { 0 };
+        KAP_AUTO_BUF struct kap_buf b = { 0 }, at_once = { 0 }, parts = { 0 };
         struct kap_runner *rig = rig_of(g, out);
         int64_t t_ns = 10000;
         int lines = 0;
@@ -210,10 +223,7 @@ TEST(parts_make_the_state_of_the_beginning)
             }
         } while (!kap_runner_save_part(rig, &parts));
         assert_true(lines > 10);
-        resaved(g, out, &at_once, &want);
-        resaved(g, out, &parts, &got);
-        assert_int_equal(got.n, want.n);
-        assert_memory_equal(got.p, want.p, want.n);
+        assert_same_state(g, &at_once, &parts);
         kap_runner_free(rig);
         for (size_t i = 0; i < g->n; i++)
             kap_buf_done(&out[i]);
@@ -235,7 +245,7 @@ TEST(a_state_of_many_pieces_is_complete)
     enum { GROUPS = 600, LEAST_BYTES = 1 << 20 };
     struct kap_graph *g = graph();
     struct kap_buf out[NODES_MAX] = { 0 };
-    KAP_AUTO_BUF struct kap_buf at_once = { 0 }, parts = { 0 }, want = { 0 }, got = { 0 };
+    KAP_AUTO_BUF struct kap_buf at_once = { 0 }, parts = { 0 };
     struct kap_runner *rig = rig_of(g, out);
     write_groups(rig, 0, GROUPS, 10000);
     kap_runner_save(rig, &at_once);
@@ -245,10 +255,7 @@ TEST(a_state_of_many_pieces_is_complete)
     while (!kap_runner_save_part(rig, &parts))
         continue;
     assert_int_equal(parts.n, at_once.n);
-    resaved(g, out, &at_once, &want);
-    resaved(g, out, &parts, &got);
-    assert_int_equal(got.n, want.n);
-    assert_memory_equal(got.p, want.p, want.n);
+    assert_same_state(g, &at_once, &parts);
     kap_runner_free(rig);
     for (size_t i = 0; i < g->n; i++)
         kap_buf_done(&out[i]);
