@@ -55,6 +55,7 @@ sources += files(
     'text/marked_text.c',
     'text/printable.c',
     'text/redact.c',
+    'text/spelling.c',
     'text/str.c',
     'text/text.c',
     'threads/activity.c',

@@ -3,6 +3,7 @@
 #include "alerts/silences/mistakes.h"
 
 #include "base/memory/mem.h"
+#include "base/text/spelling.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -80,6 +81,20 @@ static bool describe_typo(const struct pattern *p, struct kap_buf *out)
     return true;
 }
 
+/* --- Misspelt keys --- */
+
+/* Any name may be that of a tag. So only the value can show that "levle" was meant to be the alert's level. */
+static bool describe_misspelt_level(const struct pattern *p, struct kap_arena *arena, struct kap_buf *out)
+{
+    const struct kap_str name = kap_arena_str(arena, p->matcher->name);
+    enum kap_level level;
+    if (!p->is_literal || !kap_level_parse(p->start, &level) || kap_str_is_nocase(name, "level") ||
+        !kap_is_misspelling(name.p, "level"))
+        return false;
+    kap_buf_addf(out, "this compares a tag named %s; did you mean level?", name.p);
+    return true;
+}
+
 /* --- Contradictions --- */
 
 /* Returns whether `b` rejects every value that `a`, which is not negated, accepts. */
@@ -127,7 +142,7 @@ bool kap_matchers_describe_mistake(const struct kap_matcher *matchers, size_t n,
     struct pattern *all = KAP_ARENA_ARRAY(arena, struct pattern, n + 1);
     for (size_t i = 0; i < n; i++) {
         all[i] = read_pattern(&matchers[i], arena);
-        if (describe_typo(&all[i], out))
+        if (describe_typo(&all[i], out) || describe_misspelt_level(&all[i], arena, out))
             return true;
     }
     for (size_t i = 0; i < n; i++) {

@@ -6,7 +6,8 @@
 #include "alerts/silences/silence.h"
 
 /* Returns true, and appends a sentence with the correction, if no alert can be expected to satisfy all `n` matchers.
- * That is so if two contradict each other, as host=db1 and host=db2 do, or if a value has kept a sign or quotes. */
+ * That is so if two contradict each other, as host=db1 and host=db2 do, if a value has kept a sign or quotes, or
+ * if the key "level" is misspelt. */
 bool kap_matchers_describe_mistake(const struct kap_matcher *matchers, size_t n, struct kap_buf *out);
 /* Returns true, and appends a sentence that says so, if the silence can match nothing. */
 bool kap_silence_describe_no_match(const struct kap_silence *s, struct kap_buf *out);

@@ -171,10 +171,6 @@ void validation_check_fields(struct validation *v, const struct kap_graph_node *
 /* Adds the hints about the current task (hints/hints.h). */
 void validation_give_hints(struct validation *v, const struct kap_graph *g);
 
-/* Returns true if the names differ only in case, by one character, or by two swapped ones. Names that are very short,
- * or that differ in a number or in a last letter after a dash (db1 and db2, team-a and team-b), are different on
- * purpose (unused.c). */
-bool validation_is_misspelling(const char *a, const char *b);
 /* Adds a name to `used_topics` or `used_schedules`. This and the next function are in unused.c. */
 void validation_mark_used(json_t *used, struct kap_str name);
 /* Warns of proposed handlers and schedules that no alert will reach. Call it after

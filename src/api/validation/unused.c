@@ -7,29 +7,11 @@
 #include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "base/text/spelling.h"
 #include "oncall/oncall.h"
 #include "oncall/schedule.h"
 
-#include <ctype.h>
-
 /* --- Topics --- */
-
-bool validation_is_misspelling(const char *a, const char *b)
-{
-    size_t i = 0;
-    while (a[i] && tolower((unsigned char)a[i]) == tolower((unsigned char)b[i]))
-        i++;
-    const bool is_last_letter = i > 0 && ispunct((unsigned char)a[i - 1]) && strlen(a + i) == 1;
-    if (strlen(a) < 3 || strlen(b) < 3 || is_last_letter || isdigit((unsigned char)a[i]) ||
-        isdigit((unsigned char)b[i]))
-        return false;
-    a += i;
-    b += i;
-    if (!*a || !*b)
-        return strlen(a) + strlen(b) <= 1;
-    return strcmp(a + 1, b) == 0 || strcmp(a, b + 1) == 0 || strcmp(a + 1, b + 1) == 0 ||
-           (a[0] == b[1] && a[1] == b[0] && strcmp(a + 2, b + 2) == 0);
-}
 
 /* Returns true if the topic has had events, which may also be posted or come from a stored handler. */
 static bool has_collected_events(struct kap_topics *topics, struct kap_str topic)
@@ -51,7 +33,7 @@ static void check_topic(struct validation *v, struct kap_str topic)
     if (json_object_get(v->used_topics, topic.p))
         return;
     for (void *it = json_object_iter(v->used_topics); it; it = json_object_iter_next(v->used_topics, it)) {
-        if (!validation_is_misspelling(topic.p, json_object_iter_key(it)))
+        if (!kap_is_misspelling(topic.p, json_object_iter_key(it)))
             continue;
         if (!has_collected_events(v->site->topics, topic))
             validation_warn(v, "unknown-name", "no task sends alerts to the topic \"%s\", did you mean \"%s\"?",

@@ -2,6 +2,7 @@
 #include "api/validation/hints/hints.h"
 
 #include "base/memory/mem.h"
+#include "base/text/spelling.h"
 
 enum { LISTED_NAMES_MAX = 12 };
 
@@ -129,7 +130,7 @@ static enum likeness compare_name(struct review *r, const struct column *c, cons
     const struct kap_str end = strip_prefixes(kap_str(wanted));
     if (!c->is_tag && end.n && (kap_str_eq(end, strip_prefixes(c->name)) || kap_str_eq(end, c->source)))
         return strncmp(name, wanted, strcspn(name, ".") + 1) == 0 ? RENAMED_ON_SAME_SIDE : RENAMED;
-    if (validation_is_misspelling(wanted, name))
+    if (kap_is_misspelling(wanted, name))
         return MISSPELT;
     return c->is_tag && c->name.n > 3 && kap_str_has_prefix(kap_str(wanted), c->name) ? BEGINS_ALIKE : UNLIKE;
 }

@@ -2,6 +2,7 @@
 #include "api/validation/hints/hints.h"
 
 #include "base/memory/mem.h"
+#include "base/text/spelling.h"
 
 #include <ctype.h>
 
@@ -57,7 +58,7 @@ static void check_compared_text(struct review *r, const struct flow *f, const st
     for (size_t i = 0; i < values.n; i++) {
         const char *value = values.v[i].p;
         are_lower_case &= has_character(value, islower) && !has_character(value, isupper);
-        if (kap_str_is_nocase(values.v[i], wanted) || (has_all_values && validation_is_misspelling(wanted, value))) {
+        if (kap_str_is_nocase(values.v[i], wanted) || (has_all_values && kap_is_misspelling(wanted, value))) {
             review_add_hint(r, text, "no-data", "no recent point has '%s' in \"%.*s\", did you mean '%s'?", wanted,
                             KAP_STR_ARG(c->name), value);
             return;

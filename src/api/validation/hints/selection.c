@@ -2,6 +2,7 @@
 #include "api/validation/hints/hints.h"
 
 #include "base/memory/mem.h"
+#include "base/text/spelling.h"
 
 enum {
     /* All tasks of a proposal together are compared with about this many series, but each with SERIES_MIN at least. */
@@ -136,7 +137,7 @@ static void suggest_measurement(struct review *r, const struct kap_survey *surve
             review_add_hint(r, NULL, "no-data",
                             "no recent point has the measurement '%s', did you mean the field \"%s\" of '%s'?", name.p,
                             field, m->name.p);
-        else if (!kap_str_eq(m->name, name) && validation_is_misspelling(name.p, m->name.p) &&
+        else if (!kap_str_eq(m->name, name) && kap_is_misspelling(name.p, m->name.p) &&
                  reads_database(r->node, from, m))
             review_add_hint(r, NULL, "no-data", "no recent point has the measurement '%s', did you mean '%s'?", name.p,
                             m->name.p);
