@@ -46,6 +46,7 @@ programs = {
         'definitions/export_services.c',
         'definitions/file_errors.c',
         'definitions/findings.c',
+        'definitions/layout.c',
         'definitions/rules.c',
         'definitions/secrets.c',
         'tasks/backtest.c',

@@ -54,6 +54,19 @@ class Mistakes(unittest.TestCase):
     def list_ids(self, state):
         return sorted(e['id'] for e in self.a.get(f'/alerts/events?state={state}')['events'])
 
+    def test_a_definition_outside_its_folder_is_named(self):
+        strays = {'m.tick': ('tasks', make_rule('m', 'hosts')),
+                  'ann.yaml': ('people', 'contacts: [{kind: log, options: {path: /dev/null}}]'),
+                  'db.yml': ('schedules', 'rotations: [{people: [ann], change: "09:00", from: 2026-01-05}]'),
+                  'page.json': ('handlers', {'topic': 'db', 'id': 'page', **LOG}),
+                  'job.yaml': ('heartbeats', '{interval: 1h, topic: db}')}
+        others = {'compose.yaml': 'services: {db: {image: postgres}}', 'package.json': {'name': 'site'}, 'empty.yaml': '', 'none.json': '{}',
+                  '.travis.yml': 'script: make', 'pipeline.yml': 'steps: [{script: make}]'}
+        root = self.write_files({name: text for name, (_, text) in strays.items()} | others | {'tasks/d.tick': make_rule('d', 'disks')})
+        for command in ('check', '-strict'), ('apply',):
+            found = re.findall(r'([^/\s]+): warning: it is not read: it belongs in the folder (\w+)', self.run_client(*command, root))
+            self.assertCountEqual(found, [(name, folder) for name, (folder, _) in strays.items()])
+
     def test_an_alert_that_no_handler_matches_is_a_problem_until_there_is_a_fallback(self):
         own = self.add_sink('kapacitor', 'ops')
         self.add_sink('hosts', 'db', match='"team" == \'db\'')

@@ -17,6 +17,7 @@
 #include "definitions/apply.h"
 #include "definitions/file_errors.h"
 #include "definitions/findings.h"
+#include "definitions/layout.h"
 #include "definitions/rules.h"
 #include "definitions/secrets.h"
 #include "tasks/load_directory/compare.h"

@@ -21,6 +21,7 @@
 #include "server/registry.h"
 #include "definitions/file_errors.h"
 #include "definitions/findings.h"
+#include "definitions/layout.h"
 #include "definitions/rules.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"

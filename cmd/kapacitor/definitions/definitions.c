@@ -29,9 +29,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fnmatch.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 const struct definition_names definition_names[DEFINITION_KINDS] = {
     [DEFINITION_TEMPLATE] = { "template", "templates", "/templates" },
@@ -258,8 +255,7 @@ static void refuse_duplicates(struct definitions *d)
     }
 }
 
-/* Returns true if the file has test cases for `kapacitor test`, and is thus no definition. */
-static bool is_test_file(const char *path)
+bool definitions_is_test_file(const char *path)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error ignored; /* An unreadable file is reported later, when it is read as a definition. */
@@ -267,11 +263,7 @@ static bool is_test_file(const char *path)
            kap_task_file_is_test(path, kap_buf_str(&text));
 }
 
-/* A pseudo kind that stands for rule files in the functions that search folders. */
-#define RULE_FILES DEFINITION_KINDS
-
-/* Returns true if the folder of this kind reads a file like `path`. */
-static bool is_definition_file(enum definition_kind kind, const char *path)
+bool definitions_reads_file(enum definition_kind kind, const char *path)
 {
     if (kind == RULE_FILES)
         return kap_rule_file_has_extension(path);
@@ -280,7 +272,7 @@ static bool is_definition_file(enum definition_kind kind, const char *path)
     const bool is_yaml_or_json = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
                                  kap_str_has_extension(s, ".json");
     return (is_script && kind <= DEFINITION_TASK) ||
-           (is_yaml_or_json && kind != DEFINITION_TEMPLATE && !is_test_file(path));
+           (is_yaml_or_json && kind != DEFINITION_TEMPLATE && !definitions_is_test_file(path));
 }
 
 /* Returns the path of one definition file in a subfolder of `folder`, or NULL. The caller frees it, and passes 0 as
@@ -295,103 +287,11 @@ static char *find_nested_file(enum definition_kind kind, const char *folder, int
     for (const struct dirent *e; !found && (e = readdir(d)) != NULL;) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
         if (e->d_name[0] != '.')
-            found = depth && is_definition_file(kind, path) ? KAP_STEAL(path) : find_nested_file(kind, path, depth + 1);
+            found = depth && definitions_reads_file(kind, path) ? KAP_STEAL(path)
+                                                                : find_nested_file(kind, path, depth + 1);
     }
     closedir(d);
     return found;
-}
-
-enum kap_status definitions_check_layout(const char *dir, struct kap_error *err)
-{
-    static const char *const others[] = { KAP_RULES_FOLDER, "users", "config" };
-    for (size_t i = 0; i < DEFINITION_KINDS + KAP_COUNT(others); i++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf(
-            "%s/%s/", dir, i < DEFINITION_KINDS ? definition_names[i].folder : others[i - DEFINITION_KINDS]);
-        if (access(folder, F_OK) == 0)
-            return KAP_OK;
-    }
-    return kap_fail(err, KAP_EINVAL,
-                    "it has none of the folders tasks, templates, rules, handlers, inhibitions, people, schedules, "
-                    "silences, heartbeats, users and config");
-}
-
-/* Returns true if the file is not read, but its extension resembles one that is. Backups, such as cpu.tick.bak and
- * cpu.tick~, do not count. */
-static bool is_misnamed_file(enum definition_kind kind, const char *path)
-{
-    const char *name = strrchr(path, '/') + 1, *dot = strrchr(name, '.');
-    if (!dot || name[0] == '.' || strchr(dot, '~') || is_definition_file(kind, path) || is_test_file(path))
-        return false;
-    return strcasestr(dot, ".tic") ||
-           (kind != DEFINITION_TEMPLATE && (strcasestr(dot, ".y") || strcasestr(dot, ".jso")));
-}
-
-/* Returns true if the file is not read, and its name does not show that it is hidden, documentation, a backup, or a
- * test or its data. */
-static bool is_unexplained_file(enum definition_kind kind, const char *path)
-{
-    static const char *const patterns[] = { ".*",       "readme*", "license*", "*.md",  "*~",        "#*#",   "*.bak*",
-                                            "*.backup", "*.old",   "*.orig",   "*.rej", "*.save",    "*.sw?", "*.tmp",
-                                            "*.dpkg-*", "*.rpm*",  "*.test.*", "*.lp",  "*.[sb]rpl", "*.csv" };
-    struct stat info;
-    for (size_t i = 0; i < KAP_COUNT(patterns); i++)
-        if (fnmatch(patterns[i], strrchr(path, '/') + 1, FNM_CASEFOLD) == 0)
-            return false;
-    return !is_definition_file(kind, path) && stat(path, &info) == 0 && S_ISREG(info.st_mode);
-}
-
-static const struct definition_names *get_names(enum definition_kind kind)
-{
-    static const struct definition_names rules = { "rule", KAP_RULES_FOLDER };
-    return kind == RULE_FILES ? &rules : &definition_names[kind];
-}
-
-/* Returns true if `name` differs from the kind's folder only in case or in its last letters, such as "Tasks" or
- * "task". */
-static bool is_misnamed_folder(enum definition_kind kind, const char *name)
-{
-    const struct definition_names *right = get_names(kind);
-    return strcmp(name, right->folder) != 0 && strlen(name) <= strlen(right->folder) + 1 &&
-           (strcasecmp(name, right->folder) == 0 || strncasecmp(name, right->singular, strlen(right->singular)) == 0);
-}
-
-/* Returns true if a file at the top of the directory looks like a Prometheus rule file. The content decides, because
- * repositories have other YAML files there. */
-static bool is_stray_rule_file(const char *path)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    struct kap_error err;
-    return is_definition_file(RULE_FILES, path) && kap_program_read_file(path, &text, &err) == KAP_OK && text.n > 0 &&
-           strstr(text.p, "groups:") && strstr(text.p, "alert:") && strstr(text.p, "expr:");
-}
-
-void definitions_find_misnamed(const char *dir, misnamed_fn *fn, void *ctx)
-{
-    for (int kind = 0; kind <= RULE_FILES; kind++) {
-        const char *name = get_names((enum definition_kind)kind)->folder;
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, name);
-        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: the folder must be named %s", name);
-        DIR *top = opendir(dir), *files = opendir(folder);
-        for (const struct dirent *e; top && (e = readdir(top)) != NULL;) {
-            KAP_AUTO_FREE char *path = kap_asprintf("%s/%s/", dir, e->d_name);
-            if (is_misnamed_folder((enum definition_kind)kind, e->d_name) && access(path, F_OK) == 0)
-                fn(ctx, MISNAMED_FOLDER, path, hint);
-            KAP_AUTO_FREE char *file = kap_asprintf("%s/%s", dir, e->d_name);
-            if (kind == RULE_FILES && is_stray_rule_file(file))
-                fn(ctx, MISNAMED_FILE, file, "it is not read: rule files belong in the folder " KAP_RULES_FOLDER);
-        }
-        for (const struct dirent *e; files && (e = readdir(files)) != NULL;) {
-            KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, e->d_name);
-            const bool is_misnamed = is_misnamed_file((enum definition_kind)kind, path);
-            if (is_misnamed || is_unexplained_file((enum definition_kind)kind, path))
-                fn(ctx, is_misnamed ? MISNAMED_FILE : MISNAMED_OTHER_FILE, path,
-                   "it is not read: scripts in tasks and templates end in .tick, other files in .yaml, .yml or .json");
-        }
-        if (top)
-            closedir(top);
-        if (files)
-            closedir(files);
-    }
 }
 
 /* Adds the definitions in the folder of one kind. A missing folder is not an error. */
@@ -407,7 +307,7 @@ static enum kap_status read_folder(const char *dir, enum definition_kind kind, s
     all->nested_file[kind] = find_nested_file(kind, folder, 0);
     for (int i = 0; i < n; i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
-        if (is_definition_file(kind, path))
+        if (definitions_reads_file(kind, path))
             definitions_add_file(all, kind, path);
         kap_free(entries[i]);
     }
@@ -426,7 +326,7 @@ static enum kap_status read_rule_files(const char *dir, struct definitions *all,
     all->rules.nested_file = find_nested_file(RULE_FILES, folder, 0);
     for (int i = 0; i < n; i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", folder, entries[i]->d_name);
-        if (is_definition_file(RULE_FILES, path))
+        if (definitions_reads_file(RULE_FILES, path))
             rules_add_file(all, path);
         kap_free(entries[i]);
     }

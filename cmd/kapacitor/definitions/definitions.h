@@ -91,18 +91,12 @@ void definitions_add_file(struct definitions *all, enum definition_kind kind, co
 void definition_mark_broken(struct definition *d, const char *why);
 /* Sorts the set by kind and then by ID, as definitions_find() requires. */
 void definitions_sort(struct definitions *d);
-/* Fails if the directory has none of the folders that `apply` reads. */
-enum kap_status definitions_check_layout(const char *dir, struct kap_error *err);
-/* The kinds of folders and files that are not read. */
-enum misnamed_kind {
-    MISNAMED_FOLDER,     /* A folder such as "Tasks". */
-    MISNAMED_FILE,       /* A file that is clearly meant as a definition, such as "cpu.ticks". */
-    MISNAMED_OTHER_FILE, /* A file that may have another purpose, such as "cpu.txt". */
-};
-typedef void misnamed_fn(void *ctx, enum misnamed_kind kind, const char *path, const char *message);
-/* Calls `fn` for each folder and file that is not read, but looks as if it was meant to be, such as "task" instead of
- * "tasks". `fn` gets its path and a warning for the user. */
-void definitions_find_misnamed(const char *dir, misnamed_fn *fn, void *ctx);
+/* A pseudo kind that stands for rule files in the functions that search folders. */
+#define RULE_FILES DEFINITION_KINDS
+/* Returns true if the folder of this kind reads a file like `path`. */
+bool definitions_reads_file(enum definition_kind kind, const char *path);
+/* Returns true if the file has test cases for `kapacitor test`, and is thus no definition. */
+bool definitions_is_test_file(const char *path);
 /* Reads all definitions of a directory into `*ret`. A broken file, or a second file for the same ID, becomes a
  * definition with an error. Returns KAP_EIO if the directory, or its folder of templates, tasks, rules, handlers,
  * inhibitions or heartbeats, cannot be read. Any other unreadable folder counts as missing. */
