@@ -33,7 +33,8 @@ struct config {
 static const struct kap_prop props[] = {
     KAP_SENSITIVE_OPTION(topic, "topic", "topic", "Topic to publish to. Default: that of the configuration."),
     KAP_OPTION(STRING, title, "title", "title",
-               "Title of the notification. Default: the first line of a default text, else the event ID."),
+               "Title of the notification. Default: the first line of a single alert's default text, else the "
+               "name of the incident or the event ID."),
     KAP_OPTION(STRING, click, "click", "click",
                "URL that is opened when the notification is tapped. Default: the alert on the console."),
     KAP_OPTION(STRINGS, tags, "tags", "tags", "Tags and emoji codes. Default: one for the level."),
