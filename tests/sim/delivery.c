@@ -461,6 +461,17 @@ static void removed_and_added_again(struct members *m)
     members_refuse(m, false);
 }
 
+/* The remaining member then raises events that it has already accepted from the removed one. */
+static void removed_while_ahead(struct members *m)
+{
+    const int leader = members_leader(m);
+    members_slow_reader(m, leader, 600 * KAP_MS);
+    members_run(m, 2 * KAP_S);
+    members_remove(m, 1 - leader);
+    members_run(m, KAP_S);
+    members_slow_reader(m, leader, 0);
+}
+
 static void killed_as_another_joins(struct members *m)
 {
     const int leader = members_leader(m), next = (leader + 1) % 3, other = (leader + 2) % 3;
@@ -725,6 +736,11 @@ static const struct scenario scenarios[] = {
     { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) | RULE(SETTLED) },
     { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S, RULE(STATE_GAP) },
     { "removed and added again", removed_and_added_again, 8 * KAP_S },
+    { "one of two is removed while it is ahead", removed_while_ahead, 4 * KAP_S, .options = { .members = 2 } },
+    { "it is removed, with equal times", removed_while_ahead, 4 * KAP_S,
+      .options = { .members = 2, .unit_ns = 30 * KAP_S } },
+    { "it is removed, with late times", removed_while_ahead, 4 * KAP_S,
+      .options = { .members = 2, .late_ns = 30 * KAP_S } },
     { "killed as another member joins", killed_as_another_joins, 2 * KAP_S },
     { "a large state, and a lost disk", returns_without_its_disk, 300 * KAP_MS, .options = { .state_bytes = 2000 } },
     { "the leader is back as another one takes over", leader_returns, 8 * KAP_S, RULE(ONE_LEADER) },

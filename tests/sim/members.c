@@ -471,6 +471,8 @@ static struct kap_replog_event event_of(const struct node *n, int event)
 
 void node_raise(struct node *n, int event, int32_t previous, int64_t after_ns)
 {
+    if (!n->listed) /* A removed server drops the events of its tasks, in alerts_replog_submit(). */
+        return;
     struct kap_replog_event ev = event_of(n, event);
     struct kap_error err;
     ev.previous = previous;

@@ -87,6 +87,8 @@ struct kap_replog {
     struct peer peers[KAP_MEMBERS_MAX];
     /* Number of used slots in `peers`, and of the peers that are listed. A single server has no listed peer. */
     size_t npeers, nlisted;
+    /* When the last peer was removed, or 0 if that has not happened. */
+    int64_t left_alone_at;
     /* The interned names of handlers, and the routes to their endpoints (struct route in route.c). */
     struct kap_map *handlers, *routes;
     /* The name that was interned last, cached because the next one is often the same. */

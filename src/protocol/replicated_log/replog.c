@@ -292,6 +292,7 @@ void kap_replog_set_members(struct kap_replog *replog, const struct kap_member_l
     replog_enter(replog);
     bool is_still_listed[KAP_MEMBERS_MAX] = { false };
     bool is_defined = true;
+    const bool had_peers = replog->nlisted > 0;
     replog->nlisted = 0;
     for (size_t i = 0; i < n; i++) {
         if (kap_str_eq(members[i].id, replog->config.self)) {
@@ -318,6 +319,8 @@ void kap_replog_set_members(struct kap_replog *replog, const struct kap_member_l
     replog->has_definitions = replog->has_definitions || is_defined;
     if (replog->nlisted == 0)
         health_note_alone(replog);
+    if (replog->nlisted == 0 && had_peers)
+        replog->left_alone_at = replog->now;
     view_tick(replog);
     standing_back_tick(replog);
     commit_events(replog);

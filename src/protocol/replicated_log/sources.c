@@ -50,10 +50,18 @@ bool source_is_event_old(const struct kap_replog *replog, const struct source *s
             (!replog->io.is_open || replog->io.is_open(replog->io.ctx, ev->topic, ev->id) == (report->level != 0)));
 }
 
+/* Returns whether no other replica can have raised this member's events. After the removal of its last peer, its tasks
+ * may still be behind the events that it has accepted from that peer. */
+static bool is_only_replica(const struct kap_replog *replog)
+{
+    return replog->nlisted == 0 && replog->view.role == ROLE_LEADER &&
+           (!replog->left_alone_at || replog->now - replog->left_alone_at >= IDLE_NS);
+}
+
 struct event_report source_make_report(const struct kap_replog *replog, struct source *s,
                                        const struct kap_replog_event *ev)
 {
-    const bool is_single = ev->is_single || (replog->nlisted == 0 && replog->view.role == ROLE_LEADER);
+    const bool is_single = ev->is_single || is_only_replica(replog);
     struct event_report report = { .output_id = record_next_id(&s->record, &s->counter, ev),
                                    .message_ns = ev->batch_ns ? ev->batch_ns : ev->time_ns,
                                    .raised_ns = ev->raised_ns,
