@@ -461,6 +461,29 @@ class Once(unittest.TestCase):
                              for m in members for task in tasks))
         self.assertCountEqual([line.split()[0] for line in self.written if line.endswith(' 2000000000')], tasks)
 
+    def test_one_replica_writes_for_a_member_that_cannot_reach_influxdb(self):
+        written = []
+
+        def influxdb(request):
+            if request.path.startswith('/write'):
+                written.extend(line.split()[0] for line in request.body.decode().splitlines())
+            return 204
+        influx, broken = Endpoint(influxdb), Endpoint(lambda request: 503 if request.path.startswith('/write') else 204)
+        self.addCleanup(influx.close)
+        self.addCleanup(broken.close)
+        cluster = self.enterContext(Cluster(BUILD, config=f'{INFLUXDB % influx.url}  compression = "none"\n'))
+        cut_off, *others = cluster.members
+        cut_off.config.write_text(cut_off.config.read_text().replace(influx.url, broken.url))
+        cluster.start().join()
+        tasks = {f't{n}' for n in range(20)}  # Each member ranks first for some of them.
+        for task in tasks:
+            cut_off.post('/tasks', {'id': task, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': 'stream|from()' + OUT % task})
+        wait_for('all run the tasks', lambda: all(m.running() == tasks for m in cluster.members), 30)
+        cut_off.write('m v=1 1', 'd', 'r', 's')
+        wait_for('the other replicas know that the points are written',
+                 lambda: all(m.get(f'/tasks/{task}')['stats']['node-stats']['influxdb_out2']['points_written'] for m in others for task in tasks), 30)
+        self.assertCountEqual(written, tasks)
+
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
         """The task runs on the two followers only, so one of them makes the request."""
         cluster = Cluster(BUILD)

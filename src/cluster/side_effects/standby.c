@@ -18,6 +18,8 @@
 
 /* Time beyond the flush interval in which the other member makes its request, and reports it. */
 #define MARGIN_NS (5000 * KAP_MS)
+/* Each further replica waits this much longer than the one before it, whose report can arrive meanwhile. */
+#define TURN_NS (2000 * KAP_MS)
 /* Pause between the runs of the timer, and between checks whether an endpoint is reachable. */
 #define REPORT_NS (200 * KAP_MS)
 /* Timeout of a report, and of a ping of InfluxDB. */
@@ -189,17 +191,24 @@ void kap_standby_service_free(struct kap_standby_service *s)
     kap_free(s);
 }
 
-/* Returns true if another member writes the points of the task. Sets `*ret_shared` if several members produce them. */
-static bool is_written_elsewhere(const struct kap_standby_service *s, struct kap_str task, bool is_single,
-                                 bool *ret_shared)
+/* Returns how many members are to write the points of the task before this one does. Sets `*ret_shared` if several
+ * members produce them. */
+static size_t count_earlier_writers(const struct kap_standby_service *s, struct kap_str task, bool is_single,
+                                    bool *ret_shared)
 {
     *ret_shared = false;
     if (!s->is_running || is_single)
-        return false;
+        return 0;
     const struct kap_placement p = kap_cluster_get_placement(s->opts.cluster);
-    const char *first = kap_placement_first_replica(&p, task);
-    *ret_shared = kap_placement_count_replicas(&p) > 1;
-    return *ret_shared && first && !kap_cluster_is_self(s->opts.cluster, kap_str(first));
+    const size_t nreplicas = kap_placement_count_replicas(&p);
+    uint32_t order[KAP_MEMBERS_MAX];
+    size_t earlier = 0;
+    (void)kap_placement_rank(&p, task, order);
+    *ret_shared = nreplicas > 1;
+    while (*ret_shared && earlier < nreplicas &&
+           !kap_cluster_is_self(s->opts.cluster, kap_str(p.members[order[earlier]])))
+        earlier++;
+    return earlier;
 }
 
 /* Ends a request in the queue for InfluxDB, without adding lines. The node may have begun the request while this member
@@ -223,8 +232,8 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
         w->points = 0;
     }
     const bool is_doubted = s->is_running && !is_single && s->side != KAP_REPLOG_MAJORITY;
-    const bool is_ours = !is_written_elsewhere(s, task, is_single, &w->is_shared);
-    if ((is_ours && !is_doubted) || !kap_influxdb_resolve_name(s->opts.influxdb, w->cluster, &name)) {
+    const size_t earlier = count_earlier_writers(s, task, is_single, &w->is_shared);
+    if ((!earlier && !is_doubted) || !kap_influxdb_resolve_name(s->opts.influxdb, w->cluster, &name)) {
         if (w->has_more)
             s->has_begun_request = true;
         return kap_influxdb_write(s->opts.influxdb, w, err);
@@ -232,7 +241,8 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
     if (!w->has_more && s->has_begun_request)
         end_request(s, w);
     w->cluster = kap_buf_str(&name);
-    const int64_t now_ns = kap_clock_mono(s->opts.clock), until_ns = is_ours ? now_ns : now_ns + flush_ns + MARGIN_NS;
+    const int64_t now_ns = kap_clock_mono(s->opts.clock);
+    const int64_t until_ns = earlier ? now_ns + flush_ns + MARGIN_NS + (int64_t)(earlier - 1) * TURN_NS : now_ns;
     if (w->lines.n && is_doubted)
         kap_standby_buffer_doubted(s->buffer, task, w, until_ns, now_ns + s->opts.doubt_ns);
     else if (w->lines.n)
