@@ -56,6 +56,7 @@ class Mistakes(unittest.TestCase):
 
     def test_a_definition_outside_its_folder_is_named(self):
         strays = {'m.tick': ('tasks', make_rule('m', 'hosts')),
+                  'no-dbrp.tick': ('tasks', 'stream|from()|log()'),
                   'ann.yaml': ('people', 'contacts: [{kind: log, options: {path: /dev/null}}]'),
                   'db.yml': ('schedules', 'rotations: [{people: [ann], change: "09:00", from: 2026-01-05}]'),
                   'page.json': ('handlers', {'topic': 'db', 'id': 'page', **LOG}),

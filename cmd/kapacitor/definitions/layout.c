@@ -108,8 +108,9 @@ static void report_stray_file(const char *path, misnamed_fn *fn, void *ctx)
     for (int kind = DEFINITION_KINDS - 1; kind >= 0; kind--) {
         if (!is_readable_as((enum definition_kind)kind, path))
             continue;
-        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: it belongs in the folder %s",
-                                                definition_names[kind].folder);
+        const char *folder = kind == DEFINITION_TEMPLATE ? "tasks, with a line that names its dbrp, or in templates"
+                                                         : definition_names[kind].folder;
+        KAP_AUTO_FREE char *hint = kap_asprintf("it is not read: it belongs in the folder %s", folder);
         fn(ctx, MISNAMED_OTHER_FILE, path, hint);
         return;
     }

@@ -88,8 +88,8 @@ static bool describe_misspelt_level(const struct pattern *p, struct kap_arena *a
 {
     const struct kap_str name = kap_arena_str(arena, p->matcher->name);
     enum kap_level level;
-    if (!p->is_literal || !kap_level_parse(p->start, &level) || kap_str_is_nocase(name, "level") ||
-        !kap_is_misspelling(name.p, "level"))
+    const bool names_level = p->is_literal && p->start.n >= strlen("crit") && kap_level_parse(p->start, &level);
+    if (!names_level || kap_str_is(name, "level") || !kap_is_misspelling(name.p, "level"))
         return false;
     kap_buf_addf(out, "this compares a tag named %s; did you mean level?", name.p);
     return true;
