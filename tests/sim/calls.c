@@ -279,6 +279,21 @@ TEST(a_broken_connection_repeats_no_call)
     }
 }
 
+/* The followers repeat each call that they do not learn of, although the leader still has its lease. */
+TEST(a_leader_whose_entries_do_not_arrive_soon_stops_calling)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world *w = world_new(seed, 3, 8);
+        const int leader = members_leader(w->m);
+        members_run(w->m, KAP_S + (int64_t)seed * 2 * STEP_NS);
+        for (int i = 1; i < 3; i++)
+            members_break_one_way(w->m, leader, (leader + i) % 3);
+        members_run(w->m, 3 * KAP_S);
+        members_kill(w->m, leader);
+        judge(w, 3, 5 * KAP_S);
+    }
+}
+
 TEST(a_replica_calls_itself_when_the_owner_of_large_data_is_gone)
 {
     struct world *w = world_new(1, 2, 100 << 10);

@@ -19,6 +19,9 @@
 /* Delay of the first request if this member's previous call was made elsewhere. It keeps the calls of a burst on one
  * member. */
 #define YIELD_NS (5 * KAP_MS)
+/* The leader assigns no call while its commit has not advanced for this long. The followers may not learn of the call,
+ * and would make it again after a takeover. Alerts wait for that commit anyway. */
+#define STALLED_NS (500 * KAP_MS)
 /* Response data up to ENTRY_DATA_BYTES are part of the log entry. Larger data would delay the alerts behind them, and
  * would go to members that do not run the task. Replicas read those from the owner, in chunks of PART_DATA_BYTES. */
 enum { ENTRY_DATA_BYTES = 64 << 10, PART_DATA_BYTES = 256 << 10 };
@@ -157,9 +160,16 @@ static bool is_sure_to_lead(const struct kap_replog *replog)
            replog->now < kap_replog_lease(replog).until_ns;
 }
 
+static bool has_commit_stalled(const struct kap_replog *replog)
+{
+    return replog->view.n > 1 && replog->lead.committed_index < replog->log.last &&
+           replog->now - replog->lead.committed_at >= STALLED_NS;
+}
+
 static void assign_call(struct kap_replog *replog, struct response *r, uint64_t to, int64_t timeout_ns)
 {
-    if (!is_in_progress_elsewhere(replog, r, to) && kap_replog_may_decide(replog) && is_sure_to_lead(replog))
+    if (!is_in_progress_elsewhere(replog, r, to) && kap_replog_may_decide(replog) && is_sure_to_lead(replog) &&
+        !has_commit_stalled(replog))
         log_owner(replog, r, to, timeout_ns);
 }
 

@@ -150,6 +150,7 @@ static void begin_attempts(struct kap_replog *replog, struct alert_queue *aq, in
 static void update_committed(struct kap_replog *replog)
 {
     const size_t required = replog->config.redundancy ? replog->config.redundancy : replog->view.n;
+    const uint64_t previous_index = replog->lead.committed_index;
     replog->lead.stable_index = replog->lead.committed_index = replog->log.last;
     for (size_t i = 0; i < replog->view.n; i++) {
         struct peer *p = peer_by_process(replog, replog->view.members[i].process);
@@ -161,6 +162,8 @@ static void update_committed(struct kap_replog *replog)
         if (i < required && !p->join.admission_index && !view_is_peer_lagging(replog, p))
             replog->lead.committed_index = KAP_MIN(replog->lead.committed_index, index);
     }
+    if (replog->lead.committed_index > previous_index || replog->lead.committed_index == replog->log.last)
+        replog->lead.committed_at = replog->now;
 }
 
 /* Runs at most `limit` checks from the front of a queue, as far as their entries are committed and they are at least

@@ -40,6 +40,8 @@ struct lead {
     /* All members of the view have the log up to `stable_index`. Enough of them have it up to `committed_index` that
      * its events may be sent. */
     uint64_t stable_index, committed_index;
+    /* When `committed_index` last advanced, or was found at the end of the log. */
+    int64_t committed_at;
     /* Alerts to check: those with a new event or a delivery to retry, and those whose previous delivery has just
      * ended. */
     struct check_queue after_commit, after_delivery;
