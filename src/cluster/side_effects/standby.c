@@ -18,8 +18,10 @@
 
 /* Time beyond the flush interval in which the other member makes its request, and reports it. */
 #define MARGIN_NS (5000 * KAP_MS)
-/* Each further replica waits this much longer than the one before it, whose report can arrive meanwhile. */
+/* Each further replica waits this much longer than the one before it, whose report can arrive meanwhile. The
+ * sum is limited, because reports are remembered for only a minute. */
 #define TURN_NS (2000 * KAP_MS)
+#define MAX_TURNS_NS (10 * TURN_NS)
 /* Pause between the runs of the timer, and between checks whether an endpoint is reachable. */
 #define REPORT_NS (200 * KAP_MS)
 /* Timeout of a report, and of a ping of InfluxDB. */
@@ -242,7 +244,8 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
         end_request(s, w);
     w->cluster = kap_buf_str(&name);
     const int64_t now_ns = kap_clock_mono(s->opts.clock);
-    const int64_t until_ns = earlier ? now_ns + flush_ns + MARGIN_NS + (int64_t)(earlier - 1) * TURN_NS : now_ns;
+    const int64_t turns_ns = KAP_MIN(((int64_t)earlier - 1) * TURN_NS, MAX_TURNS_NS);
+    const int64_t until_ns = earlier ? now_ns + flush_ns + MARGIN_NS + turns_ns : now_ns;
     if (w->lines.n && is_doubted)
         kap_standby_buffer_doubted(s->buffer, task, w, until_ns, now_ns + s->opts.doubt_ns);
     else if (w->lines.n)
