@@ -192,9 +192,9 @@ static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, b
     return is_accepted;
 }
 
-void kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg)
+bool kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg)
 {
-    enqueue(l, fn, arg, NULL, NULL);
+    return enqueue(l, fn, arg, NULL, NULL);
 }
 
 bool kap_loop_call(struct kap_loop *l, kap_loop_fn fn, void *arg)

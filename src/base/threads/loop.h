@@ -30,8 +30,9 @@ void kap_loop_drain(struct kap_loop *l);
 /* Makes kap_loop_call() fail, also for threads that are already waiting in it. This is for a loop that will never run,
  * as after a failed startup. */
 void kap_loop_refuse_calls(struct kap_loop *l);
-/* Queues fn(arg) to run on the loop, and returns at once. Once kap_loop_drain() has begun, the call is dropped. */
-void kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg);
+/* Queues fn(arg) to run on the loop, and returns at once. Once kap_loop_drain() has begun, the call is dropped,
+ * and the result is false. */
+bool kap_loop_post(struct kap_loop *l, kap_loop_fn fn, void *arg);
 /* Runs fn(arg) on the loop and waits until it has returned. On the loop's own thread it calls `fn` directly. Returns
  * false, without running `fn`, if the loop has stopped. */
 bool kap_loop_call(struct kap_loop *l, kap_loop_fn fn, void *arg);

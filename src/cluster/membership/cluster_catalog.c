@@ -38,7 +38,8 @@ static void post_store_result(struct kap_cluster *c, uint64_t token, bool ok)
 {
     struct store_result *s = KAP_NEW(struct store_result);
     *s = (struct store_result){ c, token, ok };
-    kap_loop_post(c->opts.loop, stored_on_loop, s);
+    if (!kap_loop_post(c->opts.loop, stored_on_loop, s)) /* The store has ended during the shutdown. */
+        kap_free(s);
 }
 
 /* Receives the result of a store on the database's thread, and posts it to the control loop. */

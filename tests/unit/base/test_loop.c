@@ -90,9 +90,10 @@ TEST(a_loop_that_never_runs_releases_its_callers)
 TEST(a_call_after_the_end_is_refused_instead_of_hanging)
 {
     struct counter c = { .loop = kap_loop_new() };
-    kap_loop_post(c.loop, count_posted, &c);
+    assert_true(kap_loop_post(c.loop, count_posted, &c));
     kap_loop_drain(c.loop);
     assert_int_equal(c.posted, 1); /* what was posted before still ran */
+    assert_false(kap_loop_post(c.loop, count_posted, &c));
     pthread_t thread;
     assert_int_equal(pthread_create(&thread, NULL, late_caller, &c), 0);
     pthread_join(thread, NULL);
