@@ -244,8 +244,9 @@ def soak(b: Builds, seed: int) -> list[Step]:
               'night.calls': f'{seed}..{seed + 4} --calls',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1',
               # A task changes while it moves, and beside a broken connection; a batch task continues without a state; a member
-              # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition.
-              'twin.failed': '26210008 26210009 26210029 31002 32004',
+              # is removed while an `aggregate` handler collects; a task changes on the losing side of a partition; a returning member
+              # reaches the leader before the other replica of a task.
+              'twin.failed': '26210008 26210009 26210029 31002 32004 2701051222',
               # The losing side may come to a request of httpPost before the winning side.
               'twin.short-cut': "plain --members 2 --steps '42.6 split second; 47.2 heal' --fill 0 --data 62002"}
     return [make_release_step(b),

@@ -308,11 +308,15 @@ bool kap_cluster_input_has_members(struct kap_cluster_input *input)
     return input->has_members;
 }
 
-static bool is_in_sync(void *cluster_input, struct kap_str with)
+static bool is_in_view(void *cluster_input, struct kap_str id)
 {
     struct cluster_input_member member;
-    return cluster_input_is_in_sync(cluster_input) &&
-           (with.n == 0 || cluster_input_find_member(cluster_input, with, &member));
+    return cluster_input_find_member(cluster_input, id, &member);
+}
+
+static bool is_in_sync(void *cluster_input, struct kap_str with)
+{
+    return cluster_input_is_in_sync(cluster_input) && (with.n == 0 || is_in_view(cluster_input, with));
 }
 
 static void copy_leader(void *cluster_input, kap_uuid ret)
@@ -349,6 +353,7 @@ static void set_refusing_clients(void *cluster_input, bool refuses)
 struct kap_transfer_feed kap_cluster_input_get_feed(struct kap_cluster_input *input)
 {
     return (struct kap_transfer_feed){ input,
+                                       is_in_view,
                                        is_in_sync,
                                        copy_leader,
                                        get_position,

@@ -34,6 +34,8 @@ struct kap_saved_task;
  * on any thread. */
 struct kap_transfer_feed {
     void *ctx;
+    /* Returns true if this member's view contains the member `id`. */
+    bool (*is_in_view)(void *ctx, struct kap_str id);
     /* Returns true if this member has all input of its view, and the view contains the member `with`. An empty ID skips
      * the second check. */
     bool (*is_in_sync)(void *ctx, struct kap_str with);

@@ -26,6 +26,9 @@
 #define STOP_POSITION_NAME KAP_STR("received-points")
 /* The highest penalty for a gap. An input log that leaves out points does so for at least this long. */
 #define GAP_NS KAP_S
+/* After a partition, members of the view that do not respond are asked again at this interval, and for this long. */
+#define SURVEY_RETRY_NS (50 * KAP_MS)
+#define SURVEY_LIMIT_NS KAP_FRESH_NS
 
 /* --- Across a restart --- */
 
@@ -157,6 +160,30 @@ static void collect_running_task(void *ctx, const struct kap_task_input *in)
     }; /* `run_id` stays 0, which matches any version of the task, as other members may have changed it meanwhile. */
 }
 
+static bool runs_elsewhere(const struct waiting_task *task)
+{
+    return task->donor[0] || task->has_next_donor;
+}
+
+static bool all_run_elsewhere(const struct running_tasks *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        if (!runs_elsewhere(r->v[i]))
+            return false;
+    return true;
+}
+
+/* Finds out which tasks also run on another member. A member joins a view as soon as it reaches the leader, while its
+ * connections to the others may still be broken. A replica that was overlooked for that reason would differ from the
+ * local one for good. So the members are asked again, for up to `limit_ns`, while one of them might have a task. */
+static void find_other_replicas(struct kap_transfer *transfer, const struct running_tasks *r, int64_t limit_ns)
+{
+    const int64_t until_ns = transfer_now(transfer) + limit_ns;
+    while (!transfer_choose_sources(transfer, r->v, r->n) && !all_run_elsewhere(r))
+        if (transfer_now(transfer) >= until_ns || !transfer_sleep(transfer, SURVEY_RETRY_NS))
+            return;
+}
+
 /* Stops the tasks that another member runs or starts too, and makes them await their state. That includes tasks that
  * are no longer placed here, as their outputs would be wrong after the gap. Either side may be in the middle of a
  * change of the task. With `stops_all`, the other tasks stop too. */
@@ -165,9 +192,9 @@ static void stop_replicated_tasks(struct kap_transfer *transfer, bool stops_all)
     struct running_tasks r = { .tasks = transfer->tasks };
     size_t n = 0;
     kap_tasks_each_enabled(transfer->tasks, collect_running_task, &r);
-    transfer_choose_sources(transfer, r.v, r.n);
+    find_other_replicas(transfer, &r, stops_all ? 0 : SURVEY_LIMIT_NS);
     for (size_t i = 0; i < r.n; i++) {
-        if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
+        if (runs_elsewhere(r.v[i])) {
             kap_tasks_request_state_again(transfer->tasks, kap_str(r.v[i]->id));
             transfer->opts.on_state_discarded(transfer->opts.ctx, kap_str(r.v[i]->id));
             n++;

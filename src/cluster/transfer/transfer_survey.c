@@ -150,18 +150,23 @@ static void choose_source(struct kap_transfer *transfer, const struct kap_placem
         memcpy(s->donor, choice.donor->id, sizeof s->donor);
 }
 
-void transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n)
+bool transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n)
 {
     if (n == 0)
-        return;
+        return true;
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t npeers = kap_peers_list(transfer->opts.peers, peers, KAP_COUNT(peers));
     const struct kap_placement placement = kap_cluster_get_placement(transfer->opts.cluster);
     struct member_response members[KAP_MEMBERS_MAX];
     size_t nmembers = 0;
-    for (size_t p = 0; p < npeers; p++)
+    bool has_view_responded = true;
+    for (size_t p = 0; p < npeers; p++) {
         if (peers[p].is_alive)
             members[nmembers++] = ask_member(transfer, &peers[p], tasks, n);
+        const bool has_responded = peers[p].is_alive && members[nmembers - 1].reports;
+        if (!has_responded && transfer->opts.feed.is_in_view(transfer->opts.feed.ctx, kap_str(peers[p].id)))
+            has_view_responded = false;
+    }
     struct kap_state_candidate others[KAP_MEMBERS_MAX] = { 0 };
     for (size_t i = 0; i < n; i++) {
         note_known_outputs(tasks[i], transfer->opts.feed.first_position(transfer->opts.feed.ctx));
@@ -174,4 +179,5 @@ void transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task 
     }
     for (size_t m = 0; m < nmembers; m++)
         kap_free(members[m].reports);
+    return has_view_responded;
 }

@@ -45,7 +45,8 @@ bool transfer_request_status(struct kap_transfer *transfer, const char *member, 
 bool transfer_find_replica(struct kap_transfer *transfer, struct kap_str task, kap_run_id run_id, int64_t timeout_ns,
                            kap_uuid ret_member);
 
-/* Asks all live members about the tasks, and updates each task's `source`, `donor`, `has_next_donor` and `wait`. */
-void transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n);
+/* Asks all live members about the tasks, and updates each task's `source`, `donor`, `has_next_donor` and `wait`.
+ * Returns false if a member of the view has not been asked, or has not responded. */
+bool transfer_choose_sources(struct kap_transfer *transfer, struct waiting_task *const *tasks, size_t n);
 
 #endif
