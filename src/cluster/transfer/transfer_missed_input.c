@@ -26,9 +26,11 @@
 #define STOP_POSITION_NAME KAP_STR("received-points")
 /* The highest penalty for a gap. An input log that leaves out points does so for at least this long. */
 #define GAP_NS KAP_S
-/* After a partition, members of the view that do not respond are asked again at this interval, and for this long. */
-#define SURVEY_RETRY_NS (50 * KAP_MS)
-#define SURVEY_LIMIT_NS KAP_FRESH_NS
+/* After a partition, the survey of replicas is not begun again after this time. It must be well below the time for
+ * which a member holds its newer writes while it resubmits older ones (RESUBMIT_WAIT_NS in replicated_log/input.c). */
+#define SURVEY_RETRY_NS KAP_S
+/* The pause before that survey is repeated. */
+#define SURVEY_PAUSE_NS (50 * KAP_MS)
 
 /* --- Across a restart --- */
 
@@ -165,23 +167,33 @@ static bool runs_elsewhere(const struct waiting_task *task)
     return task->donor[0] || task->has_next_donor;
 }
 
-static bool all_run_elsewhere(const struct running_tasks *r)
+/* Moves the tasks that run elsewhere to the front, and returns their number. */
+static size_t move_replicated_to_front(struct waiting_task **tasks, size_t n)
 {
-    for (size_t i = 0; i < r->n; i++)
-        if (!runs_elsewhere(r->v[i]))
-            return false;
-    return true;
+    size_t nreplicated = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct waiting_task *task = tasks[i];
+        if (!runs_elsewhere(task))
+            continue;
+        tasks[i] = tasks[nreplicated];
+        tasks[nreplicated++] = task;
+    }
+    return nreplicated;
 }
 
 /* Finds out which tasks also run on another member. A member joins a view as soon as it reaches the leader, while its
  * connections to the others may still be broken. A replica that was overlooked for that reason would differ from the
- * local one for good. So the members are asked again, for up to `limit_ns`, while one of them might have a task. */
-static void find_other_replicas(struct kap_transfer *transfer, const struct running_tasks *r, int64_t limit_ns)
+ * local one for good. So while a member of the view does not respond, the survey is repeated for the remaining tasks,
+ * until `retry_for_ns` has passed. */
+static void find_other_replicas(struct kap_transfer *transfer, struct running_tasks *r, int64_t retry_for_ns)
 {
-    const int64_t until_ns = transfer_now(transfer) + limit_ns;
-    while (!transfer_choose_sources(transfer, r->v, r->n) && !all_run_elsewhere(r))
-        if (transfer_now(transfer) >= until_ns || !transfer_sleep(transfer, SURVEY_RETRY_NS))
+    const int64_t until_ns = transfer_now(transfer) + retry_for_ns;
+    size_t nfound = 0;
+    while (nfound < r->n && !transfer_choose_sources(transfer, r->v + nfound, r->n - nfound)) {
+        nfound += move_replicated_to_front(r->v + nfound, r->n - nfound);
+        if (nfound == r->n || transfer_now(transfer) >= until_ns || !transfer_sleep(transfer, SURVEY_PAUSE_NS))
             return;
+    }
 }
 
 /* Stops the tasks that another member runs or starts too, and makes them await their state. That includes tasks that
@@ -192,7 +204,8 @@ static void stop_replicated_tasks(struct kap_transfer *transfer, bool stops_all)
     struct running_tasks r = { .tasks = transfer->tasks };
     size_t n = 0;
     kap_tasks_each_enabled(transfer->tasks, collect_running_task, &r);
-    find_other_replicas(transfer, &r, stops_all ? 0 : SURVEY_LIMIT_NS);
+    /* A task that stops in any case looks for a donor again when it starts. */
+    find_other_replicas(transfer, &r, stops_all ? 0 : SURVEY_RETRY_NS);
     for (size_t i = 0; i < r.n; i++) {
         if (runs_elsewhere(r.v[i])) {
             kap_tasks_request_state_again(transfer->tasks, kap_str(r.v[i]->id));
