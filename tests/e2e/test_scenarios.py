@@ -7,12 +7,14 @@ strike at a certain moment of a delivery, such as restarts, pauses and full disk
 usage: test_scenarios.py DEBUG_BUILD [RELEASE_BUILD]     (in scripts/isolate)
 environment: KAP_SOAK=1 runs the slow ones as well
 """
+import itertools
 import os
 import pathlib
 import sys
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import SOAK, Failed, Sink, requires, soak_only, wait_for, wait_one_view, wait_probes, wait_settled, wait_stored  # noqa: E402
@@ -74,7 +76,7 @@ class Hosts(unittest.TestCase):
                            {'id': h, 'kind': 'post', 'options': {'url': cls.sinks[h].url}})
         for host in cls.hosts:
             wait_for('all is defined', lambda m=host: cls.defined(m), 30)
-        cls.at = cls.probes = 0
+        cls.seconds, cls.probes = itertools.count(1), 0
 
     @staticmethod
     def defined(host):
@@ -116,15 +118,14 @@ class Hosts(unittest.TestCase):
 
     # --- events and what becomes of them ---
 
-    def event(self, name, to=None, topic='t', value=20):
+    def event(self, name, to=None, topic='t', value=20, at=None):
         """One point, written to all members that are up, or to some."""
-        type(self).at += 1
-        taken = 0
+        at, taken = at or next(self.seconds), 0
         for host in to or self.hosts:
             if host.paused or host.process.poll() is not None:
                 continue
             try:
-                host.write(f'{topic},id={name} v={value} {self.at}', 'd', 'r', 's')
+                host.write(f'{topic},id={name} v={value} {at}', 'd', 'r', 's')
                 taken += 1
             except (OSError, Failed):
                 pass
@@ -363,9 +364,9 @@ class Scenarios(Hosts):
         self.assertLessEqual(sum(self.count(n) for n in names), 60)
 
     def test_37_one_event_in_two_topics(self):
-        self.event('s37')
-        type(self).at -= 1
-        self.event('s37', topic='u')
+        at = next(self.seconds)
+        self.event('s37', at=at)
+        self.event('s37', topic='u', at=at)
         self.arrives('s37', times=2)
         self.stays('s37', 2)
 
@@ -402,8 +403,8 @@ class Scenarios(Hosts):
     def test_44_many_events_and_a_kill(self):
         names = [f's44-{i}' for i in range(6000)]
         for i in range(0, len(names), 50):
-            type(self).at += 1
-            text = '\n'.join(f't,id={n} v=20 {self.at}' for n in names[i:i + 50])
+            at = next(self.seconds)
+            text = '\n'.join(f't,id={n} v=20 {at}' for n in names[i:i + 50])
             for host in self.hosts:
                 try:
                     host.write(text, 'd', 'r', 's')
@@ -473,8 +474,9 @@ class EverythingGetsLost(Hosts):
         for host in self.hosts:
             host.loses(20)
         names = [f's24-{i}' for i in range(1000)]
-        for name in names:
-            self.event(name)
+        # A write waits for the other members, which takes seconds on such links. So there are many clients.
+        with ThreadPoolExecutor(50) as clients:
+            list(clients.map(self.event, names))
         for name in names:
             self.arrives(name, 120)
         self.settle()
