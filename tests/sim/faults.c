@@ -419,6 +419,13 @@ TEST(rare_courses_of_a_narrow_link_keep_the_properties)
     assert_int_equal(play_cell(1541, NULL) | play_cell(2811, NULL) | play_cell(27100363, NULL), 0);
 }
 
+/* The follower takes over just before the link counts as congested. The former leader has all the data, and would lose
+ * the next merge if it began to join over that link. */
+TEST(a_leader_does_not_join_its_successor_over_a_narrow_link)
+{
+    assert_int_equal(play_cell(2701061022, NULL), 0);
+}
+
 /* Gossip has declared the member failed during the cut. So the first beacons after it must not make the member stand
  * back, and give up the only windows that have all points. */
 TEST(the_side_with_the_data_wins_after_a_one_way_cut)

@@ -76,9 +76,18 @@ bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer
     return p->congestion.is_congested || (is_stuck(replog, p) && stays_late(p, p->contact.received_at));
 }
 
+/* Returns whether data have been late for long enough to make the link congested. Heartbeats wait behind them, so a
+ * follower may take over a moment before that time has passed. Its former leader must not join it over the same link,
+ * as it would give up its tasks for a join that cannot complete. */
+static bool is_late_for_too_long(const struct kap_replog *replog, const struct peer *p)
+{
+    const bool has_taken_over = p->contact.status.role == ROLE_LEADER && p->contact.process != replog->view.leader;
+    return p->congestion.late_ns >= LATE_NS || has_taken_over;
+}
+
 void congestion_note_acknowledgement(struct kap_replog *replog, struct peer *p)
 {
-    if (p->congestion.is_congested || p->congestion.late_ns < LATE_NS || !stays_late(p, replog->now))
+    if (p->congestion.is_congested || !is_late_for_too_long(replog, p) || !stays_late(p, replog->now))
         return;
     p->congestion.is_congested = true;
     replog_send_notice(replog, KAP_REPLOG_CONGESTED, kap_str(p->id), "");
