@@ -8,7 +8,8 @@
  * internal/link.h describes the exported functions. */
 #include "protocol/replicated_log/impl.h"
 
-/* Data that have waited this long for a link are late. A link whose data are late for as long again is congested. */
+/* Data that have waited this long for a link are late. A link whose data are late for as long again, or until the
+ * follower takes over, is congested. */
 #define LATE_NS KAP_FRESH_NS
 /* Time without late data makes up for this fraction of it, so a congested link needs 10 s to recover. That spans the
  * pause between two writes of a common agent. */
@@ -81,7 +82,8 @@ bool congestion_excludes_peer(const struct kap_replog *replog, const struct peer
  * as it would give up its tasks for a join that cannot complete. */
 static bool is_late_for_too_long(const struct kap_replog *replog, const struct peer *p)
 {
-    const bool has_taken_over = p->contact.status.role == ROLE_LEADER && p->contact.process != replog->view.leader;
+    const bool has_taken_over = replog->view.role == ROLE_LEADER && p->contact.status.role == ROLE_LEADER &&
+                                view_has(replog, p->contact.process);
     return p->congestion.late_ns >= LATE_NS || has_taken_over;
 }
 
@@ -90,6 +92,7 @@ void congestion_note_acknowledgement(struct kap_replog *replog, struct peer *p)
     if (p->congestion.is_congested || !is_late_for_too_long(replog, p) || !stays_late(p, replog->now))
         return;
     p->congestion.is_congested = true;
+    p->congestion.late_ns = LATE_NS;
     replog_send_notice(replog, KAP_REPLOG_CONGESTED, kap_str(p->id), "");
 }
 
