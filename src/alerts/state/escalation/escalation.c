@@ -357,13 +357,27 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
     return true;
 }
 
+/* Returns whether an old alert has begun its round, as after a silence, only after the planned end of the present step
+ * of `theirs`. In that step the alert's first pages would count as repetitions, for which get_step_end() does not wait.
+ * So the next person would be woken before the first could answer. */
+static bool has_missed_step(const struct kap_reconcile *v, const struct kap_escalation *e,
+                            const struct kap_escalation *theirs, const struct kap_steps *steps)
+{
+    if ((size_t)theirs->step + 1 >= steps->n)
+        return false;
+    const int64_t length_ns = steps->v[theirs->step + 1].after_ns - steps->v[theirs->step].after_ns;
+    return KAP_MAX(get_step_start(theirs, steps, theirs->step), v->alert->timestamps.began_ns) + length_ns <
+           e->round_ns;
+}
+
 /* Gives the escalation the progress of the earlier alert's escalation in the same schedule, if that is ahead and its
  * level is not lower. An alert that keeps coming back counts its own time. */
-static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_active_alert *earlier)
+static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps,
+                            const struct kap_active_alert *earlier)
 {
     const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
     if (!theirs || e->has_returned || theirs->is_paused || earlier->level < v->alert->level ||
-        theirs->round_ns >= e->round_ns || theirs->step < e->step)
+        theirs->round_ns >= e->round_ns || theirs->step < e->step || has_missed_step(v, e, theirs, steps))
         return;
     e->round_ns = theirs->round_ns;
     e->step = theirs->step;
@@ -372,7 +386,7 @@ static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, c
 
 /* Makes an alert that has joined an incident follow the acknowledgement or the steps of the incident's earlier alerts.
  * This applies only in the first round, after the person on call was notified, which happens at once for each alert. */
-static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
+static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     if (e->round != 1 || e->ack_copied_ns)
         return;
@@ -387,7 +401,7 @@ static void follow_incident(struct kap_reconcile *v, struct kap_escalation *e)
             return;
         for (size_t at = 0; (other = kap_row_next_of_alert(v->ts, earlier, &at));)
             if (other != v->alert)
-                join_escalation(v, e, other);
+                join_escalation(v, e, steps, other);
     }
 }
 
@@ -468,7 +482,7 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
         return false;
     if (e->is_paused || v->alert->level > e->level || get_next_round_time(e, steps, s) <= v->now_ns)
         begin_round(v, e);
-    follow_incident(v, e);
+    follow_incident(v, e, steps);
     if (e->ack_copied_ns && v->now_ns - e->ack_copied_ns < ACK_COPY_WAIT_NS && e->round == 1) {
         kap_reconcile_again(v, e->ack_copied_ns + ACK_COPY_WAIT_NS);
         return false;
