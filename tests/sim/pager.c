@@ -544,9 +544,35 @@ TEST(a_failing_contact_stays_a_problem_when_its_page_is_replaced)
     for_seeds(5, play_repeated_step_during_outage);
 }
 
+static void play_seed(uint64_t seed, void (*play_night)(struct kap_random *random))
+{
+    struct kap_random random;
+    kap_random_seed(&random, seed);
+    play_night(&random);
+}
+
 TEST(random_nights_reach_the_person_on_call_and_let_the_next_one_sleep)
 {
     for_seeds(40, play_random_night);
+}
+
+/* In this night a silence ends while the step of the alert's incident is overdue, and waits for the answer to a call. */
+TEST(the_end_of_a_silence_does_not_wake_the_next_person)
+{
+    play_seed(2701071818, play_random_night);
+}
+
+/* Two calls about the previous outage of the alert were unanswered. */
+TEST(a_new_outage_is_called_again_after_a_minute)
+{
+    play_seed(2701072926, play_long_night);
+}
+
+/* The person has deleted a contact, which changes the name of the next one, and then misses a call about several alerts. */
+TEST(a_missed_call_is_repeated_after_the_deletion_of_another_contact)
+{
+    play_seed(2701078124, play_long_night);
+    play_seed(2701080564, play_long_night);
 }
 
 TEST(random_long_nights_keep_paging_until_a_person_answers)

@@ -139,17 +139,31 @@ static const struct kap_nflog_entry *find_entry_in_scope(const struct kap_active
     return NULL;
 }
 
+/* Returns the present ID of the contact with this key if the row has an entry under it, and otherwise an empty string.
+ * The ID changes when its person deletes an earlier contact, while the entries until then keep the old one. */
+static struct kap_str find_present_contact_id(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                              uint64_t key)
+{
+    for (const struct kap_nflog_entry *r = o->nflog; r < o->nflog + o->nflog_count; r++)
+        if (kap_nflog_is_of_contact(r, key) && find_contact_key(ts, kap_sym_str(r->handler)) == key)
+            return kap_sym_str(r->handler);
+    return KAP_STR("");
+}
+
 struct kap_message_rows kap_topics_find_message_rows(struct kap_topics *ts, const struct kap_message_scope *scope,
                                                      struct kap_arena *arena)
 {
     struct kap_message_rows ret = { .handler = KAP_STR("") };
+    struct kap_str contact = KAP_STR("");
     const struct kap_active_alert *o;
     kap_lock(&ts->lock);
     for (size_t at = 0; (o = kap_table_next(&ts->table.by_alert, &at));) {
         const struct kap_nflog_entry *r = find_entry_in_scope(o, scope);
         if (!r)
             continue;
-        ret.handler = kap_sym_str(r->handler);
+        if (contact.n == 0)
+            contact = find_present_contact_id(ts, o, scope->key);
+        ret.handler = contact.n ? contact : kap_sym_str(r->handler);
         ret.v = KAP_ARENA_GROW(arena, ret.v, ret.n);
         ret.v[ret.n++] = (struct kap_row_name){ kap_sym_str(o->topic->name),
                                                 kap_arena_str(arena, kap_state_id(o->state)) };
