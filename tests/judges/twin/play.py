@@ -64,6 +64,11 @@ class Both(ImpairingStage):
         self.wire: Wire | None = None
         if case.delay or 'narrow' in case.steps:
             self.wire = Wire(self.network, [member.name for member in self.everyone], case.delay / 1000)
+        if 'narrow' in case.steps:
+            # Machines inherit the host's congestion control. With BBR, "a repaired link may stay slow for 20 to 45 s"
+            # (docs/internals/cluster.md), which outlasts the case. Every kernel lets a namespace choose Reno.
+            for member in self.everyone:
+                sh(*self.network.at(member.name), 'sh', '-c', 'echo reno > /proc/sys/net/ipv4/tcp_congestion_control')
         self.hub = self.network.address[HUB]
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
