@@ -871,8 +871,10 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
     /* Overlapping faults can leave points only on a stopped member. They count when it returns, after newer ones. */
     const bool has_input = c.may_overlap && v.input.has_gap ? members_count_once(&v.input)
                                                             : has_all_input(&v, o.without);
+    /* One of these points may then report a change of level in the place of a newer point (docs/internals/cluster.md). */
+    const int replaced = c.may_overlap && v.input.has_gap ? v.unraised : 0;
     /* What a silence held back may be sent again after a change of the leader. */
-    const bool ok = has_input && v.events > 1000 && !v.lost && !v.stale && !v.differ &&
+    const bool ok = has_input && v.events > 1000 && v.lost == replaced && !v.stale && !v.differ &&
                     (o.silences || (v.twice == 0 && v.disorder == 0));
     if (!ok || verbose)
         print_message("run %llu: %d members, %d faults, %d events, %d lost, %d twice, %d out of order, %d stale, %d "

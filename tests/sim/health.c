@@ -38,8 +38,12 @@ static struct members_verdict recover(struct members *m)
     members_run(m, 20 * KAP_S);
     members_end_feed(m);
     members_run(m, 20 * KAP_S);
-    const struct members_verdict v = members_judge(m);
+    struct members_verdict v = members_judge(m);
     REQUIRE(m, members_are_united(m) && !v.differ && !v.stale);
+    /* A returning member that loses the other replicas before it has their state "lacks the missed points before the last
+     * 30 s" (docs/internals/cluster.md). Their alerts must have been sent all the same. */
+    REQUIRE(m, !v.input.unfetched || !v.lost);
+    v.input.missing -= v.input.unfetched;
     REQUIRE(m, members_count_once(&v.input));
     REQUIRE(m, v.lost == v.overtaken);
     return v;

@@ -1317,7 +1317,7 @@ static void judge_event(const struct members *m, const struct event *e, struct m
     v->events++;
     for (int h = 0; h < MEMBERS_HANDLERS; h++) {
         v->lost += given_at && e->count[h] == 0 && !e->silenced;
-        v->overtaken += given_at && e->count[h] == 0 && !e->silenced && input_is_overtaken(m, e->point);
+        v->unraised += given_at && e->count[h] == 0 && !e->silenced && input_is_unraised(m, e->point);
         v->twice += e->count[h] > allowed(m, e, h);
         v->repeated += e->count[h] > 1;
         if (given_at && ((!e->count[h] && !e->silenced) || e->count[h] > allowed(m, e, h)) &&
@@ -1352,6 +1352,7 @@ struct members_verdict members_judge(struct members *m)
                                  .input = members_judge_input(m) };
     for (size_t i = 0; i < m->nevents; i++)
         judge_event(m, &m->events[i], &v);
+    v.overtaken = m->has_late_merge ? v.unraised : 0;
     int newest[MEMBERS_HANDLERS][IDS], last[MEMBERS_HANDLERS][IDS], numbers[IDS] = { 0 };
     memset(newest, -1, sizeof newest);
     memset(last, -1, sizeof last);

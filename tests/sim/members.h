@@ -154,6 +154,9 @@ struct members_latest_entry members_latest_entry(const struct members *m, int me
 struct members_input_verdict {
     /* A member has continued without the points that it had missed, as no running member had them. */
     bool has_gap;
+    /* A replica has continued from its checkpoint, after a merge that fetched only the points after this time. */
+    int64_t unfetched_until_ns;
+    int unfetched; /* The missing points that were made until then. */
     int points;
     int missing;  /* committed, but not in the replica of a member of the final view; or never committed */
     int twice;    /* counted again by a replica */
@@ -177,7 +180,8 @@ bool members_count_once(const struct members_input_verdict *v);
 struct members_verdict {
     struct members_input_verdict input;
     int events, lost, stale;
-    int overtaken;       /* lost ones that the tasks do not raise, as a merge has brought its points after newer ones */
+    int unraised;        /* lost ones that the leader's replica has never raised */
+    int overtaken;       /* the same, but only if a late merge has brought points after newer ones */
     int wrong;           /* events of a replica that an undisturbed server does not raise */
     int wrong_sent;      /* those of them that have arrived */
     int twice, disorder; /* except what nobody can avoid.. */

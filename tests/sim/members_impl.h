@@ -185,7 +185,7 @@ void input_start(struct node *n);
 void input_members(struct node *n, bool has_others);
 void input_write(struct node *n, struct request *r);
 void input_work(struct node *n);
-bool input_is_overtaken(const struct members *m, int point); /* see struct members_verdict */
+bool input_is_unraised(const struct members *m, int point); /* see struct members_verdict */
 bool input_stop(struct node *n); /* False: others need its state, or writes wait for their answer. */
 void input_end(struct node *n);  /* the process is gone */
 

@@ -74,6 +74,8 @@ struct input {
     } disk;
 
     struct process {
+        /* The last merge has left out the missed points until this time. It is 0 once the replica runs. */
+        int64_t unfetched_until_ns;
         bool has_members, is_stopped;
         int64_t gives_until, stops_at;
         struct write *writes;
@@ -295,7 +297,7 @@ static void begin_replica(struct node *n, const struct replica *state, size_t fr
     in->run.replica = *state;
     tasks_free(in->run.tasks);
     in->run.tasks = n->m->script ? tasks_new(n, state->tasks, state != &in->disk.checkpoint) : NULL;
-    in->run.seeking.since = 0;
+    in->run.seeking.since = in->run.unfetched_until_ns = 0;
     for (size_t i = from; i < in->disk.n; i++)
         if (in->disk.log[i].position_ns > after_ns)
             count(n, &in->disk.log[i], phase_of(in, i));
@@ -339,6 +341,7 @@ static void look_for_state(struct node *n)
         begin_replica(n, &s->state, s->held, s->position_ns);
     } else if (source == KAP_STATE_FROM_CHECKPOINT) {
         sim_trace(n->m->sim, "member %d continues from its checkpoint", n->number);
+        n->m->seen.unfetched_until_ns = KAP_MAX(n->m->seen.unfetched_until_ns, run->unfetched_until_ns);
         begin_replica(n, &n->input->disk.checkpoint, n->input->disk.checkpoint_n, 0);
     }
 }
@@ -439,6 +442,8 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
         seek_again(n);
     const int64_t after_ns = KAP_MAX(KAP_MAX(merge->apart_ns, merge->until_ns - MISSED_NS),
                                      n->input->run.known.since_ns);
+    if (after_ns == merge->until_ns - MISSED_NS)
+        n->input->run.unfetched_until_ns = now(n) - MISSED_NS;
     for (const struct logged *l = theirs->disk.log; l < theirs->disk.log + theirs->disk.n; l++)
         if (l->position_ns > after_ns && l->position_ns < first_ns)
             apply(n, &l->point, 1, l->position_ns, false);
@@ -859,10 +864,10 @@ bool members_seeks(const struct members *m, int member)
     return m->nodes[member].input->run.seeking.since || !is_in_sync(&m->nodes[member], NULL);
 }
 
-bool input_is_overtaken(const struct members *m, int point)
+bool input_is_unraised(const struct members *m, int point)
 {
     const int leader = members_leader(m);
-    return m->has_late_merge && leader >= 0 && !has(&m->nodes[leader].input->run.replica.alerted, point);
+    return leader >= 0 && !has(&m->nodes[leader].input->run.replica.alerted, point);
 }
 
 struct members_input_verdict members_judge_input(struct members *m)
@@ -881,9 +886,13 @@ struct members_input_verdict members_judge_input(struct members *m)
             v.differ++;
             sim_trace(m->sim, "the replica of member %d %s", member, members_seeks(m, member) ? "waits" : "differs");
         }
-        for (int k = 0; k < v.points; k++)
-            if (m->points[k].is_committed && !has(&r->counted, k) && v.missing++ < 6)
+        for (int k = 0; k < v.points; k++) {
+            if (!m->points[k].is_committed || has(&r->counted, k))
+                continue;
+            v.unfetched += m->points[k].made_at <= v.unfetched_until_ns;
+            if (v.missing++ < 6)
                 sim_trace(m->sim, "member %d never counts %d/%d", member, m->points[k].source, m->points[k].number);
+        }
     }
     return v;
 }
