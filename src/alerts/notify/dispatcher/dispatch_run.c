@@ -320,7 +320,7 @@ static void abort_job(struct kap_dispatch *d, struct job *j)
 
 /* Aborts the requests that must not arrive any more, because they were cancelled or this member's lease for sending has
  * ended. Otherwise TCP would deliver them when the network works again, however late. A request that the endpoint's
- * host has received continues. */
+ * host has received continues, and so does one that opens an incident which this attempt has closed. */
 static void abort_obsolete_requests(struct kap_dispatch *d)
 {
     for (struct job *j = d->transfers, *next; j; j = next) {
@@ -331,7 +331,7 @@ static void abort_obsolete_requests(struct kap_dispatch *d)
         const bool was_sent = j->cleared_ns;
         if (!is_obsolete || (was_sent && dispatch_now(d) - j->cleared_ns < UNACKNOWLEDGED_NS))
             continue;
-        if (was_sent && !kap_http_send_cancel(j->http)) {
+        if (was_sent && (j->http->has_closed_incident || !kap_http_send_cancel(j->http))) {
             /* This is checked now, because after a long suspension of the process the request times out before its
              * response is read. */
             kap_http_send_check_late(j->http);

@@ -107,7 +107,7 @@ static int on_before_request(void *ctx, char *remote, char *local, int remote_po
             s->fd = sockets.fds[i];
     kap_unlock(&sockets.lock);
     s->cleared_ns = kap_clock_mono(&kap_clock_system);
-    return kap_may_send(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+    return s->has_closed_incident || kap_may_send(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
 bool kap_http_send_cancel(const struct kap_http_send *s)
@@ -555,6 +555,7 @@ static bool continue_with_event(struct kap_http_send *s, const struct kap_handle
     if (choose_rule(s, type, tree, body).verdict == KAP_RETRY)
         return false;
     s->is_closing_incident = false;
+    s->has_closed_incident = true;
     s->out = s->event_request;
     set_request(s);
     return true;

@@ -21,6 +21,9 @@ struct kap_http_send {
     /* The current request is a recovery that closes the event's old incident, and `event_request` follows it. */
     bool is_closing_incident;
     struct kap_http_out event_request;
+    /* That recovery was sent. The event must follow even if this member's lease ends meanwhile: the retry is dropped if
+     * the other side of a partition has sent the same event, and the incident would stay closed. */
+    bool has_closed_incident;
     /* The header that identifies the event. */
     const char *idempotency_header;
     /* The URL before any redirect. */

@@ -292,7 +292,7 @@ void kap_contacts_send_updates(struct kap_reconcile *v)
                                     : NULL;
         if (h && lacks_level(v, r, h) && h->destination.address == r->destination.address &&
             !kap_due_is_refused(r, h) && is_contact_eligible(v, h)) {
-            kap_nflog_forget_unanswered(r); /* The earlier calls were about another level or outage. */
+            kap_nflog_forget_unanswered(r); /* The earlier calls may have been about another outage. */
             kap_due_send(v, r, h, r->level == v->alert->level ? KAP_LEVEL_OK : r->level);
         }
         kap_handler_unref(h);

@@ -1,6 +1,7 @@
 #include "alerts/state/sample.h"
 
 #include "alerts/notify/dispatcher/dispatch.h"
+#include "alerts/notify/dispatcher/http_send.h"
 #include "base/logging/log.h"
 #include "http_sink.h"
 #include "soak.h"
@@ -715,6 +716,32 @@ TEST(no_event_is_sent_without_a_lease)
     assert_true(wait_for(&r.sent, 1));
     assert_int_equal(r.retried, 0);
     rig_close(&r);
+}
+
+static bool allow_only_first_request(void *nrequests)
+{
+    return ++*(int *)nrequests == 1;
+}
+
+/* An acknowledged incident is replaced by two requests. The lease ends between them. */
+TEST(the_event_follows_the_closing_of_its_incident_without_a_lease)
+{
+    struct http_sink *sink = sink_open(0);
+    struct kap_event *ev = sample_event("t", "a", KAP_LEVEL_CRITICAL);
+    int nrequests = 0;
+    const struct kap_handler_env env = { .may_send = allow_only_first_request, .attempt = &nrequests };
+    const struct options options = { .port = sink->port };
+    struct kap_http_send *send;
+    struct kap_error err;
+    assert_int_equal(kap_http_send_new(&http_type, &options, &env, ev, NULL, &send, &err), KAP_OK);
+    send->event_request = send->out;
+    send->is_closing_incident = true;
+    assert_true(kap_http_send_again(send, &http_type, curl_easy_perform(send->easy)));
+    assert_int_equal(curl_easy_perform(send->easy), CURLE_OK);
+    assert_true(sink_wait(sink, 2));
+    kap_http_send_free(send);
+    kap_event_unref(ev);
+    sink_close(sink);
 }
 
 /* Other members are unreachable: the event is sent when the endpoint has been reachable for some time. */
