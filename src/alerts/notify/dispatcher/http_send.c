@@ -107,7 +107,9 @@ static int on_before_request(void *ctx, char *remote, char *local, int remote_po
             s->fd = sockets.fds[i];
     kap_unlock(&sockets.lock);
     s->cleared_ns = kap_clock_mono(&kap_clock_system);
-    return s->has_closed_incident || kap_may_send(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+    const bool may_send = kap_may_send(&s->env);
+    s->is_late |= s->has_closed_incident && !may_send; /* Another leader may have sent newer events. */
+    return may_send || s->has_closed_incident ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
 bool kap_http_send_cancel(const struct kap_http_send *s)

@@ -739,6 +739,7 @@ TEST(the_event_follows_the_closing_of_its_incident_without_a_lease)
     assert_true(kap_http_send_again(send, &http_type, curl_easy_perform(send->easy)));
     assert_int_equal(curl_easy_perform(send->easy), CURLE_OK);
     assert_true(sink_wait(sink, 2));
+    assert_true(send->is_late);
     kap_http_send_free(send);
     kap_event_unref(ev);
     sink_close(sink);
