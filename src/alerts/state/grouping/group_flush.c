@@ -13,6 +13,7 @@
 #include "alerts/state/grouping/groups.h"
 
 #include "alerts/notify/content/group_data.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/lifecycle/evaluations.h"
 #include "base/memory/mem.h"
 
@@ -97,7 +98,7 @@ static enum role find_open_role(const struct flush *f, struct kap_reconcile *v)
 {
     struct kap_handler *h = f->g->h;
     if (!h || h->disabled || is_muted_or_off(f, v) || kap_rule_is_stopped(v->ts, v->alert->rule) ||
-        kap_reconcile_get_representative(v)->is_internal_only)
+        kap_reconcile_get_representative(v)->is_internal_only || kap_absence_defers_row(v))
         return WITHHELD;
     return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : WITHHELD;
 }

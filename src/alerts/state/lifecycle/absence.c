@@ -71,12 +71,9 @@ int64_t kap_absence_get_expiry(const struct kap_topics *ts, const struct kap_act
                                          : KAP_MAX(firing->expires_ns, kap_absence_get_grace_end(ts, o, firing));
 }
 
-bool kap_absence_defers_row(struct kap_reconcile *v)
+bool kap_absence_defers_row(const struct kap_reconcile *v)
 {
     const struct kap_absence *a = &v->ts->table.absence;
-    if (!kap_absence_lasts(a) || v->now_ns < a->started_ns || v->now_ns >= a->started_ns + START_WAIT_NS ||
-        kap_alert_timestamps_latest(&v->alert->timestamps) >= a->started_ns)
-        return false;
-    kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
-    return true;
+    return kap_absence_lasts(a) && v->now_ns >= a->started_ns && v->now_ns < a->started_ns + START_WAIT_NS &&
+           kap_alert_timestamps_latest(&v->alert->timestamps) < a->started_ns;
 }

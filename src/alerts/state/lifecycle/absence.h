@@ -60,8 +60,8 @@ int64_t kap_absence_get_grace_end(const struct kap_topics *ts, const struct kap_
 /* Returns when an open firing expires. That is later than its sender has said if it fell due during an absence. */
 int64_t kap_absence_get_expiry(const struct kap_topics *ts, const struct kap_active_alert *o,
                                const struct kap_alert_source *firing);
-/* Returns true, and sets the row's timer, if the row must not be reconciled yet. This applies for some seconds after a
- * start without the other members, because the alert may have ended or been acknowledged long ago. */
-bool kap_absence_defers_row(struct kap_reconcile *v);
+/* Returns true if the row must not be reconciled yet. This applies for some seconds after a start without the other
+ * members, because the alert may have ended or been acknowledged long ago. */
+bool kap_absence_defers_row(const struct kap_reconcile *v);
 
 #endif

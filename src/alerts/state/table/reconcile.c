@@ -234,8 +234,11 @@ static void log_decisions(struct kap_reconcile *v)
 static void reconcile_row(struct kap_reconcile *v)
 {
     kap_row_cancel_timer(v->ts, v->alert);
-    if (kap_absence_defers_row(v))
+    if (kap_absence_defers_row(v)) {
+        kap_groups_index_open_incidents(v);
+        kap_row_set_timer(v->ts, v->alert, v->now_ns + KAP_S);
         return;
+    }
     encode_decisions(v->alert, &v->ts->table.before);
     move_times_back(v->alert, v->now_ns);
     if (v->alert->is_nflog_assumed)

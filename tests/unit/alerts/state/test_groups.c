@@ -2,6 +2,7 @@
 #include "driver.h"
 
 #include "alerts/state/grouping/groups.h"
+#include "alerts/state/lifecycle/absence.h"
 
 #define GROUP ", group: {by: [alertname], wait: 30s, interval: 5m}"
 #define INTERVAL_NS (5 * KAP_MINUTE)
@@ -43,6 +44,23 @@ WORLD_TEST(wait_and_interval_continue_under_a_new_leader)
     advance(w, 2 * KAP_S);
     SENT(w, "chat:WARNING(x -y)");
     STR_EQ(kap_buf_str(&w->message), "WARNING: t (1 firing, 1 resolved)");
+}
+
+/* A member that has started without the others leaves its stored alerts alone for 20 s. */
+WORLD_TEST(a_stored_alert_keeps_its_incident_open_after_a_start_without_the_other_members)
+{
+    begin_group(w, "pager", ", group: {by: [alertname], wait: 30s, interval: 5s}");
+    restart(w, w->leader);
+    kap_topics_note_start(leader(w));
+    kap_topics_note_absence(leader(w), 0);
+    kap_topics_stop_leading(leader(w));
+    advance(w, KAP_S);
+    raise_each(w, "y", KAP_LEVEL_OK);
+    advance(w, KAP_MINUTE);
+    SENT(w, "");
+    raise_each(w, "x", KAP_LEVEL_OK);
+    advance(w, 6 * KAP_S);
+    SENT(w, "pager:OK(-x)");
 }
 
 WORLD_TEST(a_group_is_repeated_as_a_whole)
