@@ -13,6 +13,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/events/identity.h"
+#include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/table/encoding.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -442,6 +443,17 @@ static bool has_ended_member(const struct kap_due_group *due)
     return false;
 }
 
+/* Returns whether a member has news that a message must not list yet (absence.h). */
+static bool has_deferred_news(const struct kap_due_group *due)
+{
+    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+        const struct kap_reconcile v = { .ts = due->ts, .alert = m->alert, .now_ns = due->now_ns };
+        if (kap_group_member_has_news(m) && kap_absence_defers_row(&v))
+            return true;
+    }
+    return false;
+}
+
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
@@ -455,6 +467,8 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);
     if (due.n && due.due_ns <= now_ns) {
         next_ns = find_tick(kap_group_flush(&due) ? now_ns : due.due_ns, g->interval_ns, now_ns + 1);
+        if (has_deferred_news(&due)) /* The group stays due, so that this news does not wait for a further interval. */
+            next_ns = KAP_MIN(next_ns, now_ns + KAP_S);
         if (has_ended_member(&due)) /* Only such a member can have left in the flush. */
             collect_members(g, &due);
     }

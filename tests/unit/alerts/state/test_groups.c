@@ -63,6 +63,24 @@ WORLD_TEST(a_stored_alert_keeps_its_incident_open_after_a_start_without_the_othe
     SENT(w, "pager:OK(-x)");
 }
 
+WORLD_TEST(a_message_that_falls_due_while_its_alerts_are_left_alone_waits_no_further_interval)
+{
+    add_handler(w, "pager", GROUP);
+    raise_each(w, "x", KAP_LEVEL_WARNING);
+    advance(w, 31 * KAP_S);
+    SENT(w, "pager:WARNING(x)");
+    raise_each(w, "x", KAP_LEVEL_CRITICAL);
+    advance(w, INTERVAL_NS - 10 * KAP_S);
+    restart(w, w->leader);
+    kap_topics_note_start(leader(w));
+    kap_topics_note_absence(leader(w), 0);
+    kap_topics_stop_leading(leader(w));
+    advance(w, 19 * KAP_S);
+    SENT(w, "");
+    advance(w, 3 * KAP_S);
+    SENT(w, "pager:CRITICAL(x)");
+}
+
 WORLD_TEST(a_group_is_repeated_as_a_whole)
 {
     begin_group(w, "log", GROUP ", repeat: 12m");
