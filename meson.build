@@ -1,5 +1,5 @@
 # The version of programs and packages: scripts/package-version reads it here.
-project('kapacitor', 'c', version: '0.7.0', meson_version: '>=0.61',
+project('kapacitor', 'c', version: '0.8.0', meson_version: '>=0.61',
         default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=if-release', 'default_library=static'])
 
 cc = meson.get_compiler('c')

@@ -11,7 +11,7 @@
 name: kapacitor
 
 x-member: &member
-  image: localhost/kapacitor-cluster:0.7.0
+  image: localhost/kapacitor-cluster:0.8.0
   pull_policy: build
   build: {context: .., dockerfile: etc/Containerfile}
   restart: unless-stopped

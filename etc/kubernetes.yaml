@@ -1,8 +1,8 @@
 # A cluster of three members in Kubernetes 1.27 or later. Build the image, push it to a registry that your nodes can
 # pull from, and put that registry's name in place of registry.example.org, here and in `image` below:
 #
-#   podman build -f etc/Containerfile -t registry.example.org/kapacitor-cluster:0.7.0 .
-#   podman push registry.example.org/kapacitor-cluster:0.7.0
+#   podman build -f etc/Containerfile -t registry.example.org/kapacitor-cluster:0.8.0 .
+#   podman push registry.example.org/kapacitor-cluster:0.8.0
 #   kubectl create secret generic kapacitor --from-literal=shared-secret="$(openssl rand -hex 32)" \
 #       --from-literal=admin-password="$(openssl rand -hex 16)"
 #   kubectl apply -f etc/kubernetes.yaml
@@ -87,7 +87,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: kapacitor}
       containers:
         - name: kapacitor
-          image: registry.example.org/kapacitor-cluster:0.7.0
+          image: registry.example.org/kapacitor-cluster:0.8.0
           imagePullPolicy: IfNotPresent
           args: [kapacitord]
           env:
