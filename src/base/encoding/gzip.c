@@ -1,14 +1,11 @@
 /* Implements the gzip streams of base/encoding/gzip.h with Intel's ISA-L library. zlib is only used to parse gzip
- * headers that have optional fields or arrive in parts. libdeflate has no streams, but it is faster for a small text
- * that is complete, because it builds smaller decoding tables. */
+ * headers that have optional fields or arrive in parts. */
 #include "base/encoding/gzip.h"
 
 #include "base/memory/mem.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <isa-l.h>
-#include <libdeflate.h>
 #include <zlib.h>
 
 #define GZIP_WINDOW_BITS (15 + 16) /* zlib's windowBits: the largest window, and a gzip header. */
@@ -178,32 +175,21 @@ bool kap_unpacker_is_complete(const struct kap_unpacker *u)
     return !u->error && u->z.block_state == ISAL_BLOCK_FINISH;
 }
 
-size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity)
-{
-    uint32_t stated_bytes;       /* A member ends with the size of its text. */
-    if (!has_plain_header(from)) /* libdeflate does not verify the optional checksum of a header. */
-        return 0;
-    memcpy(&stated_bytes, from.p + from.n - sizeof stated_bytes, sizeof stated_bytes);
-    struct libdeflate_decompressor *d = le32toh(stated_bytes) <= capacity ? libdeflate_alloc_decompressor() : NULL;
-    if (!d)
-        return 0;
-    size_t consumed = 0, written = 0;
-    const enum libdeflate_result result = libdeflate_gzip_decompress_ex(d, from.p, from.n, to, capacity, &consumed,
-                                                                        &written);
-    libdeflate_free_decompressor(d);
-    return result == LIBDEFLATE_SUCCESS && consumed == from.n ? written : 0;
-}
-
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)
 {
-    char *text = from.n && max_bytes < UINT32_MAX ? kap_buf_reserve(to, max_bytes + 1) : NULL;
-    if (!text)
-        return false;
+    assert(to->max == 0);
+    const size_t before = to->n;
     struct kap_unpacker *u = kap_unpacker_new();
-    const size_t n = kap_unpacker_read(u, &from, text, max_bytes + 1);
-    const bool ok = n <= max_bytes && kap_unpacker_is_complete(u);
+    size_t total = 0;
+    const bool has_input = from.n > 0;
+    /* The buffer grows with the text, so a generous limit costs no memory. */
+    for (size_t n = OUTPUT_STEP_BYTES; n == OUTPUT_STEP_BYTES && total <= max_bytes; total += n) {
+        n = kap_unpacker_read(u, &from, kap_buf_reserve(to, OUTPUT_STEP_BYTES), OUTPUT_STEP_BYTES);
+        to->n += n;
+    }
+    const bool ok = has_input && total <= max_bytes && kap_unpacker_is_complete(u);
     kap_unpacker_free(u);
-    to->n += ok ? n : 0;
+    to->n = ok ? to->n : before;
     to->p[to->n] = '\0';
     return ok;
 }

@@ -29,15 +29,11 @@ const char *kap_unpacker_get_error(const struct kap_unpacker *u);
 /* Returns whether the input so far is valid and ends exactly at the end of a gzip member. */
 bool kap_unpacker_is_complete(const struct kap_unpacker *u);
 
-/* Decompresses one whole gzip member into `to`, which is faster than an unpacker. Returns the size of the text. Returns
- * 0 if the input is anything else, or if its text exceeds `capacity`; use an unpacker then. */
-size_t kap_gunzip_member(struct kap_str from, char *to, size_t capacity);
-
 /* Compresses `from`, and appends the result to `to`, which must have no size limit. */
 void kap_gzip(struct kap_str from, struct kap_buf *to);
-/* Decompresses `from`, and appends the result to `to`. Returns false and appends nothing if the input is empty, invalid
- * or incomplete, or if the result would exceed `max_bytes`. Space for `max_bytes` is reserved in advance, so it also
- * fails if that is 4 GiB or more, or does not fit into the limit of `to`. */
+/* Decompresses all members of `from`, and appends the result to `to`, which must have no size limit. Returns false and
+ * appends nothing if the input is empty, invalid or incomplete. It also does so as soon as the result exceeds
+ * `max_bytes`. */
 bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to);
 
 #endif

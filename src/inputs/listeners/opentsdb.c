@@ -3,6 +3,7 @@
  * own. */
 #include "inputs/listeners/opentsdb.h"
 
+#include "base/encoding/gzip.h"
 #include "base/encoding/json.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
@@ -11,7 +12,6 @@
 #include <math.h>
 #include <stdio.h>
 #include <strings.h>
-#include <zlib.h>
 
 enum { TAGS_MAX = 64, LINE_BYTES = 64 << 10, HEAD_BYTES = 64 << 10 };
 #define BODY_BYTES ((size_t)32 << 20)
@@ -216,27 +216,6 @@ static void read_points(struct kap_str body, struct kap_parsed_input *ret, struc
     }
 }
 
-/* Decompresses a gzip body. Returns false if it is invalid or exceeds BODY_BYTES. */
-static bool decompress_gzip(struct kap_str in, struct kap_buf *out)
-{
-    z_stream z = { .next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n };
-    int rc = Z_OK;
-    out->max = BODY_BYTES;
-    if (inflateInit2(&z, 15 + 16) != Z_OK)
-        return false;
-    while (rc == Z_OK) {
-        char *p = kap_buf_reserve(out, 64 << 10);
-        if (!p)
-            break;
-        z.next_out = (Bytef *)p;
-        z.avail_out = 64 << 10;
-        rc = inflate(&z, Z_NO_FLUSH);
-        out->n += (64 << 10) - z.avail_out;
-    }
-    inflateEnd(&z);
-    return rc == Z_STREAM_END;
-}
-
 /* Returns the value of a header field in the head of a request, or "" if it is missing. */
 static struct kap_str find_header(struct kap_str head, const char *name)
 {
@@ -291,16 +270,18 @@ static void handle_request(struct kap_str head, struct kap_str body, struct kap_
 {
     KAP_AUTO_BUF struct kap_buf plain = { 0 };
     const char *end = memchr(head.p, '\r', head.n);
+    const bool is_gzipped = kap_str_is(find_header(head, "Content-Encoding"), "gzip");
     if (kap_str_has_prefix(head, KAP_STR("GET /api/metadata/put ")) ||
         kap_str_has_prefix(head, KAP_STR("POST /api/metadata/put "))) {
         respond_empty(ret, "204 No Content");
     } else if (!kap_str_has_prefix(head, KAP_STR("POST /api/put ")) &&
                !kap_str_has_prefix(head, KAP_STR("POST /api/put?"))) {
         respond_empty(ret, "404 Not Found");
-    } else if (kap_str_is(find_header(head, "Content-Encoding"), "gzip") && !decompress_gzip(body, &plain)) {
+    } else if (is_gzipped && !kap_gunzip(body, BODY_BYTES, &plain)) {
         respond_empty(ret, "400 Bad Request");
     } else {
-        handle_put(kap_strn(head.p, end ? (size_t)(end - head.p) : head.n), plain.n ? kap_buf_str(&plain) : body, ret);
+        handle_put(kap_strn(head.p, end ? (size_t)(end - head.p) : head.n), is_gzipped ? kap_buf_str(&plain) : body,
+                   ret);
     }
 }
 

@@ -110,28 +110,38 @@ TEST(members_of_zlib_are_read_in_any_parts)
     }
 }
 
-TEST(one_call_reads_only_a_whole_member_that_fits)
+TEST(one_call_reads_all_members_up_to_the_limit)
 {
     KAP_AUTO_BUF struct kap_buf all = { 0 };
-    KAP_AUTO_FREE char *got = kap_alloc(MOST);
     struct kap_random random;
     kap_random_seed(&random, 13);
     make_text(&random, &all);
-    for (int round = 0; round < 5 * ROUNDS; round++) {
-        KAP_AUTO_BUF struct kap_buf packed = { 0 };
-        const struct kap_str text = kap_strn(all.p, 1 + (all.n >> (3 + kap_random_below(&random, 16))));
-        add_zlib_member(&random, text, &packed);
-        const size_t n = packed.n, wanted = packed.p[3] ? 0 : text.n; /* That byte announces optional fields. */
-        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n), wanted);
-        assert_memory_equal(got, text.p, wanted);
-        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, text.n - 1), 0);
-        assert_int_equal(kap_gunzip_member(kap_strn(packed.p, kap_random_below(&random, n)), got, MOST), 0);
-        add_zlib_member(&random, text, &packed);
-        assert_int_equal(kap_gunzip_member(kap_buf_str(&packed), got, MOST), 0);
-        packed.p[kap_random_below(&random, n)] ^= 4;
-        const size_t size = kap_gunzip_member(kap_strn(packed.p, n), got, MOST);
-        assert_true(size == 0 || kap_str_eq(kap_strn(got, size), text));
+    for (int round = 0; round < ROUNDS; round++) {
+        KAP_AUTO_BUF struct kap_buf packed = { 0 }, got = { 0 };
+        /* Some texts end exactly where a step of the output does. */
+        const struct kap_str text = kap_strn(all.p, KAP_MIN(all.n, (size_t)2 << kap_random_below(&random, 18)));
+        const size_t first = kap_random_below(&random, text.n);
+        add_zlib_member(&random, kap_strn(text.p, first), &packed);
+        add_zlib_member(&random, kap_strn(text.p + first, text.n - first), &packed);
+        kap_buf_addc(&got, '>');
+        assert_false(kap_gunzip(kap_buf_str(&packed), text.n - 1, &got));
+        assert_false(kap_gunzip(kap_strn(packed.p, packed.n - 1), MOST, &got));
+        assert_string_equal(got.p, ">");
+        assert_true(kap_gunzip(kap_buf_str(&packed), text.n, &got));
+        assert_true(kap_str_eq(kap_strn(got.p + 1, got.n - 1), text));
     }
+}
+
+TEST(memory_follows_the_smaller_of_the_text_and_the_limit)
+{
+    enum { HUGE_BYTES = 16 << 20, MODEST_BYTES = 1 << 20 };
+    KAP_AUTO_BUF struct kap_buf huge = { 0 }, small = { 0 }, got = { 0 };
+    KAP_AUTO_FREE char *zeros = KAP_ARRAY(char, HUGE_BYTES);
+    kap_gzip(kap_strn(zeros, HUGE_BYTES), &huge);
+    kap_gzip(KAP_STR("a"), &small);
+    assert_false(kap_gunzip(kap_buf_str(&huge), 1000, &got));
+    assert_true(kap_gunzip(kap_buf_str(&small), HUGE_BYTES, &got));
+    assert_true(got.cap < MODEST_BYTES);
 }
 
 int main(void)

@@ -8,13 +8,13 @@
 
 #include "api/console/page/console_list.h"
 #include "api/console/page/console_page.h"
+#include "base/encoding/gzip.h"
 #include "base/memory/mem.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/definitions/users.h"
 #include "tasks/task.h"
 
 #include <ctype.h>
-#include <zlib.h>
 
 /* No more addresses of members are added once the Content-Security-Policy is this long. */
 enum { POLICY_BYTES = 1500 };
@@ -155,21 +155,6 @@ static void serve_page(void *ctx, struct kap_request *rq)
     kap_reply_body(rq, refusal ? 401 : is_unknown_page ? 404 : 200, "text/html; charset=utf-8");
 }
 
-/* Appends a script without compression, for clients that do not accept gzip. Returns false on failure. */
-static bool decompress_script(const struct kap_console_script *s, struct kap_buf *out)
-{
-    z_stream z = { .next_in = (Bytef *)(uintptr_t)s->bytes,
-                   .avail_in = (uInt)s->n,
-                   .next_out = (Bytef *)kap_buf_reserve(out, s->uncompressed_n),
-                   .avail_out = (uInt)s->uncompressed_n };
-    if (inflateInit2(&z, 16 + MAX_WBITS) != Z_OK)
-        return false;
-    const bool good = inflate(&z, Z_FINISH) == Z_STREAM_END;
-    inflateEnd(&z);
-    out->n += s->uncompressed_n - z.avail_out;
-    return good;
-}
-
 static const struct kap_console_script *find_script(struct kap_str name)
 {
     for (size_t i = 0; i < kap_console_page.nscripts; i++)
@@ -190,7 +175,7 @@ static void serve_script(void *ctx, struct kap_request *rq)
     if (header_contains(rq, "Accept-Encoding", "gzip")) {
         kap_buf_addn(out, s->bytes, s->n);
         kap_reply_header(rq, "Content-Encoding", "gzip");
-    } else if (!decompress_script(s, out)) {
+    } else if (!kap_gunzip(kap_strn((const char *)s->bytes, s->n), s->uncompressed_n, out)) {
         kap_reply_error(rq, 500, "the script cannot be unpacked");
         return;
     }

@@ -2,9 +2,8 @@
 #include "inputs/listeners/opentsdb.h"
 
 #include "base/memory/mem.h"
+#include "base/encoding/gzip.h"
 #include "test.h"
-
-#include <zlib.h>
 
 static void check(struct kap_str in, size_t used, const char *lines, const char *reply, size_t wrong)
 {
@@ -139,19 +138,24 @@ TEST(bodies_may_come_in_pieces)
           "HTTP/1.1 100 Continue\r\n\r\n", 0);
 }
 
-TEST(bodies_may_be_packed)
+#define GZIP_HEAD "POST /api/put?sync HTTP/1.1\r\ncontent-encoding: gzip\r\n"
+
+TEST(a_gzip_body_may_have_several_members)
 {
-    static const char body[] = "{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":3}";
-    char packed[256];
-    z_stream z = { .next_in = (Bytef *)(uintptr_t)body,
-                   .avail_in = sizeof body - 1,
-                   .next_out = (Bytef *)packed,
-                   .avail_out = sizeof packed };
-    assert_int_equal(deflateInit2(&z, 6, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY), Z_OK);
-    assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
-    deflateEnd(&z);
-    check_request("POST /api/put?sync HTTP/1.1\r\ncontent-encoding: gzip\r\n", kap_strn(packed, z.total_out),
-                  "m value=3 1500000000000000000\n", NO_CONTENT, 0);
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    kap_gzip(KAP_STR("{\"metric\":\"m\",\"timestamp\":1500000000,"), &packed);
+    kap_gzip(KAP_STR("\"value\":3}"), &packed);
+    check_request(GZIP_HEAD, kap_buf_str(&packed), "m value=3 1500000000000000000\n", NO_CONTENT, 0);
+}
+
+TEST(a_gzip_body_of_more_than_32_mib_is_refused)
+{
+    KAP_AUTO_BUF struct kap_buf spaces = { 0 }, packed = { 0 };
+    kap_buf_addf(&spaces, "%*s", 1 << 20, "");
+    for (int i = 0; i < 32; i++)
+        kap_gzip(kap_buf_str(&spaces), &packed);
+    kap_gzip(KAP_STR("[]"), &packed);
+    check_request(GZIP_HEAD, kap_buf_str(&packed), "", "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", 0);
 }
 
 int main(void)
