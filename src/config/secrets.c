@@ -112,9 +112,10 @@ enum kap_status kap_config_read_secret(const struct kap_config *c, const struct 
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (kap_data_read_file(name, MAX_SECRET_BYTES, &text, err) != KAP_OK)
         return KAP_EINVAL;
-    /* Converts the text to UTF-8. If that fails, the bytes are used unchanged, since a password may have another
-     * encoding. */
-    (void)kap_text_decode(&text, NULL);
+    /* A secret may be binary, so bytes that are not UTF-8 are used unchanged. Other text fails only for its NUL
+     * characters, as UTF-16 without a byte-order mark does, and would be a wrong password. */
+    if (kap_text_decode(&text, err) != KAP_OK && kap_utf8_is_valid(kap_buf_str(&text)))
+        return kap_wrap(err, "%s", name);
     /* Editors and `echo` end a file with a newline, which is not part of the secret. */
     while (text.n > 0 && (text.p[text.n - 1] == '\n' || text.p[text.n - 1] == '\r'))
         text.n--;

@@ -227,12 +227,6 @@ static bool is_clustered(const struct kap_api *api)
     return api->cluster_input && kap_cluster_input_has_members(api->cluster_input);
 }
 
-/* Returns true if the text begins with the byte-order mark of UTF-16. */
-static bool is_utf16(struct kap_str s)
-{
-    return s.n > 2 && (memcmp(s.p, "\xff\xfe", 2) == 0 || memcmp(s.p, "\xfe\xff", 2) == 0);
-}
-
 /* --- Parsing a body while it is received --- */
 
 enum { BOM_BYTES = 3 }; /* The number of leading bytes that may be a byte-order mark. */
@@ -245,10 +239,8 @@ struct intake {
     struct kap_input *input;
     /* The number of bytes received. */
     size_t bytes;
-    /* The first bytes, which are kept back until the encoding is known. */
+    /* The first bytes, which are kept back until it is known whether they are a byte-order mark. */
     char start[BOM_BYTES];
-    /* The body is UTF-16, so it is not parsed and will be refused. */
-    bool is_utf16;
     /* The points are for a cluster. */
     bool is_ordered;
     /* A point is too large for the cluster, so the rest of the body is not parsed, and the write will be refused. */
@@ -286,15 +278,13 @@ void *kap_write_intake_begin(const struct kap_api *api, struct kap_request *rq, 
     return i;
 }
 
-/* Detects the encoding from the first bytes. Unless it is UTF-16, passes them to the parser without a byte-order mark.
- * Called once BOM_BYTES have arrived, or at the end of a shorter body. */
+/* Passes the first bytes to the parser, without a byte-order mark. Called once BOM_BYTES have arrived, or at the end of
+ * a shorter body. */
 static void parse_first_bytes(struct intake *i)
 {
     const struct kap_str start = kap_strn(i->start, KAP_MIN(i->bytes, (size_t)BOM_BYTES));
     const size_t bom_bytes = kap_utf8_bom_length(start);
-    i->is_utf16 = is_utf16(start);
-    if (!i->is_utf16)
-        kap_input_add_piece(i->input, kap_strn(start.p + bom_bytes, start.n - bom_bytes));
+    kap_input_add_piece(i->input, kap_strn(start.p + bom_bytes, start.n - bom_bytes));
 }
 
 void kap_write_intake_piece(void *intake, struct kap_str text)
@@ -308,7 +298,7 @@ void kap_write_intake_piece(void *intake, struct kap_str text)
             parse_first_bytes(i);
     }
     i->bytes += text.n;
-    if (i->is_utf16 || i->has_oversized_point)
+    if (i->has_oversized_point)
         return;
     kap_input_add_piece(i->input, text);
     i->has_oversized_point = i->is_ordered && kap_input_count_unparsed_bytes(i->input) > CLUSTER_UNPARSED_BYTES;
@@ -381,10 +371,6 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     if (is_traced(api) && !w.remote_write)
         kap_log(KAP_LOG_DEBUG, "http", "write body received", kap_kv_n("db", w.db), kap_kv_n("rp", w.rp),
                 kap_kv_n("body", w.body));
-    if (is_utf16(w.body) || (intake && intake->is_utf16)) {
-        responses->on_refused(api, rq, &w, 400, "the text is UTF-16, as Windows saves it: line protocol is UTF-8");
-        return;
-    }
     if (intake && intake->has_oversized_point) {
         responses->on_refused(api, rq, &w, 413, KAP_CLUSTER_POINT_TOO_LARGE);
         return;

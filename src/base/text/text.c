@@ -1,166 +1,110 @@
-/* Implements base/text/text.h, which reads text files that people have edited. Decoding detects the encoding, converts
- * UTF-16 and UTF-32 to UTF-8, validates the result, and then normalizes the line endings. BOM stands for the byte-order
- * mark U+FEFF. */
+/* Implements base/text/text.h, which reads text files that people have edited. Decoding lets ICU convert a file whose
+ * byte-order mark (BOM, U+FEFF) says UTF-16 or UTF-32, checks that the result is UTF-8, and normalizes its line
+ * endings. */
 #include "base/text/text.h"
 
 #include "base/memory/mem.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unicode/ucnv.h>
 
-/* --- Detecting and converting encodings --- */
+/* --- Checking and repairing UTF-8 --- */
 
-struct encoding {
-    const char *name;
-    unsigned width; /* Bytes in a code unit: 1 for UTF-8, 2 for UTF-16, and 4 for UTF-32. */
-    bool big_endian;
-    size_t bom_bytes; /* Length of the file's BOM, or 0 if it has none. */
-};
-
-/* Detects the encoding of a file by its BOM. Without a BOM it uses the zero bytes of the first character, which is
- * ASCII in scripts, YAML, JSON and TOML. */
-static struct encoding detect_encoding(struct kap_str s)
+size_t kap_utf8_count_valid_bytes(struct kap_str s)
 {
-    static const struct {
-        /* The BOM, and the pattern of an ASCII character, in which 'x' is a nonzero byte and '0' a zero byte. */
-        char mark[5], first[5];
-        struct encoding is;
-    } known[] = {
-        { "\xff\xfe\0\0", "x000", { "UTF-32", 4, false, 4 } },
-        { "\0\0\xfe\xff", "000x", { "UTF-32", 4, true, 4 } },
-        { "\xff\xfe", "x0", { "UTF-16", 2, false, 2 } },
-        { "\xfe\xff", "0x", { "UTF-16", 2, true, 2 } },
-    };
-    for (size_t i = 0; i < KAP_COUNT(known); i++) {
-        struct encoding e = known[i].is;
-        if (s.n >= e.bom_bytes && memcmp(s.p, known[i].mark, e.bom_bytes) == 0)
-            return e;
-        bool fits = s.n >= e.bom_bytes;
-        for (size_t k = 0; k < e.bom_bytes && fits; k++)
-            fits = (known[i].first[k] == 'x') == (s.p[k] != '\0');
-        e.bom_bytes = 0;
-        if (fits)
-            return e;
+    size_t at = 0;
+    uint32_t rune;
+    for (size_t width = 1; width && at < s.n; at += width)
+        width = (unsigned char)s.p[at] < 0x80 ? 1 : kap_utf8_decode(s.p + at, s.n - at, &rune);
+    return at;
+}
+
+void kap_utf8_repair(struct kap_buf *out, struct kap_str s, enum kap_utf8_substitute substitute)
+{
+    while (s.n) {
+        size_t n = kap_utf8_count_valid_bytes(s);
+        kap_buf_addn(out, s.p, n);
+        if (n < s.n) {
+            char utf8[4];
+            const unsigned char byte = (unsigned char)s.p[n++];
+            kap_buf_addn(out, utf8, kap_utf8_encode(substitute == KAP_UTF8_LATIN1 ? byte : 0xfffd, utf8));
+        }
+        s = kap_strn(s.p + n, s.n - n);
     }
-    return (struct encoding){ "UTF-8", 1, false, kap_utf8_bom_length(s) };
 }
 
-/* Returns the code unit at the byte offset `at`. */
-static uint32_t unit_at(const struct encoding *e, struct kap_str s, size_t at)
-{
-    uint32_t unit = 0;
-    for (unsigned i = 0; i < e->width; i++)
-        unit = unit << 8 | (uint8_t)s.p[at + (e->big_endian ? i : e->width - 1 - i)];
-    return unit;
-}
+/* --- Decoding --- */
 
-/* Decodes the UTF-16 or UTF-32 character at the byte offset `at` into *ret. Returns its length in bytes, or 0 if it is
- * invalid or incomplete. */
-static size_t decode_rune(const struct encoding *e, struct kap_str s, size_t at, uint32_t *ret)
-{
-    if (s.n - at < e->width)
-        return 0;
-    *ret = unit_at(e, s, at);
-    if (e->width == 4)
-        return *ret < 0x110000 && (*ret < 0xd800 || *ret >= 0xe000) ? 4 : 0;
-    if (*ret < 0xd800 || *ret >= 0xe000)
-        return 2;
-    const uint32_t low = s.n - at >= 4 ? unit_at(e, s, at + 2) : 0;
-    if (*ret >= 0xdc00 || low < 0xdc00 || low >= 0xe000)
-        return 0;
-    *ret = 0x10000 + ((*ret - 0xd800) << 10) + (low - 0xdc00);
-    return 4;
-}
+enum { LONGEST_BOM_BYTES = 4, DOS_END = 0x1a }; /* DOS_END is the end-of-file character of DOS, Ctrl-Z. */
 
-/* Appends the UTF-16 or UTF-32 text `s` to `out` as UTF-8, without its BOM. */
-static enum kap_status convert_to_utf8(const struct encoding *e, struct kap_str s, struct kap_buf *out,
-                                       struct kap_error *err)
+enum kap_status kap_text_convert_marked(struct kap_str *text, struct kap_buf *converted, struct kap_error *err)
 {
-    size_t line = 1;
-    for (size_t at = e->bom_bytes; at < s.n;) {
-        uint32_t rune;
-        char utf8[4];
-        const size_t n = decode_rune(e, s, at, &rune);
-        if (n == 0)
-            return kap_fail(err, KAP_EINVAL, "line %zu: the file looks like %s, but has half a character there", line,
-                            e->name);
-        line += rune == '\n';
-        kap_buf_addn(out, utf8, kap_utf8_encode(rune, utf8));
-        at += n;
-    }
+    UErrorCode code = U_ZERO_ERROR;
+    const int32_t start_bytes = (int32_t)KAP_MIN(text->n, (size_t)LONGEST_BOM_BYTES);
+    const struct kap_str encoding = kap_str(ucnv_detectUnicodeSignature(text->p, start_bytes, NULL, &code));
+    /* ICU also knows the mark of UTF-7, "+/v8", with which a password in base64 may begin. */
+    if (!kap_str_has_prefix(encoding, KAP_STR("UTF-16")) && !kap_str_has_prefix(encoding, KAP_STR("UTF-32")))
+        return KAP_OK;
+    assert(converted->n == 0 && converted->max == 0 && text->n < INT32_MAX / 2);
+    const size_t capacity = text->n / 2 * 3; /* Two bytes of UTF-16 become at most three. */
+    UConverter *from = ucnv_open(encoding.p, &code);
+    if (U_FAILURE(code))
+        return kap_fail(err, KAP_EINTERNAL, "ICU cannot convert %s: %s", encoding.p, u_errorName(code));
+    ucnv_setToUCallBack(from, UCNV_TO_U_CALLBACK_STOP, NULL, NULL, NULL, &code);
+    const int32_t n = ucnv_toAlgorithmic(UCNV_UTF8, from, kap_buf_reserve(converted, capacity), (int32_t)capacity + 1,
+                                         text->p, (int32_t)text->n, &code);
+    ucnv_close(from);
+    if (U_FAILURE(code))
+        return kap_fail(err, KAP_EINVAL, "the file is marked as %s, but has an invalid or incomplete character",
+                        encoding.p);
+    converted->n = (size_t)n;
+    *text = kap_buf_str(converted);
     return KAP_OK;
 }
 
-/* --- Validating and normalizing UTF-8 --- */
-
-/* Returns the code point of a non-ASCII byte in Windows-1252, or 0 if it has none. Only the bytes 0x80 to 0x9f differ
- * from Unicode. */
-static uint32_t decode_windows_1252(uint8_t byte)
+static bool is_crlf_at(struct kap_str s, size_t at)
 {
-    static const uint16_t runes[32] = { 0x20ac, 0,      0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021,
-                                        0x02c6, 0x2030, 0x0160, 0x2039, 0x0152, 0,      0x017d, 0,
-                                        0,      0x2018, 0x2019, 0x201c, 0x201d, 0x2022, 0x2013, 0x2014,
-                                        0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0,      0x017e, 0x0178 };
-    return byte >= 0xa0 ? byte : runes[byte - 0x80];
+    return s.p[at] == '\r' && at + 1 < s.n && s.p[at + 1] == '\n';
 }
 
-/* Returns the error for a byte that is not UTF-8. The message shows the character that it probably stands for. */
-static enum kap_status fail_not_utf8(size_t line, uint8_t byte, struct kap_error *err)
-{
-    char utf8[5] = "";
-    const uint32_t rune = decode_windows_1252(byte);
-    if (rune == 0)
-        return kap_fail(err, KAP_EINVAL, "line %zu: the byte 0x%02x is not UTF-8: save the file as UTF-8", line, byte);
-    utf8[kap_utf8_encode(rune, utf8)] = '\0';
-    return kap_fail(
-        err, KAP_EINVAL,
-        "line %zu: the byte 0x%02x is not UTF-8, it looks like \"%s\" in Windows-1252 or another code page: "
-        "save the file as UTF-8",
-        line, byte, utf8);
-}
-
-/* The code point of the BOM, and the end-of-file character of DOS (Ctrl-Z). */
-enum { BOM = 0xfeff, DOS_END = 0x1a };
-
-/* Checks that `s` is valid UTF-8 without NUL characters. Sets *is_clean if normalize_text() would have nothing to
- * change. */
-static enum kap_status validate_utf8(struct kap_str s, bool *is_clean, struct kap_error *err)
+/* Returns the number of the line that has the byte at `offset`, counted from 1. */
+static size_t find_line_number(struct kap_str s, size_t offset)
 {
     size_t line = 1;
-    *is_clean = s.n == 0 || s.p[s.n - 1] != DOS_END;
-    for (size_t at = 0, n = 1; at < s.n; at += n) {
-        const uint8_t c = (uint8_t)s.p[at];
-        uint32_t rune;
-        n = c < 0x80 ? 1 : kap_utf8_decode(s.p + at, s.n - at, &rune);
-        if (n == 0)
-            return fail_not_utf8(line, c, err);
-        if (c == '\0')
-            return kap_fail(err, KAP_EINVAL, "line %zu: a null character, which no text has", line);
-        line += c == '\n' || (c == '\r' && (at + 1 == s.n || s.p[at + 1] != '\n'));
-        *is_clean = *is_clean && c != '\r' && !(n == 3 && rune == BOM);
-    }
+    for (size_t at = 0; at < offset; at++)
+        line += s.p[at] == '\n' || (s.p[at] == '\r' && !is_crlf_at(s, at));
+    return line;
+}
+
+/* Checks that `s` is UTF-8 without NUL characters. */
+static enum kap_status check_text(struct kap_str s, struct kap_error *err)
+{
+    const size_t valid = kap_utf8_count_valid_bytes(s), before_nul = strnlen(s.p, valid);
+    if (before_nul < valid)
+        return kap_fail(err, KAP_EINVAL, "line %zu: a null character, which no text has: save the file as UTF-8",
+                        find_line_number(s, before_nul));
+    if (valid < s.n)
+        return kap_fail(err, KAP_EINVAL, "line %zu: the byte 0x%02x is not UTF-8: save the file as UTF-8",
+                        find_line_number(s, valid), (unsigned char)s.p[valid]);
     return KAP_OK;
 }
 
-/* Copies `s` over the contents of `text`, which must have enough space and may contain `s`. Unless `is_clean` is set,
- * it turns CR LF and CR into LF, and removes the traces of concatenating files: BOMs at the start of a line, and the
- * Ctrl-Z that `copy a+b` appends on Windows. */
-static void normalize_text(struct kap_str s, bool is_clean, struct kap_buf *text)
+/* Turns CR LF and CR into LF. Removes the BOM, and the traces of concatenating files: BOMs at the start of other lines,
+ * and the Ctrl-Z that `copy a+b` appends on Windows. */
+static void normalize_text(struct kap_buf *text)
 {
+    struct kap_str s = kap_buf_str(text);
     size_t n = 0;
-    while (!is_clean && s.n && s.p[s.n - 1] == DOS_END)
+    while (s.n && s.p[s.n - 1] == DOS_END)
         s.n--;
-    for (size_t at = 0; !is_clean && at < s.n; at++) {
-        const bool before_feed = s.p[at] == '\r' && at + 1 < s.n && s.p[at + 1] == '\n';
+    for (size_t at = 0; at < s.n; at++) {
         if ((n == 0 || text->p[n - 1] == '\n') && kap_utf8_bom_length(kap_strn(s.p + at, s.n - at)))
             at += 2;
-        else if (!before_feed)
+        else if (!is_crlf_at(s, at))
             text->p[n++] = (char)(s.p[at] == '\r' ? '\n' : s.p[at]);
-    }
-    if (is_clean) {
-        memmove(text->p, s.p, s.n);
-        n = s.n;
     }
     text->n = n;
     text->p[n] = '\0';
@@ -169,20 +113,16 @@ static void normalize_text(struct kap_str s, bool is_clean, struct kap_buf *text
 enum kap_status kap_text_decode(struct kap_buf *text, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf converted = { 0 };
-    const struct encoding e = detect_encoding(kap_buf_str(text));
-    struct kap_str s = kap_strn(kap_buf_str(text).p + e.bom_bytes, text->n - e.bom_bytes);
-    bool is_clean;
-    if (e.width > 1) {
-        KAP_TRY(convert_to_utf8(&e, kap_buf_str(text), &converted, err));
-        s = kap_buf_str(&converted);
-    }
-    KAP_TRY(validate_utf8(s, &is_clean, err));
-    if (s.n > text->n) { /* The text has grown, because some characters take two bytes in UTF-16 but three in UTF-8. */
+    struct kap_str s = kap_buf_str(text);
+    KAP_TRY(kap_text_convert_marked(&s, &converted, err));
+    KAP_TRY(check_text(s, err));
+    if (converted.p) {
         kap_buf_done(text);
-        kap_buf_add(text, s);
+        *text = converted;
+        converted = (struct kap_buf){ 0 };
     }
     if (text->p)
-        normalize_text(s, is_clean, text);
+        normalize_text(text);
     return KAP_OK;
 }
 
@@ -199,22 +139,6 @@ void kap_text_save_like(struct kap_buf *text, struct kap_str file)
     }
     kap_buf_done(text);
     *text = out;
-}
-
-void kap_text_add_valid(struct kap_buf *out, struct kap_str s)
-{
-    while (s.n) {
-        uint32_t rune;
-        size_t n = 0;
-        for (size_t width; n < s.n && (width = kap_utf8_decode(s.p + n, s.n - n, &rune)) > 0;)
-            n += width;
-        kap_buf_addn(out, s.p, n);
-        if (n < s.n) {
-            kap_buf_adds(out, "\xef\xbf\xbd");
-            n++;
-        }
-        s = kap_strn(s.p + n, s.n - n);
-    }
 }
 
 /* --- Reading files --- */

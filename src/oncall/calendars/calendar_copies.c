@@ -60,6 +60,21 @@ static char *make_header(struct kap_str address)
     return kap_asprintf(HEADER_PREFIX "%016" PRIx64 "\r\n", kap_str_hash(address));
 }
 
+/* Copies from 0.7.0 and earlier may be UTF-16 or UTF-32 without a byte-order mark, and then begin with an ASCII
+ * character. Puts the mark in front of such a text. */
+static void add_missing_mark(struct kap_buf *text)
+{
+    const char *p = text->p;
+    if (text->n < 4 || (p[0] && p[1]) || memcmp(p, "\0\0\xfe\xff", 4) == 0)
+        return;
+    const bool is_big_endian = !p[0], is_utf32 = !p[1] && !p[2];
+    struct kap_buf marked = { 0 };
+    kap_buf_addn(&marked, !is_big_endian ? "\xff\xfe\0\0" : is_utf32 ? "\0\0\xfe\xff" : "\xfe\xff", is_utf32 ? 4 : 2);
+    kap_buf_add(&marked, kap_buf_str(text));
+    kap_buf_done(text);
+    *text = marked;
+}
+
 bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struct kap_str address, struct kap_buf *out)
 {
     KAP_AUTO_FREE char *path = make_path(data_dir, schedule);
@@ -69,6 +84,7 @@ bool kap_calendar_copy_read(const char *data_dir, struct kap_str schedule, struc
         return false;
     out->n -= HEADER_BYTES;
     memmove(out->p, out->p + HEADER_BYTES, out->n);
+    add_missing_mark(out);
     return true;
 }
 

@@ -126,11 +126,9 @@ enum kap_status kap_ical_parse(struct kap_str text, struct kap_arena *arena, con
     KAP_AUTO_BUF struct kap_buf decoded = { 0 };
     struct kap_ical_component *first = NULL;
     struct parser p = { .arena = arena, .open[0].child = &first };
-    if (text.n >= 4 && memchr(text.p, '\0', 4)) { /* A null byte among the first four means UTF-16 or UTF-32. */
-        kap_buf_add(&decoded, text);
-        KAP_TRY(kap_text_decode(&decoded, err));
-        text = kap_buf_str(&decoded);
-    }
+    /* Bytes that are not UTF-8 are no error: a line may be folded within a character, and one bad title must not cost
+     * all shifts. */
+    KAP_TRY(kap_text_convert_marked(&text, &decoded, err));
     struct kap_str rest = unfold(text, arena);
     for (size_t lines = 0; rest.n; lines++) {
         const size_t n = (size_t)((const char *)memchr(rest.p, '\n', rest.n) - rest.p);

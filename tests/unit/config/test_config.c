@@ -581,6 +581,15 @@ TEST(secrets_come_from_files)
     kap_config_free(c);
     assert_int_equal(load_with("[http]\nshared-secret-file = '/nowhere/x'\n", no_env, false, &c, &err), KAP_EINVAL);
     assert_non_null(strstr(err.msg, "'shared-secret-file' in section [http]: open /nowhere/x: No such file"));
+    f = fopen(secret, "w");
+    assert_true(f && fwrite("s\0003\0", 4, 1, f) == 1 && fclose(f) == 0); /* UTF-16 without a byte-order mark */
+    FAILS(load_with(text, env, true, &c, &err), &err, "line 1: a null character");
+    f = fopen(secret, "w");
+    assert_true(f && fputs("K\xf6ln\n", f) >= 0 && fclose(f) == 0);
+    OK(load_with(text, env, true, &c, &err), &err);
+    http = kap_config_section(c, "http");
+    assert_true(kap_str_is(http->shared_secret, "K\xf6ln"));
+    kap_config_free(c);
     unlink(secret);
     unlink(keys);
     unlink(headers);

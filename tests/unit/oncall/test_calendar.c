@@ -5,6 +5,10 @@
 #include "base/time/duration.h"
 #include "base/time/gotime.h"
 #include "oncall/calendars/calendar.h"
+#include "oncall/calendars/calendar_copies.h"
+
+#include <stdlib.h>
+#include <unistd.h>
 
 #define HEAD "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Test//EN\r\n"
 #define EVENT(lines) "BEGIN:VEVENT\n" lines "\nEND:VEVENT\n"
@@ -219,6 +223,52 @@ TEST(what_is_no_calendar)
         struct kap_error err;
         FAILS(kap_calendar_read(kap_str(texts[i][0]), NULL, 0, KAP_HOUR, &c, &err), &err, texts[i][1]);
     }
+}
+
+TEST(a_title_in_a_code_page_costs_no_shift)
+{
+    check(HEAD EVENT("SUMMARY:j\xf6rg\nDTSTART:20270104") EVENT("SUMMARY:ann\nDTSTART:20270105") TAIL, "",
+          "2027-01-04T00:00:00Z/2027-01-05T00:00:00Z j\xef\xbf\xbdrg\n2027-01-05T00:00:00Z/2027-01-06T00:00:00Z ann\n");
+}
+
+/* Appends a calendar with one shift of Jörg, in UTF-16 or UTF-32. */
+static void add_wide_calendar(struct kap_buf *out, unsigned width, bool is_big_endian, bool has_mark)
+{
+    static const char latin1[] = HEAD EVENT("SUMMARY:j\xf6rg\nDTSTART:20270104") TAIL;
+    for (int at = has_mark ? -1 : 0; at < (int)sizeof latin1 - 1; at++) {
+        const uint32_t unit = at < 0 ? 0xfeff : (unsigned char)latin1[at];
+        for (unsigned i = 0; i < width; i++)
+            kap_buf_addc(out, (char)(unit >> 8 * (is_big_endian ? width - 1 - i : i)));
+    }
+}
+
+TEST(utf16_and_utf32_need_a_mark_except_in_a_stored_copy)
+{
+    const struct kap_str schedule = KAP_STR("ops"), address = KAP_STR("/ops.ics");
+    TEMP_PATH(data_dir, "kap-calendar-XXXXXX");
+    assert_non_null(mkdtemp(data_dir));
+    for (unsigned way = 0; way < 8; way++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 }, copy = { 0 };
+        struct kap_calendar *c = NULL;
+        struct kap_error err;
+        const bool has_mark = way & 4;
+        add_wide_calendar(&text, way & 1 ? 4 : 2, way & 2, has_mark);
+        assert_int_equal(kap_calendar_read(kap_buf_str(&text), NULL, 0, KAP_HOUR, &c, &err),
+                         has_mark ? KAP_OK : KAP_EINVAL);
+        if (has_mark)
+            kap_calendar_free(c);
+        OK(kap_calendar_copy_write(data_dir, schedule, address, kap_buf_str(&text), &err), &err);
+        assert_true(kap_calendar_copy_read(data_dir, schedule, address, &copy));
+        OK(kap_calendar_read(kap_buf_str(&copy), NULL, at("2027-01-01T00:00:00Z"), at("2027-02-01T00:00:00Z"), &c,
+                             &err),
+           &err);
+        assert_int_equal(c->n, 1);
+        STR_EQ(c->labels[c->v[0].label].title, "jörg");
+        kap_calendar_free(c);
+    }
+    kap_calendar_copy_remove(data_dir, schedule);
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/calendars", data_dir);
+    assert_true(rmdir(folder) == 0 && rmdir(data_dir) == 0);
 }
 
 int main(void)

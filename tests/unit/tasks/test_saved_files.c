@@ -50,7 +50,7 @@ static void add_with_ends(struct kap_buf *out, struct kap_str s, const char *end
     }
 }
 
-enum { PLAIN, MARK, RETURNS, RETURNS_ONLY, UTF16LE, UTF16BE, UTF16_UNMARKED, UTF32LE, UTF32BE, WAYS };
+enum { PLAIN, MARK, RETURNS, RETURNS_ONLY, UTF16LE, UTF16BE, UTF32LE, UTF32BE, WAYS };
 
 static void save_as(int way, struct kap_str s, struct kap_buf *out)
 {
@@ -63,7 +63,6 @@ static void save_as(int way, struct kap_str s, struct kap_buf *out)
     case RETURNS_ONLY: add_with_ends(out, s, "\r"); break;
     case UTF16LE: add_wide(out, m, 2, false); break;
     case UTF16BE: add_wide(out, m, 2, true); break;
-    case UTF16_UNMARKED: add_wide(out, s, 2, false); break;
     case UTF32LE: add_wide(out, m, 4, false); break;
     case UTF32BE: add_wide(out, m, 4, true); break;
     default: kap_buf_add(out, s); break;
@@ -124,19 +123,33 @@ static void refuses(const char *bytes, size_t n, const char *message)
 
 TEST(what_cannot_be_read_is_named)
 {
-    REFUSES("a: 1\r\nb: K\xf6ln\r\n",
-            "line 2: the byte 0xf6 is not UTF-8, it looks like \"ö\" in Windows-1252 or another "
-            "code page: save the file as UTF-8");
-    REFUSES("\x93x\x94",
-            "line 1: the byte 0x93 is not UTF-8, it looks like \"“\" in Windows-1252 or another code page: save "
-            "the file as UTF-8");
+    REFUSES("a: 1\r\nb: K\xf6ln\r\n", "line 2: the byte 0xf6 is not UTF-8: save the file as UTF-8");
+    REFUSES("\x93x\x94", "line 1: the byte 0x93 is not UTF-8: save the file as UTF-8");
     REFUSES("a\rb\r\x81", "line 3: the byte 0x81 is not UTF-8: save the file as UTF-8");
-    REFUSES("a\nb\0", "line 2: a null character, which no text has");
+    REFUSES("a\nb\0", "line 2: a null character, which no text has: save the file as UTF-8");
+    REFUSES("a\0b\0", "line 1: a null character, which no text has: save the file as UTF-8"); /* UTF-16, unmarked */
     REFUSES("\xff\xfe"
             "a\0\n\0b",
-            "line 2: the file looks like UTF-16, but has half a character there");
-    REFUSES("\xfe\xff\xd8\x3d\0a", "line 1: the file looks like UTF-16, but has half a character there");
-    REFUSES("\0\0\xfe\xff\0\x11\0\0", "line 1: the file looks like UTF-32, but has half a character there");
+            "the file is marked as UTF-16LE, but has an invalid or incomplete character");
+    REFUSES("\xfe\xff\xd8\x3d\0a", "the file is marked as UTF-16BE, but has an invalid or incomplete character");
+    REFUSES("\0\0\xfe\xff\0\x11\0\0", "the file is marked as UTF-32BE, but has an invalid or incomplete character");
+}
+
+static void check_decoded(struct kap_str saved, const char *wanted)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    kap_buf_add(&text, saved);
+    OK(kap_text_decode(&text, &err), &err);
+    STR_EQ(kap_buf_str(&text), wanted);
+}
+
+TEST(only_the_marks_of_utf16_and_utf32_cause_a_conversion)
+{
+    check_decoded(KAP_STR("+/v8AAA="), "+/v8AAA=");
+    check_decoded(KAP_STR(""), "");
+    check_decoded(KAP_STR("\xff\xfe"), "");
+    check_decoded(KAP_STR("\xfe\xff\x20\xac\x20\xac"), "€€"); /* The text grows by half. */
 }
 
 /* --- scripts as they are pasted --- */

@@ -191,8 +191,6 @@ TEST(a_bad_write_is_a_line_of_text)
     CALLS(port, "POST", BASE "/write?rp=r", NULL, "m v=1 1\n", 400, "database is required\n");
     CALLS(port, "POST", BASE "/write?db=d&rp=r", NULL, "# only a comment\n", 204, "");
     CALLS(port, "POST", BASE "/write?db=d&rp=r", NULL, "\xef\xbb\xbf# a mark is no part of the first line\n", 204, "");
-    CALLS(port, "POST", BASE "/write?db=d&rp=r", NULL, "\xff\xfem v=1\n", 400,
-          "the text is UTF-16, as Windows saves it: line protocol is UTF-8\n");
     CALLS(port, "POST", BASE "/write?db=d&rp=r", "Content-Encoding: gzip\r\n", "not gzip", 400, "unexpected EOF\n");
     CALLS(port, "GET", BASE "/write?db=d&rp=r", NULL, NULL, 404, ERROR("Not Found"));
 }
