@@ -3,6 +3,7 @@
 
 #include "base/containers/buf.h"
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/text/redact.h"
 #include "net/http/client.h"
@@ -107,7 +108,7 @@ void kap_input_request_end(struct kap_input_request *r)
 static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_error *err)
 {
     json_error_t why;
-    *ret = json_loadb(body.p, body.n, JSON_ALLOW_NUL, &why);
+    *ret = kap_json_load_leniently(body, JSON_ALLOW_NUL, &why);
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response is no JSON: %s", why.text);
 }
 
@@ -134,7 +135,7 @@ static struct kap_str find_error_reason(const json_t *response, struct kap_str b
 /* Converts a response with a status other than 200 to an error. */
 static enum kap_status fail_with_status(long status, struct kap_str body, struct kap_error *err)
 {
-    json_auto_t *response = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    json_auto_t *response = kap_json_load_leniently(body, 0, NULL);
     const struct kap_str why = find_error_reason(response, body);
     const enum kap_status kind = status == 404   ? KAP_ENOTFOUND
                                  : status == 403 ? KAP_ESTATE

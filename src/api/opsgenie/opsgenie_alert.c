@@ -6,6 +6,7 @@
 #include "base/encoding/json_member.h"
 #include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "config/definitions/definitions.h"
 
 /* The limits, in bytes unless they are numbers. */
@@ -20,36 +21,12 @@ enum {
     TAGS_MAX = 100,
 };
 
-/* Appends the text, and takes each byte that is not UTF-8 as a character of Latin-1. */
-static void add_as_latin1(struct kap_buf *out, struct kap_str text)
-{
-    for (size_t i = 0; i < text.n;) {
-        uint32_t rune;
-        char bytes[4];
-        const size_t width = kap_utf8_decode(text.p + i, text.n - i, &rune);
-        kap_buf_addn(out, bytes, kap_utf8_encode(width ? rune : (unsigned char)text.p[i], bytes));
-        i += width ? width : 1;
-    }
-}
-
-/* The alias is read as Latin-1 instead. With U+FFFD for each bad byte, all Cyrillic aliases of one length that come
- * from Windows would be the same alert. */
 enum kap_status kap_opsgenie_parse_body(struct kap_str body, json_t **ret, struct kap_error *err)
 {
-    const size_t skipped = kap_utf8_bom_length(body);
-    if (kap_json_read(kap_strn(body.p + skipped, body.n - skipped), ret, err) == KAP_OK)
+    if (kap_json_read_leniently(body, ret, err) == KAP_OK)
         return KAP_OK;
-    *ret = kap_json_read_repaired(body);
-    if (!*ret) {
-        err->status = KAP_EINVAL;
-        return kap_wrap(err, "the body is not valid JSON");
-    }
-    KAP_AUTO_BUF struct kap_buf converted = { 0 };
-    add_as_latin1(&converted, body);
-    json_auto_t *latin1 = kap_json_read_repaired(kap_buf_str(&converted));
-    if (json_object_get(latin1, "alias"))
-        json_object_set(*ret, "alias", json_object_get(latin1, "alias"));
-    return KAP_OK;
+    err->status = KAP_EINVAL;
+    return kap_wrap(err, "the body is not valid JSON");
 }
 
 /* Returns a trimmed copy of the text, cut to `max_bytes` and before any NUL character. */
@@ -80,7 +57,7 @@ struct kap_str kap_opsgenie_read_text(const json_t *body, const char *member, st
 struct kap_str kap_opsgenie_make_key(struct kap_str alias, struct kap_arena *arena)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
-    add_as_latin1(&valid, alias); /* The alias in a path has not been repaired yet. */
+    kap_utf8_repair(&valid, alias, KAP_UTF8_LATIN1); /* An alias in a path gets the same repair as one in a body. */
     alias = kap_str_trim(kap_buf_str(&valid));
     const struct kap_str kept = copy_text(alias, ALIAS_BYTES, arena);
     if (kept.n == alias.n)

@@ -1,5 +1,5 @@
 /* Implements json_repair.h. It rewrites the strings of the text in one pass, and leaves the parsing to
- * kap_json_read(). */
+ * jansson. */
 #include "base/encoding/json_repair.h"
 
 #include "base/encoding/json.h"
@@ -69,14 +69,45 @@ static void repair_strings(struct kap_str text, struct kap_buf *out)
     }
 }
 
+static struct kap_str skip_bom(struct kap_str text)
+{
+    const size_t skipped = kap_utf8_bom_length(text);
+    return kap_strn(text.p + skipped, text.n - skipped);
+}
+
+/* Returns the repaired text, which is in `out`. */
+static struct kap_str repair_text(struct kap_str text, enum kap_utf8_substitute substitute, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_utf8_repair(&valid, skip_bom(text), substitute);
+    repair_strings(kap_buf_str(&valid), out);
+    return kap_buf_str(out);
+}
+
+enum kap_status kap_json_read_leniently(struct kap_str text, json_t **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf repaired = { 0 };
+    struct kap_error ignored;
+    const enum kap_status status = kap_json_read(skip_bom(text), ret, err);
+    if (status == KAP_EINVAL && kap_json_read(repair_text(text, KAP_UTF8_LATIN1, &repaired), ret, &ignored) == KAP_OK)
+        return KAP_OK;
+    return status;
+}
+
+json_t *kap_json_load_leniently(struct kap_str text, size_t flags, json_error_t *why)
+{
+    KAP_AUTO_BUF struct kap_buf repaired = { 0 };
+    json_t *tree = json_loadb(text.n ? text.p : "", text.n, flags, why);
+    if (tree)
+        return tree;
+    text = repair_text(text, KAP_UTF8_LATIN1, &repaired);
+    return json_loadb(text.p, text.n, flags, NULL);
+}
+
 json_t *kap_json_read_repaired(struct kap_str text)
 {
-    KAP_AUTO_BUF struct kap_buf valid = { 0 }, repaired = { 0 };
+    KAP_AUTO_BUF struct kap_buf repaired = { 0 };
     struct kap_error ignored;
     json_t *tree = NULL;
-    kap_text_add_valid(&valid, text);
-    const struct kap_str whole = kap_buf_str(&valid);
-    const size_t skipped = kap_utf8_bom_length(whole);
-    repair_strings(kap_strn(whole.p + skipped, whole.n - skipped), &repaired);
-    return kap_json_read(kap_buf_str(&repaired), &tree, &ignored) == KAP_OK ? tree : NULL;
+    return kap_json_read(repair_text(text, KAP_UTF8_REPLACEMENT, &repaired), &tree, &ignored) == KAP_OK ? tree : NULL;
 }

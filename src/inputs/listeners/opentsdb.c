@@ -4,7 +4,7 @@
 #include "inputs/listeners/opentsdb.h"
 
 #include "base/encoding/gzip.h"
-#include "base/encoding/json.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -204,7 +204,7 @@ static void read_points(struct kap_str body, struct kap_parsed_input *ret, struc
 {
     struct kap_error why = { .msg = "" };
     json_auto_t *json = NULL;
-    (void)kap_json_read(body, &json, &why);
+    (void)kap_json_read_leniently(body, &json, &why);
     if (json_is_object(json))
         add_point(json, ret, result);
     for (size_t i = 0; i < json_array_size(json); i++)

@@ -3,6 +3,7 @@
  * breadth-first. */
 #include "inputs/scraping/zookeeper.h"
 
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "inputs/scraping/zookeeper_client.h"
@@ -36,7 +37,7 @@ static void add_child(void *ctx, struct kap_str name)
 static void add_registration(void *ctx, struct kap_str data)
 {
     const struct walk *w = ctx;
-    json_t *registration = json_loadb(data.p, data.n, 0, NULL);
+    json_t *registration = kap_json_load_leniently(data, 0, NULL);
     if (json_is_object(registration))
         w->add(registration, w->found);
     json_decref(registration);

@@ -6,6 +6,7 @@
  * result_impl.h declares those. */
 #include "net/influxdb/result_impl.h"
 
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/time/gotime.h"
 
@@ -219,8 +220,8 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
 static json_t *parse_document(const struct kap_result *r, struct kap_str text, json_error_t *why)
 {
     const size_t usual = JSON_ALLOW_NUL | JSON_DECODE_ANY;
-    json_t *root = r->keeps_types ? json_loadb(text.p, text.n, usual, why) : NULL;
-    return root ? root : json_loadb(text.p, text.n, usual | JSON_DECODE_INT_AS_REAL, why);
+    json_t *root = r->keeps_types ? kap_json_load_leniently(text, usual, why) : NULL;
+    return root ? root : kap_json_load_leniently(text, usual | JSON_DECODE_INT_AS_REAL, why);
 }
 
 static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_error *err)
@@ -272,7 +273,7 @@ enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err)
 enum kap_status kap_result_check(struct kap_str response, struct kap_error *err)
 {
     json_error_t why;
-    json_auto_t *root = json_loadb(response.p, response.n, JSON_ALLOW_NUL, &why);
+    json_auto_t *root = kap_json_load_leniently(response, JSON_ALLOW_NUL, &why);
     if (!root)
         return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
     enum kap_status st = check_error_member(root, err);
@@ -304,7 +305,7 @@ static struct kap_str find_plain_reason(struct kap_str body)
  * InfluxDB 3.0 to 3.6 mostly send plain text. */
 enum kap_status kap_result_read_error(long status, struct kap_str body, struct kap_error *err)
 {
-    json_t *root = json_loadb(body.p, body.n, JSON_ALLOW_NUL, NULL);
+    json_t *root = kap_json_load_leniently(body, JSON_ALLOW_NUL, NULL);
     enum kap_status st = check_error_member(root, err);
     const struct kap_str message = root ? get_json_text(json_object_get(root, "message"))
                                         : kap_result_find_msgpack_error(body);

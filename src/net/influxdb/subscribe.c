@@ -4,6 +4,7 @@
 #include "net/influxdb/subscribe.h"
 
 #include "base/encoding/base64.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/network/address.h"
 #include "base/network/url.h"
@@ -27,7 +28,7 @@ static enum kap_status run_json_statement(struct kap_influxdb *db, struct kap_st
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     json_error_t why;
     KAP_TRY(kap_influxdb_run_statement(db, cluster, kap_str(statement), &text, err));
-    *ret = json_loadb(text.p, text.n, JSON_ALLOW_NUL, &why);
+    *ret = kap_json_load_leniently(kap_buf_str(&text), JSON_ALLOW_NUL, &why);
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s: failed to decode JSON: %s", statement, why.text);
 }
 

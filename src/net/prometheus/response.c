@@ -3,6 +3,7 @@
 #include "net/prometheus/response.h"
 
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
 #include "base/network/http.h"
 #include "base/numbers/number.h"
@@ -132,7 +133,7 @@ enum kap_status kap_prometheus_read_result(struct kap_str body, struct kap_prome
     *ret = (struct kap_prometheus_result){ 0 };
     if (kap_http_is_page(body))
         return kap_fail(err, KAP_EIO, "the response is a web page: %.*s", KAP_STR_ARG(kap_http_error_text(body)));
-    if (kap_json_read(body, &response, err) != KAP_OK) {
+    if (kap_json_read_leniently(body, &response, err) != KAP_OK) {
         (void)kap_wrap(err, "the response is no JSON");
         return KAP_EIO;
     }
@@ -158,7 +159,7 @@ void kap_prometheus_result_done(struct kap_prometheus_result *r)
 
 enum kap_status kap_prometheus_read_error(long status, struct kap_str body, struct kap_error *err)
 {
-    json_auto_t *response = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *response = kap_json_load_leniently(body, 0, NULL);
     struct kap_str why = kap_json_get_str(response, "error");
     if (why.n == 0) {
         why = kap_str_trim(kap_http_error_text(body));

@@ -5,6 +5,7 @@
 #include "base/memory/mem.h"
 #include "base/encoding/pb.h"
 #include "base/data/binary.h"
+#include "base/text/text.h"
 #include "stream/udf/udf.pb-c.h"
 
 /* Limits the memory for decoding a frame, because entries of a few bytes become large structs. A frame may use
@@ -139,18 +140,6 @@ void kap_udf_write_init(struct kap_buf *out, const struct kap_udf_option *option
     write_frame(out, &m);
 }
 
-static bool is_utf8(struct kap_str s)
-{
-    for (size_t i = 0; i < s.n;) {
-        uint32_t rune;
-        const size_t n = (unsigned char)s.p[i] < 0x80 ? 1 : kap_utf8_decode(s.p + i, s.n - i, &rune);
-        if (n == 0)
-            return false;
-        i += n;
-    }
-    return true;
-}
-
 /* The state while one data message is built. */
 struct writing {
     struct kap_arena *arena;
@@ -160,7 +149,7 @@ struct writing {
 /* Returns the string as a protobuf field, and records if it is not UTF-8. */
 static ProtobufCBinaryData encode_text(struct writing *w, struct kap_str s)
 {
-    w->has_invalid_utf8 = w->has_invalid_utf8 || !is_utf8(s);
+    w->has_invalid_utf8 = w->has_invalid_utf8 || !kap_utf8_is_valid(s);
     return kap_pb(s);
 }
 

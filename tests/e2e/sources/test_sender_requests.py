@@ -110,7 +110,7 @@ class Flaws(Site):
             self.call('POST', '/v2/alerts', b'{"message": "%s"}' % flawed)
             self.call('POST', f'{API}/alerts/raise', b'{"topic": "db", "message": "%s"}' % flawed, 200)
             self.call('POST', '/api/v2/alerts', b'[{"labels": {"alertname": "%s"}}]' % flawed, 200)
-            expected += 3 * [('CRITICAL', repaired)]
+            expected += [('CRITICAL', repaired.replace('K\ufffdln', 'Köln'))] + 2 * [('CRITICAL', repaired)]  # Opsgenie's API reads Latin-1.
         self.expect(*expected)
         self.assertIn('not valid JSON', self.call('POST', '/v2/alerts', b'{"message": "K\xf6ln', 422)['message'])
 

@@ -28,11 +28,34 @@ TEST(each_flaw_is_repaired_and_valid_escapes_stay)
     }
 }
 
+TEST(lenient_readers_keep_bad_bytes_distinct_and_valid_text_unchanged)
+{
+    const struct kap_str cases[][2] = {
+        { KAP_STR("\"\xe0\xe1 \xc3\xa4\""), KAP_STR("àá ä") },
+        { KAP_STR("\"\xe2\xe3 \\ud83d\""), KAP_STR("âã " FFFD) },
+        { KAP_STR("\"a\\u0000b\""), KAP_STR("a\0b") },
+        { KAP_STR("\xef\xbb\xbf\"a\""), KAP_STR("a") },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        json_auto_t *read = NULL,
+                    *loaded = kap_json_load_leniently(cases[i][0], JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+        struct kap_error err;
+        OK(kap_json_read_leniently(cases[i][0], &read, &err), &err);
+        assert_true(kap_str_eq(kap_strn(json_string_value(read), json_string_length(read)), cases[i][1]));
+        assert_true(json_equal(read, loaded));
+    }
+}
+
 TEST(a_broken_structure_stays_invalid)
 {
     static const char *const cases[] = { "", "{", "\"a", "\"a\\", "\"\\u12", "[\xf6]", "{\"a\" 1}" };
-    for (size_t i = 0; i < KAP_COUNT(cases); i++)
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        json_t *tree = NULL;
+        struct kap_error err;
         assert_null(kap_json_read_repaired(kap_str(cases[i])));
+        assert_null(kap_json_load_leniently(kap_str(cases[i]), JSON_DECODE_ANY, NULL));
+        assert_int_equal(kap_json_read_leniently(kap_str(cases[i]), &tree, &err), KAP_EINVAL);
+    }
 }
 
 TEST(any_bytes_in_a_string_leave_the_other_members_intact)

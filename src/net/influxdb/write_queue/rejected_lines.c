@@ -3,6 +3,8 @@
 #include "net/influxdb/write_queue/rejected_lines.h"
 
 #include "base/encoding/json_member.h"
+#include "base/encoding/json_repair.h"
+#include "base/text/text.h"
 #include "net/influxdb/write_queue/split_lines.h"
 
 static const char *find_text(struct kap_str text, struct kap_str part)
@@ -101,18 +103,14 @@ static void reject_invalid_utf8(struct kap_str lines, struct kap_buf *rejected, 
 {
     while (lines.n) {
         const struct kap_str line = kap_take_line(&lines);
-        size_t valid = 0, n;
-        uint32_t rune;
-        while ((n = kap_utf8_decode(line.p + valid, line.n - valid, &rune)))
-            valid += n;
-        kap_buf_add(valid < line.n ? rejected : others, line);
+        kap_buf_add(kap_utf8_is_valid(line) ? others : rejected, line);
     }
 }
 
 void kap_find_rejected_lines(struct kap_str lines, struct kap_str response, struct kap_buf *rejected,
                              struct kap_buf *others)
 {
-    json_auto_t *tree = json_loadb(response.p, response.n, JSON_ALLOW_NUL, NULL);
+    json_auto_t *tree = kap_json_load_leniently(response, JSON_ALLOW_NUL, NULL);
     const json_t *data = json_object_get(tree, "data");
     if (json_is_object(data))
         reject_numbered_line(lines, data, rejected, others);

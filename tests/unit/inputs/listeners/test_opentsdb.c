@@ -112,7 +112,7 @@ TEST(requests_hold_a_point_or_a_list)
 /* The JSON parser's error text ends in the first byte of the character after the backslash. */
 TEST(an_error_text_that_is_not_utf8_is_repaired)
 {
-    const struct kap_str body = KAP_STR("{\"metric\":\"\\\xC3\xA9\"}");
+    const struct kap_str body = KAP_STR("{\"metric\":\"\\\xC3\xA9\"");
     KAP_AUTO_BUF struct kap_buf request = { 0 };
     struct kap_parsed_input parsed = { 0 };
     kap_buf_addf(&request, "POST /api/put HTTP/1.1\r\nContent-Length: %zu\r\n\r\n%s", body.n, body.p);
@@ -122,6 +122,14 @@ TEST(an_error_text_that_is_not_utf8_is_repaired)
     assert_non_null(strstr(parsed.response.p, "invalid escape near '\\\"\\\\\xEF\xBF\xBD'"));
     kap_buf_done(&parsed.lines);
     kap_buf_done(&parsed.response);
+}
+
+TEST(a_tag_that_is_not_utf8_costs_no_point)
+{
+    check_request("POST /api/put HTTP/1.1\r\n",
+                  KAP_STR("[{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":3,\"tags\":{\"at\":\"K\xf6ln\"}},"
+                          "{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":4}]"),
+                  "m,at=Köln value=3 1500000000000000000\nm value=4 1500000000000000000\n", NO_CONTENT, 0);
 }
 
 TEST(bodies_may_come_in_pieces)

@@ -55,6 +55,17 @@ TEST(series_are_put_together_wherever_the_pieces_end)
     }
 }
 
+TEST(a_tag_that_is_not_utf8_costs_no_series)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    OK(read_in("{\"results\":[{\"series\":[{\"name\":\"m\",\"tags\":{\"at\":\"K\xf6ln\"},\"columns\":[\"time\",\"v\"],"
+               "\"values\":[[\"1970-01-01T00:00:01Z\",1]]}]}]}\n",
+               7, &out, &err),
+       &err);
+    STR_EQ(kap_buf_str(&out), "m 1\nm,at=Köln v=1 1\n");
+}
+
 /* InfluxDB 3 does not mark a series that continues in the next chunk. */
 TEST(a_series_ends_where_another_one_begins)
 {

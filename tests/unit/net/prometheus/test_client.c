@@ -66,6 +66,24 @@ TEST(a_url_is_used_until_it_fails)
     server_stop(&server);
 }
 
+/* VictoriaMetrics returns the bytes of a label as they were written. */
+TEST(labels_that_are_not_utf8_are_read_and_stay_distinct)
+{
+#define AT(place) "{\"metric\":{\"at\":\"" place "\"},\"value\":[1,\"1\"]}"
+    const struct server_answer answer = { 200, RESPONSE("", "vector", "[" AT("K\xf6ln") "," AT("K\xe4ln") "]") };
+    const struct kap_prometheus_store store = start_store(&answer, 1);
+    struct kap_prometheus *p = kap_prometheus_new(&store);
+    struct kap_prometheus_result r;
+    struct kap_error err;
+    OK(run_query(p, &r, &err), &err);
+    assert_int_equal(r.n, 2);
+    STR_EQ(r.series[0]->tags->v[0].value, "Köln");
+    STR_EQ(r.series[1]->tags->v[0].value, "Käln");
+    kap_prometheus_result_done(&r);
+    kap_prometheus_free(p);
+    server_stop(&server);
+}
+
 TEST(a_failed_partial_or_large_response_has_no_series)
 {
     static const struct {
