@@ -3,7 +3,6 @@
  * cancellation is noticed. */
 #include "alerts/handlers/transport/channel.h"
 
-#include "base/containers/buf.h"
 #include "base/daemon/stopping.h"
 #include "base/memory/mem.h"
 #include "base/network/http.h"
@@ -97,6 +96,17 @@ enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, stru
     return KAP_OK;
 }
 
+enum kap_status kap_channel_read_some(struct kap_channel *c, size_t max_bytes, struct kap_buf *out,
+                                      struct kap_error *err)
+{
+    while (c->read_offset == c->in.n)
+        KAP_TRY(refill_input(c, err));
+    const size_t n = KAP_MIN(c->in.n - c->read_offset, max_bytes);
+    kap_buf_addn(out, c->in.p + c->read_offset, n);
+    c->read_offset += n;
+    return KAP_OK;
+}
+
 /* The progress callback of libcurl. A nonzero result aborts the attempt to connect. */
 static int on_progress(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
@@ -136,11 +146,13 @@ enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap
                                .deadline_ns = kap_clock_mono(&kap_clock_system) + o->timeout_ns,
                                .cancel = o->cancel };
     CURLcode code = CURLE_FAILED_INIT;
+    long os_error = 0;
     if (c->easy) {
         set_curl_options(c, o);
         curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, why);
         code = curl_easy_perform(c->easy);
         curl_easy_getinfo(c->easy, CURLINFO_ACTIVESOCKET, &c->fd);
+        curl_easy_getinfo(c->easy, CURLINFO_OS_ERRNO, &os_error);
         curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, NULL);
     }
     if (code == CURLE_OK) {
@@ -150,6 +162,8 @@ enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap
     kap_channel_close(c);
     if (code == CURLE_ABORTED_BY_CALLBACK)
         return kap_fail(err, KAP_EIO, CANCELLED);
+    if (code == CURLE_COULDNT_CONNECT && os_error) /* libcurl's text does not tell a refusal from a missing route. */
+        return kap_fail(err, KAP_EIO, "%s (%s)", why, strerror((int)os_error));
     return kap_fail(err, KAP_EIO, "%s", *why ? why : curl_easy_strerror(code));
 }
 

@@ -1,12 +1,13 @@
-/* A "channel" is a blocking client connection that carries a stream of bytes over TCP or TLS. The MQTT handler uses it,
- * directly or below a WebSocket. libcurl makes the connection: it tries all addresses of the host, and verifies
- * certificates.
+/* A "channel" is a blocking client connection that carries a stream of bytes over TCP or TLS. The handlers tcp, sensu
+ * and mqtt use it, and so does the ZooKeeper client. libcurl makes the connection: it tries all addresses of the host,
+ * and verifies certificates.
  *
  * A channel has one deadline for all its calls together, which is set when it is opened and can be renewed. Only one
  * thread may use a channel at a time. */
 #ifndef KAP_ALERTS_HANDLERS_CHANNEL_H
 #define KAP_ALERTS_HANDLERS_CHANNEL_H
 
+#include "base/containers/buf.h"
 #include "base/error.h"
 #include "base/text/str.h"
 
@@ -40,6 +41,9 @@ enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, st
 /* Reads exactly `n` bytes into `to`. Fails like kap_channel_write(), and with KAP_EIO if the server closes the
  * connection first. */
 enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, struct kap_error *err);
+/* Waits for input, and appends what has arrived to `out`, but at most `max_bytes`. Fails like kap_channel_read(). */
+enum kap_status kap_channel_read_some(struct kap_channel *c, size_t max_bytes, struct kap_buf *out,
+                                      struct kap_error *err);
 /* Makes the channel ignore its `cancel` flag from here on. Call it before sending a message: one that is cancelled
  * after it was transmitted would be sent twice. */
 void kap_channel_disable_cancel(struct kap_channel *c);

@@ -1,102 +1,24 @@
-/* Implements the blocking TCP helpers of net.h with non-blocking sockets and poll(). To learn that the peer has
- * received the data, it polls the kernel's send queue (SIOCOUTQ) until that is empty. Deadlines (`until_ns`) are on the
- * monotonic clock. */
+/* Implements the deliveries over TCP of net.h on top of a channel. To learn that the peer has received the data, it
+ * polls the kernel's send queue (SIOCOUTQ) until that is empty. */
 #include "alerts/handlers/transport/net.h"
 
-#include "alerts/handlers/transport/lookup.h"
+#include "alerts/handlers/transport/channel.h"
 #include "base/daemon/stopping.h"
 #include "base/memory/mem.h"
 #include "base/network/address.h"
 #include "base/threads/thread.h"
+#include "base/time/clock.h"
 #include "base/time/duration.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
+#include <netdb.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
-static int64_t mono_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
-}
-
-/* Waits until the socket is ready for `events`. Returns 0, ETIMEDOUT or ECANCELED. With an `env`, the wait is cancelled
- * as soon as the server begins to stop. Without one, it is cancelled only when the shutdown cannot wait any longer. */
-static int wait_for_socket(int fd, short events, int64_t until_ns, const struct kap_handler_env *env)
-{
-    enum { STOP_CHECK_MS = 100 };
-    for (;;) {
-        const int64_t left_ns = until_ns - mono_ns();
-        if (left_ns <= 0)
-            return ETIMEDOUT;
-        struct pollfd p = { .fd = fd, .events = events };
-        const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, STOP_CHECK_MS));
-        if (rc > 0 || (rc < 0 && errno != EINTR))
-            return 0; /* The next call on the socket reports any error. */
-        if ((env && kap_server_is_stopping(env)) || kap_stop_is_overdue())
-            return ECANCELED;
-    }
-}
-
-/* Connects to one address. Returns the socket, or -1 with an errno value in `error`. */
-static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct kap_handler_env *env, int *error)
-{
-    const int fd = socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol);
-    if (fd < 0) {
-        *error = errno;
-        return -1;
-    }
-    socklen_t size = sizeof *error;
-    *error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
-    if (*error == EINPROGRESS) {
-        *error = wait_for_socket(fd, POLLOUT, until_ns, env);
-        if (*error == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &size) < 0)
-            *error = errno;
-    }
-    if (*error == 0)
-        return fd;
-    close(fd);
-    return -1;
-}
-
-/* Connects to the first address that responds. Each gets an equal share of the remaining time, so that a silent one
- * does not use up that of the others. Returns the socket, or -1 with an errno value in `error`. */
-static int connect_any(const struct addrinfo *all, int64_t until_ns, const struct kap_handler_env *env, int *error)
-{
-    int64_t untried = 0;
-    int fd = -1;
-    for (const struct addrinfo *a = all; a; a = a->ai_next)
-        untried++;
-    for (const struct addrinfo *a = all; a && untried > 0 && fd < 0; a = a->ai_next, untried--) {
-        const int64_t now_ns = mono_ns();
-        fd = connect_one(a, now_ns + (until_ns - now_ns) / untried, env, error);
-    }
-    return fd;
-}
-
-/* Writes all of `data`. Returns 0 or an errno value. */
-static int send_all(int fd, struct kap_str data, int64_t until_ns)
-{
-    while (data.n) {
-        const ssize_t n = send(fd, data.p, data.n, MSG_NOSIGNAL);
-        if (n >= 0) {
-            data.p += n;
-            data.n -= (size_t)n;
-        } else if (errno == EAGAIN) {
-            if (wait_for_socket(fd, POLLOUT, until_ns, NULL) != 0)
-                return ETIMEDOUT;
-        } else if (errno != EINTR) {
-            return errno;
-        }
-    }
-    return 0;
-}
+enum { RESPONSE_BYTES = 512 };
 
 static bool is_closed(int fd)
 {
@@ -108,11 +30,11 @@ static bool is_closed(int fd)
 bool kap_tcp_await_ack(int fd, const struct kap_handler_env *env, int64_t timeout_ns)
 {
     const struct linger reset_on_close = { .l_onoff = 1 };
-    const int64_t began_ns = mono_ns();
+    const int64_t began_ns = kap_clock_mono(&kap_clock_system);
     int unsent = 0;
     useconds_t pause_us = 50;
     for (bool was_closed = false; ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0; was_closed = is_closed(fd)) {
-        const int64_t waited_ns = mono_ns() - began_ns;
+        const int64_t waited_ns = kap_clock_mono(&kap_clock_system) - began_ns;
         if (was_closed || waited_ns > timeout_ns || kap_stop_is_overdue() ||
             (waited_ns > KAP_S && !kap_may_send(env))) {
             setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset_on_close, sizeof reset_on_close);
@@ -134,42 +56,63 @@ static int end_sending(int fd)
     return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 ? errno : error;
 }
 
-/* Appends the first bytes that the peer sends before the deadline, if there are any. */
-static void read_response(int fd, int64_t until_ns, struct kap_buf *response)
+/* Returns the port of an address, which may be the name of a service as in "host:logstash", or -1 if it has none. */
+static int find_port(struct kap_str address)
 {
-    char chunk[512];
-    if (wait_for_socket(fd, POLLIN, until_ns, NULL) != 0)
-        return;
-    const ssize_t n = recv(fd, chunk, sizeof chunk, 0);
-    kap_buf_addn(response, chunk, n > 0 ? (size_t)n : 0);
+    const struct kap_str given = kap_address_split(address).port;
+    const int number = kap_address_read_port(address);
+    if (number >= 0 || given.n == 0)
+        return number;
+    KAP_AUTO_FREE char *name = kap_strndup(given.p, given.n);
+    struct servent entry, *found = NULL;
+    char space[1024];
+    getservbyname_r(name, "tcp", &entry, space, sizeof space, &found);
+    return found ? ntohs((uint16_t)found->s_port) : -1;
+}
+
+static enum kap_status open_channel(const struct kap_tcp_call *call, struct kap_channel **ret, struct kap_error *err)
+{
+    const struct kap_address to = kap_address_split(call->address);
+    const struct kap_str host = to.name.n ? to.name : KAP_STR("localhost");
+    if (!to.has_port)
+        return kap_fail(err, KAP_EINVAL, "missing port in address");
+    const int port = find_port(call->address);
+    KAP_AUTO_FREE char *address = kap_asprintf(KAP_HOST_FORMAT ":%d", KAP_HOST_ARG(host), port);
+    /* The address becomes part of a URL, in which "host/x:514" would mean the port 80. */
+    if (port < 0 || strpbrk(address, "/?#@"))
+        return kap_fail(err, KAP_EIO, "unknown host or port");
+    const struct kap_channel_options options = { .address = address,
+                                                 .timeout_ns = call->timeout_ns,
+                                                 .cancel = call->env->is_stopping };
+    return kap_channel_open(&options, ret, err);
+}
+
+/* Sends the data, and waits until the peer has acknowledged them or the monotonic time `until_ns` has come. */
+static enum kap_status deliver_data(const struct kap_tcp_call *call, struct kap_channel *channel, int64_t until_ns,
+                                    struct kap_buf *response, struct kap_error *err)
+{
+    const int fd = kap_channel_socket(channel);
+    if (!kap_may_send(call->env))
+        return kap_fail(err, KAP_EIO, "%s", strerror(ECANCELED));
+    kap_channel_disable_cancel(channel);
+    KAP_TRY(kap_channel_write(channel, call->data, err));
+    if (response) {
+        kap_channel_renew_deadline(channel, call->response_wait_ns);
+        (void)kap_channel_read_some(channel, RESPONSE_BYTES, response, NULL);
+    }
+    int error = end_sending(fd);
+    if (error == 0 && !kap_tcp_await_ack(fd, call->env, until_ns - kap_clock_mono(&kap_clock_system)))
+        error = is_closed(fd) ? ECONNRESET : ETIMEDOUT;
+    return error ? kap_fail(err, KAP_EIO, "%s", strerror(error)) : KAP_OK;
 }
 
 enum kap_status kap_tcp_exchange(const struct kap_tcp_call *call, struct kap_buf *response, struct kap_error *err)
 {
-    const struct kap_address to = kap_address_split(call->address);
-    if (!to.has_port)
-        return kap_fail(err, KAP_EINVAL, "dial tcp: address %.*s: missing port in address", KAP_STR_ARG(call->address));
-    KAP_AUTO_FREE char *host = to.name.n ? kap_strndup(to.name.p, to.name.n) : kap_strdup("localhost");
-    KAP_AUTO_FREE char *port = kap_strndup(to.port.p, to.port.n);
-    const int64_t until_ns = mono_ns() + call->timeout_ns;
-    const struct kap_lookup lookup = { host, port, AF_UNSPEC, call->timeout_ns, call->env->is_stopping };
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct addrinfo *all;
-    if (kap_look_up_host(&lookup, arena, &all, err) != KAP_OK) {
-        kap_wrap(err, "dial tcp");
-        return KAP_EIO;
-    }
-    int error = 0;
-    const int fd = connect_any(all, until_ns, call->env, &error);
-    if (fd < 0)
-        return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));
-    error = kap_may_send(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;
-    if (error == 0 && response)
-        read_response(fd, mono_ns() + call->response_wait_ns, response);
-    if (error == 0)
-        error = end_sending(fd);
-    if (error == 0 && !kap_tcp_await_ack(fd, call->env, until_ns - mono_ns()))
-        error = is_closed(fd) ? ECONNRESET : ETIMEDOUT;
-    close(fd);
-    return error ? kap_fail(err, KAP_EIO, "tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error)) : KAP_OK;
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + call->timeout_ns;
+    struct kap_channel *channel = NULL;
+    if (open_channel(call, &channel, err) != KAP_OK)
+        return kap_wrap(err, "dial tcp %.*s", KAP_STR_ARG(call->address));
+    const enum kap_status status = deliver_data(call, channel, until_ns, response, err);
+    kap_channel_close(channel);
+    return status == KAP_OK ? KAP_OK : kap_wrap(err, "tcp %.*s", KAP_STR_ARG(call->address));
 }

@@ -1,5 +1,5 @@
-/* Blocking TCP with a time limit, for alert handlers that do not use HTTP (tcp, sensu and mqtt). The functions run on
- * the threads of the dispatcher.
+/* Delivers data over a TCP channel (channel.h), for alert handlers that do not use HTTP (tcp, sensu and mqtt). The
+ * functions block, and run on the threads of the dispatcher.
  *
  * In a cluster, another member may take over a delivery, for example after a change of the leader. The handler's
  * environment `env` tells whether this member may still send. If not, unsent data is discarded, so that the event does
@@ -25,7 +25,7 @@ struct kap_tcp_call {
 
 /* Connects to the address ("host:port", "[::1]:port", or ":port" for localhost), sends all of `data`, and closes the
  * connection once the peer has acknowledged it. Appends up to 512 bytes of a response to `response`, unless that is
- * NULL. Returns KAP_EINVAL if the address has no port, and KAP_EIO for other failures. */
+ * NULL. Returns KAP_EINVAL only if the address has no port. */
 enum kap_status kap_tcp_exchange(const struct kap_tcp_call *call, struct kap_buf *response, struct kap_error *err);
 /* Waits until the peer's TCP has acknowledged everything that was written to `fd`. Returns false if the time runs out,
  * the connection fails, or another member may take over the delivery. In that case, closing the socket discards the

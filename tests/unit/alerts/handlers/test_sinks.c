@@ -1302,7 +1302,7 @@ TEST(stop_ends_an_attempt_to_connect)
     KAP_AUTO_FREE char *address = kap_asprintf("127.0.0.1:%d", port),
                        *options = kap_asprintf("{address: '%s'}", address);
     make(&m, &kap_handler_tcp, options);
-    ends_at_a_stop(&m, "Operation canceled");
+    ends_at_a_stop(&m, "the server is stopping");
     make(&m, &kap_handler_smtp, "{to: [a@example.com]}");
     *(struct kap_str *)member(&m, "host") = KAP_STR("127.0.0.1");
     *(struct kap_str *)member(&m, "from") = KAP_STR("k@example.com");
