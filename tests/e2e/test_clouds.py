@@ -4,6 +4,7 @@ ZooKeeper. Real daemons, stand-ins for the clouds.
 
 usage: test_clouds.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import base64
 import json
 import pathlib
 import subprocess
@@ -275,7 +276,7 @@ class Discoveries(WithServer):
             if path == '/token':
                 claim = dict(urllib.parse.parse_qsl(body.decode()))['assertion']
                 signed, signature = claim.rsplit('.', 1)
-                (folder / 'signature').write_bytes(__import__('base64').urlsafe_b64decode(signature + '=='))
+                (folder / 'signature').write_bytes(base64.urlsafe_b64decode(signature + '=='))
                 subprocess.run(['openssl', 'dgst', '-sha256', '-verify', folder / 'public.pem', '-signature', folder / 'signature'],
                                input=signed.encode(), check=True, stdout=subprocess.DEVNULL)
                 return 200, {'access_token': 'google', 'expires_in': 3600}
@@ -289,7 +290,8 @@ class Discoveries(WithServer):
         def azure(method, path, headers, body):
             if path == '/tenant/oauth2/v2.0/token':
                 form = dict(urllib.parse.parse_qsl(body.decode()))
-                return 200 if form['client_secret'] == 's&s' and form['scope'].endswith('/.default') else 401, {'access_token': 'azure'}
+                is_known = headers.get('Authorization') == 'Basic ' + base64.b64encode(b'c:s%26s').decode()
+                return (200, {'access_token': 'azure'}) if is_known and form['scope'] == arm.url + '/.default' else (401, {})
             compute, interface = '/subscriptions/sub/providers/Microsoft.Compute', '/virtualMachineScaleSets/web/virtualMachines/0/networkInterfaces/eth0'
 
             def machine(*interfaces):

@@ -6,9 +6,9 @@
  * - https://learn.microsoft.com/en-us/rest/api/compute/virtual-machine-scale-set-vms/list */
 #include "inputs/scraping/discovery.h"
 
+#include "alerts/handlers/transport/oauth.h"
 #include "base/containers/buf.h"
 #include "base/encoding/json_member.h"
-#include "base/encoding/percent.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "config/http_client.h"
@@ -38,9 +38,8 @@ static const char *get_env_or(const char *variable, const char *fallback)
     return given ? given : fallback;
 }
 
-/* Sends a GET request, or a POST if `form` is not empty. The caller owns the JSON response in `*ret`. */
-static enum kap_status send_request(const struct lookup *l, const char *url, struct kap_str form, json_t **ret,
-                                    struct kap_error *err)
+/* Sends a GET request. The caller owns the JSON response in `*ret`. */
+static enum kap_status send_request(const struct lookup *l, const char *url, json_t **ret, struct kap_error *err)
 {
     struct kap_input_request r;
     struct kap_input_tls tls;
@@ -48,8 +47,6 @@ static enum kap_status send_request(const struct lookup *l, const char *url, str
     if (!kap_input_request_begin(&r, url, &tls))
         return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
     kap_input_request_add_header(&r, "Authorization", kap_buf_str(&l->bearer));
-    if (form.n)
-        kap_input_request_set_body(&r, "POST", form);
     return kap_input_request_send_json(&r, REQUEST_TIMEOUT_NS, l->cancel, ret, err);
 }
 
@@ -58,21 +55,17 @@ static enum kap_status send_request(const struct lookup *l, const char *url, str
 static enum kap_status log_in(struct lookup *l, struct kap_error *err)
 {
     const struct discovery *d = l->config;
-    KAP_AUTO_BUF struct kap_buf form = { 0 };
-    json_t *response;
-    KAP_AUTO_FREE char *url = kap_asprintf("%s/%.*s/oauth2/v2.0/token",
-                                           get_env_or("AZURE_AUTHORITY_HOST", "https://login.microsoftonline.com"),
-                                           KAP_STR_ARG(d->tenant_id));
-    kap_buf_adds(&form, "grant_type=client_credentials&client_id=");
-    kap_url_escape(&form, d->client_id);
-    kap_buf_adds(&form, "&client_secret=");
-    kap_url_escape(&form, d->client_secret);
-    kap_buf_adds(&form, "&scope=");
-    kap_url_escape(&form, kap_str(l->endpoint));
-    kap_buf_adds(&form, "%2F.default");
-    KAP_TRY(send_request(l, url, kap_buf_str(&form), &response, err));
-    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_json_get_str(response, "access_token")));
-    json_decref(response);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    const char *authority = get_env_or("AZURE_AUTHORITY_HOST", "https://login.microsoftonline.com");
+    const char *url = kap_arena_printf(arena, "%s/%.*s/oauth2/v2.0/token", authority, KAP_STR_ARG(d->tenant_id));
+    struct kap_str scope = kap_str(kap_arena_printf(arena, "%s/.default", l->endpoint));
+    const struct kap_oauth_client client = { d->client_id, d->client_secret, kap_str(url), .scopes = { &scope, 1 } };
+    struct kap_oauth_request request = kap_oauth_make_request(&client, arena);
+    request.cancel = l->cancel;
+    int64_t life_ns;
+    KAP_TRY(kap_oauth_fetch_token(&request, &token, &life_ns, err));
+    kap_buf_addf(&l->bearer, "Bearer %s", token.p);
     return KAP_OK;
 }
 
@@ -93,7 +86,7 @@ static enum kap_status add_interface(const struct lookup *l, struct kap_str id, 
     const bool is_in_scale_set = memmem(id.p, id.n, "/virtualMachineScaleSets/", strlen("/virtualMachineScaleSets/"));
     KAP_AUTO_FREE char *url = kap_asprintf("%s%.*s?api-version=%s", l->endpoint, KAP_STR_ARG(id),
                                            is_in_scale_set ? "2018-10-01" : "2023-05-01");
-    const enum kap_status st = send_request(l, url, KAP_STR(""), &response, err);
+    const enum kap_status st = send_request(l, url, &response, err);
     if (st == KAP_ENOTFOUND) /* The interface was deleted after it was listed. */
         return KAP_OK;
     KAP_TRY(st);
@@ -120,7 +113,7 @@ static enum kap_status add_all(const struct lookup *l, const char *path, item_fn
     enum kap_status st = KAP_OK;
     while (url && st == KAP_OK && !atomic_load(l->cancel)) {
         json_auto_t *response = NULL;
-        st = send_request(l, url, KAP_STR(""), &response, err);
+        st = send_request(l, url, &response, err);
         const json_t *items = st == KAP_OK ? json_object_get(response, "value") : NULL;
         for (size_t i = 0; st == KAP_OK && i < json_array_size(items); i++)
             st = add(l, json_array_get(items, i), ret, err);

@@ -2,6 +2,7 @@
  * calls of libcurl. */
 #include "alerts/handlers/transport/oauth.h"
 
+#include "base/encoding/json_repair.h"
 #include "base/encoding/percent.h"
 #include "base/network/blocked_addresses.h"
 #include "base/text/redact.h"
@@ -21,7 +22,7 @@
  * default lifetime is an hour. Returns false if there is no token. */
 static bool parse_response(struct kap_str body, struct kap_buf *token, int64_t *life_ns)
 {
-    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *tree = kap_json_load_leniently(body, 0, NULL);
     const char *text = json_string_value(json_object_get(tree, "access_token"));
     const json_t *seconds = json_object_get(tree, "expires_in");
     const int64_t life_s = KAP_MIN(KAP_MAX(json_integer_value(seconds), 0), LONGEST_LIFE_NS / KAP_S);
@@ -36,7 +37,7 @@ static enum kap_status request_token(const struct kap_oauth_request *s, const ch
                                      struct kap_buf *token, int64_t *life_ns, long *status, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    struct kap_http_call call = { TIMEOUT_NS, NULL, &body, RESPONSE_BYTES, .truncates = true };
+    struct kap_http_call call = { TIMEOUT_NS, s->cancel, &body, RESPONSE_BYTES, .truncates = true };
     CURL *e = kap_http_take_handle(NULL);
     if (!e)
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");

@@ -1,6 +1,6 @@
 /* Fetches OAuth 2 access tokens from a token endpoint, by the client credentials grant (RFC 6749, section 4.4). They
- * are used for logins to Kafka (kafka_oauth.h) and to mail servers (smtp_token.h). The functions have no state, and any
- * thread may call them. */
+ * are used for logins to Kafka (kafka_oauth.h), to mail servers (smtp_token.h) and to Azure (discovery_azure.c). The
+ * functions have no state, and any thread may call them. */
 #ifndef KAP_ALERTS_HANDLERS_OAUTH_H
 #define KAP_ALERTS_HANDLERS_OAUTH_H
 
@@ -23,6 +23,8 @@ struct kap_oauth_request {
     struct kap_str url, form;
     /* The client's credentials. They are URL-encoded, which HTTP Basic needs here too. */
     struct kap_str id, secret;
+    /* An optional flag that aborts the request when it becomes true. A copy of the request does not have it. */
+    const _Atomic bool *cancel;
 };
 
 /* Prepares the request for a client's settings. Its strings are in `arena`. */
