@@ -182,9 +182,10 @@ bool kap_gunzip(struct kap_str from, size_t max_bytes, struct kap_buf *to)
     struct kap_unpacker *u = kap_unpacker_new();
     size_t total = 0;
     const bool has_input = from.n > 0;
-    /* The buffer grows with the text, so a generous limit costs no memory. */
-    for (size_t n = OUTPUT_STEP_BYTES; n == OUTPUT_STEP_BYTES && total <= max_bytes; total += n) {
-        n = kap_unpacker_read(u, &from, kap_buf_reserve(to, OUTPUT_STEP_BYTES), OUTPUT_STEP_BYTES);
+    /* The buffer grows with the text, so a generous limit costs no memory. Reading stops one byte beyond it. */
+    for (size_t n = 0, step = 0; n == step && total <= max_bytes; total += n) {
+        step = KAP_MIN(max_bytes - total, (size_t)OUTPUT_STEP_BYTES - 1) + 1;
+        n = kap_unpacker_read(u, &from, kap_buf_reserve(to, step), step);
         to->n += n;
     }
     const bool ok = has_input && total <= max_bytes && kap_unpacker_is_complete(u);

@@ -119,7 +119,8 @@ TEST(one_call_reads_all_members_up_to_the_limit)
     for (int round = 0; round < ROUNDS; round++) {
         KAP_AUTO_BUF struct kap_buf packed = { 0 }, got = { 0 };
         /* Some texts end exactly where a step of the output does. */
-        const struct kap_str text = kap_strn(all.p, KAP_MIN(all.n, (size_t)2 << kap_random_below(&random, 18)));
+        const size_t power_of_two = (size_t)2 << kap_random_below(&random, 18);
+        const struct kap_str text = kap_strn(all.p, KAP_MIN(all.n, power_of_two));
         const size_t first = kap_random_below(&random, text.n);
         add_zlib_member(&random, kap_strn(text.p, first), &packed);
         add_zlib_member(&random, kap_strn(text.p + first, text.n - first), &packed);
