@@ -583,7 +583,8 @@ TEST(secrets_come_from_files)
     assert_non_null(strstr(err.msg, "'shared-secret-file' in section [http]: open /nowhere/x: No such file"));
     f = fopen(secret, "w");
     assert_true(f && fwrite("s\0003\0", 4, 1, f) == 1 && fclose(f) == 0); /* UTF-16 without a byte-order mark */
-    FAILS(load_with(text, env, true, &c, &err), &err, "line 1: a null character");
+    assert_int_equal(load_with(text, env, true, &c, &err), KAP_EINVAL);
+    assert_non_null(strstr(err.msg, "kap-config-secret: line 1: a null character"));
     f = fopen(secret, "w");
     assert_true(f && fputs("K\xf6ln\n", f) >= 0 && fclose(f) == 0);
     OK(load_with(text, env, true, &c, &err), &err);

@@ -245,6 +245,7 @@ static void add_wide_calendar(struct kap_buf *out, unsigned width, bool is_big_e
 TEST(utf16_and_utf32_need_a_mark_except_in_a_stored_copy)
 {
     const struct kap_str schedule = KAP_STR("ops"), address = KAP_STR("/ops.ics");
+    char data_dir[TEMP_PATH_BYTES];
     TEMP_PATH(data_dir, "kap-calendar-XXXXXX");
     assert_non_null(mkdtemp(data_dir));
     for (unsigned way = 0; way < 8; way++) {

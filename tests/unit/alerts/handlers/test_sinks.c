@@ -24,6 +24,7 @@
 #include <jansson.h>
 #include <math.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdarg.h>
@@ -336,6 +337,22 @@ TEST(tcp)
     kap_event_unref(ev);
 }
 
+TEST(a_tcp_address_is_no_url)
+{
+    struct made m;
+    struct kap_error err;
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    int port = 0;
+    const int fd = sink_listen(&port);
+    KAP_AUTO_FREE char *options = kap_asprintf("{address: 'ann@127.0.0.1:%d'}", port);
+    make(&m, &kap_handler_tcp, options);
+    assert_int_equal(attempt(&m, ev, &err), KAP_RETRY);
+    assert_non_null(strstr(err.msg, "unknown host or port"));
+    close(fd);
+    kap_arena_free(m.a);
+    kap_event_unref(ev);
+}
+
 TEST(post)
 {
     struct made m;
@@ -420,6 +437,38 @@ TEST(sensu)
         got, "{\"handlers\":[\"h1\",\"h2\"],\"k\":5,\"name\":\"x\",\"output\":\"x is WARNING\",\"source\":\"src\","
              "\"status\":1}\n");
     close(c);
+    close(fd);
+    kap_arena_free(m.a);
+    kap_event_unref(ev);
+}
+
+static void *reject_result(void *listener)
+{
+    char got[4096];
+    const int c = accept(*(const int *)listener, NULL, NULL);
+    if (recv(c, got, sizeof got, 0) > 0)
+        (void)send(c, "invalid", 7, MSG_NOSIGNAL);
+    while (recv(c, got, sizeof got, 0) > 0) {
+    }
+    close(c);
+    return NULL;
+}
+
+/* An address without a host means localhost. */
+TEST(sensu_rejects_a_result)
+{
+    struct made m;
+    struct kap_error err;
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
+    int port = 0, fd = sink_listen(&port);
+    pthread_t client;
+    assert_int_equal(pthread_create(&client, NULL, reject_result, &fd), 0);
+    make(&m, &kap_handler_sensu, "{source: 'src'}");
+    *(bool *)member(&m, "enabled") = true;
+    *(struct kap_str *)member(&m, "addr") = kap_str(kap_arena_printf(m.a, ":%d", port));
+    assert_int_equal(attempt(&m, ev, &err), KAP_GIVE_UP);
+    assert_non_null(strstr(err.msg, "invalid"));
+    pthread_join(client, NULL);
     close(fd);
     kap_arena_free(m.a);
     kap_event_unref(ev);

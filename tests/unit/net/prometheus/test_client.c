@@ -77,8 +77,8 @@ TEST(labels_that_are_not_utf8_are_read_and_stay_distinct)
     struct kap_error err;
     OK(run_query(p, &r, &err), &err);
     assert_int_equal(r.n, 2);
-    STR_EQ(r.series[0]->tags->v[0].value, "Köln");
-    STR_EQ(r.series[1]->tags->v[0].value, "Käln");
+    STR_EQ(r.series[0]->tags->v[0].val, "Köln");
+    STR_EQ(r.series[1]->tags->v[0].val, "Käln");
     kap_prometheus_result_done(&r);
     kap_prometheus_free(p);
     server_stop(&server);
