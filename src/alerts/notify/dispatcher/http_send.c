@@ -11,6 +11,7 @@
 #include "alerts/notify/content/sent_content.h"
 #include "alerts/notify/service.h"
 #include "alerts/state/table/table.h"
+#include "base/encoding/json_repair.h"
 #include "base/network/address.h"
 #include "base/network/blocked_addresses.h"
 #include "base/time/clock.h"
@@ -469,7 +470,7 @@ enum kap_verdict kap_http_send_evaluate(struct kap_http_send *s, const struct ka
         return may_have_arrived(s, code) ? KAP_UNSURE : KAP_RETRY;
     }
     const struct kap_str body = kap_buf_str(&s->body);
-    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *tree = kap_json_load_leniently(body, 0, NULL);
     struct kap_http_rule rule = choose_rule(s, type, tree, body);
     if (s->is_closing_incident) /* The event itself was not sent, even if a broken response has a good status. */
         rule.verdict = KAP_RETRY;
@@ -553,7 +554,7 @@ static bool continue_with_event(struct kap_http_send *s, const struct kap_handle
     if (!s->is_closing_incident)
         return false;
     const struct kap_str body = kap_buf_str(&s->body);
-    json_auto_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    json_auto_t *tree = kap_json_load_leniently(body, 0, NULL);
     if (choose_rule(s, type, tree, body).verdict == KAP_RETRY)
         return false;
     s->is_closing_incident = false;
