@@ -4,6 +4,7 @@
 
 #include <re2/re2.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -88,14 +89,14 @@ void kap_linear_free(struct kap_linear *l)
     delete l;
 }
 
-bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, size_t from, size_t *pairs, size_t npairs)
+static bool find_pairs(const kap_linear *l, const char *text, size_t n, size_t from, size_t *pairs, size_t npairs)
 {
-    std::vector<re2::StringPiece> groups(npairs == 0 && l->has_non_boundary ? 1 : npairs);
+    std::vector<re2::StringPiece> groups(std::max<size_t>(npairs, 1));
     do {
         if (!l->re->Match({ text, n }, from, n, RE2::UNANCHORED, groups.data(), static_cast<int>(groups.size())))
             return false;
-        from = groups.empty() ? n : static_cast<size_t>(groups[0].data() - text);
-    /* Search on from the next byte if the match begins inside a UTF-8 character. */
+        from = static_cast<size_t>(groups[0].data() - text);
+        /* Search on from the next byte if the match begins inside a UTF-8 character. */
     } while (from < n && (text[from++] & 0xc0) == 0x80);
     for (size_t i = 0; i < npairs; i++) {
         const bool took_part = groups[i].data() != nullptr;
@@ -103,4 +104,11 @@ bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, si
         pairs[2 * i + 1] = took_part ? pairs[2 * i] + groups[i].size() : SIZE_MAX;
     }
     return true;
+}
+
+bool kap_linear_match(const struct kap_linear *l, const char *text, size_t n, size_t from, size_t *pairs, size_t npairs)
+{
+    if (npairs > 0 || l->has_non_boundary)
+        return find_pairs(l, text, n, from, pairs, npairs);
+    return l->re->Match({ text, n }, from, n, RE2::UNANCHORED, nullptr, 0);
 }

@@ -1,6 +1,5 @@
 /* A C interface to RE2, the C++ library that matches any regular expression in time linear in the length of the text.
- * Go's regexp package is a port of it. regex.c uses it to validate patterns, and to match those that are unsuitable for
- * PCRE2, which is faster for ordinary ones.
+ * Go's regexp package is a port of it. Only regex.c and regex_scan.c use this interface.
  *
  * Ownership: the caller frees a struct kap_linear. Threads: several may match with the same one at a time. */
 #ifndef KAP_LANG_LAMBDA_LINEAR_H

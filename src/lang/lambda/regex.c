@@ -1,30 +1,18 @@
-/* Implements regular expressions with Go's behaviour (regex.h) on top of two libraries. RE2 (linear.h) checks the
- * syntax of each pattern. The faster PCRE2 matches it if regex_scan.c finds that both interpret it alike. When PCRE2
- * exceeds a limit, the regex switches to RE2 for good. RE2 compiles a pattern only at the first match that needs it,
- * because that can take a second and a script is parsed several times. A "pair" is the start and end offset of a match
- * or of one of its capture groups. */
+/* Implements regular expressions with Go's behaviour (regex.h) on top of RE2 (linear.h). The syntax of a pattern is
+ * checked at once. It is compiled only at its first match, because that can take a second and a script is parsed
+ * several times. A "pair" is the start and end offset of a match or of one of its capture groups. */
 #include "lang/lambda/regex.h"
 #include "base/threads/lock.h"
 #include "base/memory/mem.h"
 #include "lang/lambda/linear.h"
 #include "lang/lambda/regex_scan.h"
-#include <pthread.h>
 #include <stdatomic.h>
-#define PCRE2_CODE_UNIT_WIDTH 8
-#include <pcre2.h>
 
-/* Backtracking steps after which PCRE2 gives up and the regex switches to RE2. They cost a few milliseconds, once. */
-#define MATCH_LIMIT 500000
-#define HEAP_LIMIT_KIB 16384
-#define JIT_STACK_BYTES (1024 * 1024)
 #define MAX_PATTERN_BYTES (256 * 1024)
 
 struct kap_regex {
     _Atomic uint32_t refs;
-    /* The pattern compiled by PCRE2, or NULL if only RE2 may match it. */
-    pcre2_code *code;
-    /* The pattern compiled by RE2, which is used whenever it is set. A match sets it if there is no `code`, or if PCRE2
-     * has exceeded a limit. */
+    /* The compiled pattern, or NULL before the first match. */
     _Atomic(struct kap_linear *) linear;
     /* RE2 has failed to compile the pattern within its memory budget, so it is not tried again. */
     _Atomic bool is_too_large;
@@ -36,61 +24,6 @@ struct kap_regex {
     size_t n;
     char pattern[];
 };
-
-/* The working memory of one thread for matching. It is created at the thread's first match, and freed when the thread
- * exits. */
-struct matcher {
-    pcre2_match_context *context;
-    pcre2_jit_stack *stack;
-    pcre2_match_data *data;
-    /* Number of pairs that `data` can hold. */
-    uint32_t pairs;
-};
-
-static pthread_key_t matcher_key;
-static pthread_once_t matcher_once = PTHREAD_ONCE_INIT;
-static _Thread_local struct matcher *thread_matcher;
-
-static void matcher_free(void *arg)
-{
-    struct matcher *m = arg;
-    pcre2_match_data_free(m->data);
-    pcre2_match_context_free(m->context);
-    pcre2_jit_stack_free(m->stack);
-    kap_free(m);
-    thread_matcher = NULL;
-}
-
-static void make_key(void)
-{
-    pthread_key_create(&matcher_key, matcher_free);
-}
-
-static struct matcher *matcher_new(void)
-{
-    pthread_once(&matcher_once, make_key);
-    struct matcher *m = KAP_NEW(struct matcher);
-    m->context = pcre2_match_context_create(NULL);
-    m->stack = pcre2_jit_stack_create(32 * 1024, JIT_STACK_BYTES, NULL);
-    pcre2_set_match_limit(m->context, MATCH_LIMIT);
-    pcre2_set_heap_limit(m->context, HEAP_LIMIT_KIB);
-    pcre2_jit_stack_assign(m->context, NULL, m->stack);
-    pthread_setspecific(matcher_key, m);
-    thread_matcher = m;
-    return m;
-}
-
-/* Returns the calling thread's matcher, with space for at least `pairs` pairs. */
-static struct matcher *get_thread_matcher(uint32_t pairs)
-{
-    struct matcher *m = thread_matcher ? thread_matcher : matcher_new();
-    if (m->pairs < pairs) {
-        pcre2_match_data_free(m->data);
-        m->data = pcre2_match_data_create(pairs, NULL);
-        m->pairs = pairs;
-    }
-    return m;
-}
 
 /* Returns the length of the longest prefix of `s` that is valid UTF-8. ASCII text is skipped eight bytes at a time. */
 static size_t count_valid_utf8_bytes(struct kap_str s)
@@ -141,9 +74,9 @@ static enum kap_status parse_pattern(struct kap_regex *re, struct kap_error *err
     return status;
 }
 
-/* Compiles a pattern with valid syntax with RE2 and sets `re->linear`, unless another thread has set it first. Fails if
- * the pattern is too large. */
-static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
+/* Compiles a pattern with valid syntax and sets `re->linear`, unless another thread has set it first. Fails if the
+ * pattern is too large. */
+static enum kap_status compile_pattern(struct kap_regex *re, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf translated = { 0 };
     if (!re->is_too_large && kap_regex_translate_for_re2(kap_regex_pattern(re), &translated)) {
@@ -157,24 +90,7 @@ static enum kap_status compile_re2(struct kap_regex *re, struct kap_error *err)
     return re->linear ? KAP_OK : fail_invalid_pattern("expression too large", kap_regex_pattern(re), err);
 }
 
-/* Compiles the pattern with PCRE2, or returns NULL if it must be left to RE2. The options give ^ and $ the meaning that
- * they have in Go. PCRE2_UCP is not set, so that \b is ASCII-only. */
-static pcre2_code *compile_pcre2(struct kap_str pattern)
-{
-    KAP_AUTO_BUF struct kap_buf translated = { 0 };
-    int code;
-    PCRE2_SIZE offset;
-    if (!kap_regex_translate_for_pcre2(pattern, &translated))
-        return NULL;
-    uint32_t options = PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | PCRE2_ALT_CIRCUMFLEX;
-    /* An optimisation of PCRE2 10.42 misses matches if a repeat follows a group of alternatives: (ab|a)c*b in "ab". */
-    const char *bar = strchr(translated.p, '|'), *group_end = bar ? strchr(bar, ')') : NULL;
-    if (group_end && strpbrk(group_end, "*+{"))
-        options |= PCRE2_NO_START_OPTIMIZE;
-    return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, options, &code, &offset, NULL);
-}
-
-static enum kap_status compile_regex(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
+static enum kap_status create_regex(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
     if (pattern.n > MAX_PATTERN_BYTES)
         return kap_fail(err, KAP_ELIMIT, "regular expression is longer than %d bytes", MAX_PATTERN_BYTES);
@@ -188,9 +104,6 @@ static enum kap_status compile_regex(struct kap_str pattern, struct kap_regex **
         kap_regex_unref(re);
         return status;
     }
-    re->code = compile_pcre2(kap_regex_pattern(re));
-    if (re->code)
-        pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE); /* If there is no JIT, PCRE2 uses its interpreter. */
     *ret = re;
     return KAP_OK;
 }
@@ -226,11 +139,11 @@ static struct kap_regex *find_cached(struct kap_str pattern)
 enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
     if (pattern.n < CACHED_MIN_BYTES || pattern.n > CACHED_MAX_BYTES)
-        return compile_regex(pattern, ret, err);
+        return create_regex(pattern, ret, err);
     *ret = find_cached(pattern);
     if (*ret)
         return KAP_OK;
-    KAP_TRY(compile_regex(pattern, ret, err));
+    KAP_TRY(create_regex(pattern, ret, err));
     kap_lock(&cache_lock);
     const struct kap_regex *oldest = cache[CACHED_REGEXES - 1];
     put_first(kap_regex_ref(*ret), CACHED_REGEXES - 1);
@@ -263,7 +176,6 @@ void kap_regex_unref(const struct kap_regex *re)
     struct kap_regex *m = drop_const(re);
     if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) != 1)
         return;
-    pcre2_code_free(m->code);
     kap_linear_free(m->linear);
     for (size_t i = 1; i <= m->ngroups; i++)
         kap_free(m->names[i]);
@@ -274,24 +186,6 @@ void kap_regex_unref(const struct kap_regex *re)
 struct kap_str kap_regex_pattern(const struct kap_regex *re)
 {
     return kap_strn(re->pattern, re->n);
-}
-
-/* Searches `s`, which is valid UTF-8, from the offset `from` on, and stores in `ret` whether there is a match. `*pairs`
- * then points to at least `npairs` pairs in the matcher. If PCRE2 exceeds a limit, the regex switches to RE2. */
-static enum kap_status find_match(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from,
-                                  size_t npairs, bool *ret, size_t **pairs, struct kap_error *err)
-{
-    *pairs = pcre2_get_ovector_pointer(m->data);
-    if (re->code && !re->linear) {
-        const int rc = pcre2_match(re->code, (PCRE2_SPTR)s.p, s.n, from, PCRE2_NO_UTF_CHECK, m->data, m->context);
-        *ret = rc >= 0;
-        if (rc >= 0 || rc == PCRE2_ERROR_NOMATCH)
-            return KAP_OK;
-    }
-    if (!re->linear)
-        KAP_TRY(compile_re2(drop_const(re), err));
-    *ret = kap_linear_match(re->linear, s.p, s.n, from, *pairs, npairs);
-    return KAP_OK;
 }
 
 /* Returns `s` if it is valid UTF-8. Otherwise returns a copy in `copy` with U+FFFD for each invalid byte, which is how
@@ -322,11 +216,12 @@ static struct kap_str repair_utf8(struct kap_str s, struct kap_buf *copy, size_t
 
 enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str text, bool *ret, struct kap_error *err)
 {
-    struct matcher *m = get_thread_matcher(1);
+    if (!re->linear)
+        KAP_TRY(compile_pattern(drop_const(re), err));
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     const struct kap_str s = repair_utf8(text.p ? text : KAP_STR(""), &copy, NULL);
-    size_t *pairs;
-    return find_match(re, m, s, 0, 0, ret, &pairs, err);
+    *ret = kap_linear_match(re->linear, s.p, s.n, 0, NULL, 0);
+    return KAP_OK;
 }
 
 /* --- Replacement --- */
@@ -352,7 +247,7 @@ static size_t parse_group_reference(struct kap_str s, struct kap_str *name)
 
 /* Returns the number of the group that a name or number refers to. A number is not checked against the number of
  * groups. Of several groups with the same name it takes the first that matched, and returns SIZE_MAX if none did. */
-static size_t find_group(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
+static size_t find_group(const struct kap_regex *re, struct kap_str name, const size_t *pairs, size_t npairs)
 {
     size_t index = 0;
     bool number = true;
@@ -363,14 +258,14 @@ static size_t find_group(const struct kap_regex *re, struct kap_str name, const 
     if (number && (name.p[0] != '0' || name.n == 1))
         return index;
     for (size_t i = 1; i <= re->ngroups && i < npairs; i++)
-        if (kap_str_is(name, re->names[i]) && pairs[2 * i] != PCRE2_UNSET)
+        if (kap_str_is(name, re->names[i]) && pairs[2 * i] != SIZE_MAX)
             return i;
     return SIZE_MAX;
 }
 
 /* Appends the replacement `with` for one match in `s`, with its $ references replaced by the texts of the groups. */
-static void expand_replacement(const struct kap_regex *re, struct kap_str s, struct kap_str with,
-                               const PCRE2_SIZE *pairs, size_t npairs, struct kap_buf *out)
+static void expand_replacement(const struct kap_regex *re, struct kap_str s, struct kap_str with, const size_t *pairs,
+                               size_t npairs, struct kap_buf *out)
 {
     while (with.n) {
         const char *dollar = memchr(with.p, '$', with.n);
@@ -391,7 +286,7 @@ static void expand_replacement(const struct kap_regex *re, struct kap_str s, str
             continue;
         }
         const size_t g = find_group(re, name, pairs, npairs);
-        if (g < npairs && pairs[2 * g] != PCRE2_UNSET)
+        if (g < npairs && pairs[2 * g] != SIZE_MAX)
             kap_buf_addn(out, s.p + pairs[2 * g], pairs[2 * g + 1] - pairs[2 * g]);
         with = kap_strn(with.p + used, with.n - used);
     }
@@ -400,23 +295,21 @@ static void expand_replacement(const struct kap_regex *re, struct kap_str s, str
 enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str text, struct kap_str with,
                                   struct kap_buf *out, struct kap_error *err)
 {
-    struct matcher *m = get_thread_matcher((uint32_t)re->ngroups + 1);
+    if (!re->linear)
+        KAP_TRY(compile_pattern(drop_const(re), err));
     KAP_AUTO_BUF struct kap_buf copy = { 0 };
     KAP_AUTO_FREE size_t *offsets = NULL;
     if (!text.p)
         text = KAP_STR("");
     const struct kap_str s = repair_utf8(text, &copy, &offsets);
     size_t copied = 0; /* Number of bytes of `text` that are already processed. */
-    const size_t npairs = re->ngroups + 1;
-    for (size_t pos = 0; pos <= s.n;) {
-        bool found;
-        size_t *pairs;
-        KAP_TRY(find_match(re, m, s, pos, npairs, &found, &pairs, err));
-        if (!found)
-            break;
+    /* RE2 is faster if it need not find the groups. */
+    const size_t npairs = with.n && memchr(with.p, '$', with.n) ? re->ngroups + 1 : 1;
+    KAP_AUTO_FREE size_t *pairs = KAP_ARRAY(size_t, 2 * npairs);
+    for (size_t pos = 0; pos <= s.n && kap_linear_match(re->linear, s.p, s.n, pos, pairs, npairs);) {
         const size_t end = pairs[1];
         for (size_t i = 0; offsets && i < 2 * npairs; i++)
-            if (pairs[i] != PCRE2_UNSET)
+            if (pairs[i] != SIZE_MAX)
                 pairs[i] = offsets[pairs[i]];
         kap_buf_addn(out, text.p + copied, pairs[0] - copied);
         /* As in Go, an empty match directly after another match is not replaced. */

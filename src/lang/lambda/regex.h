@@ -1,12 +1,7 @@
-/* Regular expressions with the syntax and error texts of Go, as TICKscript needs them. Two libraries do the work. RE2
- * parses every pattern. PCRE2 with JIT matches the patterns that both libraries interpret alike (regex_scan.h), and RE2
- * matches the others. No pattern can hang the server: one that takes PCRE2 too many steps is passed to RE2, which needs
- * only linear time.
+/* Regular expressions with the syntax and error texts of Go, as TICKscript needs them. The library RE2 parses and
+ * matches them. No pattern can hang the server, because a match needs only linear time.
  *
- * RE2 alone would be simpler, but a task that calls regexReplace() would take up to three times the processor time.
- *
- * Ownership: a regex is reference-counted. Threads: any number may use the same regex, as each has its own match
- * data. */
+ * Ownership: a regex is reference-counted. Threads: any number may use the same regex. */
 #ifndef KAP_LANG_LAMBDA_REGEX_H
 #define KAP_LANG_LAMBDA_REGEX_H
 

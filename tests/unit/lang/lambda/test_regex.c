@@ -1,8 +1,8 @@
 #include "test.h"
 
 #include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "lang/lambda/regex.h"
-#include "lang/lambda/regex_scan.h"
 #include "seeded.h"
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -62,7 +62,7 @@ TEST(test_match)
         { "(|a)*b", "aab", true },
         { "(?U)a+", "aa", true },
         { "\\z", "", true },
-        { "\\B\\Q\\E", "aéb", false },
+        { "\\B", "aéb", false },
         { "\\v", "\n", false },
         { "\\Q\\C(?<\\E\\\\C", "\\C(?<\\C", true },
         { "[][:digit:](?<]", "P", false },
@@ -174,7 +174,7 @@ TEST(test_replace)
     }
 }
 
-/* RE2 needs hundreds of thousands of instructions for each of these patterns. Only the first one is for PCRE2. */
+/* RE2 needs hundreds of thousands of instructions for each of these patterns. */
 static const char *const large_patterns[] = { "^[\\pL\\pN_-]{1,255}$", "(?i)^[\\pL\\pN_-]{1,1000}$",
                                               "^\\PN{1,500}\\p{Greek}{0,500}$", "^(\\pL{1,500})\\Q" };
 
@@ -266,7 +266,7 @@ TEST(test_catastrophic)
     }
 }
 
-/* 1,000 bytes, a thousand times: with RE2 from the first time on that backtracking took too long. */
+/* A thousand matches of a hard pattern with 1,000 bytes each are fast too. */
 TEST(test_linear_again_and_again)
 {
     char text[1001];
@@ -285,7 +285,7 @@ TEST(test_linear_again_and_again)
     kap_regex_unref(re);
 }
 
-/* What RE2 finds is put in as what PCRE2 finds, groups, places and bytes that are no UTF-8 included. */
+/* A hard pattern replaces the same groups and invalid bytes in a long text as in a short one. */
 TEST(test_replace_without_backtracking)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 }, once = { 0 }, out = { 0 };
@@ -297,34 +297,11 @@ TEST(test_replace_without_backtracking)
     kap_buf_adds(&text, "c-\xff-aab \xc3\xbc aaxb");
     OK(kap_regex_replace(re, KAP_STR("c-\xff-aab \xc3\xbc aaxb"), KAP_STR("<$n|$3>"), &once, &err), &err);
     STR_EQ(kap_buf_str(&once), "c-\xff-<aa|> \xc3\xbc <aa|x>");
-    OK(kap_regex_match(re, kap_strn(text.p, 5001), &match, &err), &err); /* hopeless: RE2 from now on */
+    OK(kap_regex_match(re, kap_strn(text.p, 5001), &match, &err), &err);
     assert_false(match);
     OK(kap_regex_replace(re, kap_buf_str(&text), KAP_STR("<$n|$3>"), &out, &err), &err);
     STR_EQ(kap_strn(out.p + 5000, out.n - 5000), once.p);
     kap_regex_unref(re);
-}
-
-static bool is_for_pcre2(const char *pattern)
-{
-    KAP_AUTO_BUF struct kap_buf out = { 0 };
-    return kap_regex_translate_for_pcre2(kap_str(pattern), &out);
-}
-
-TEST(test_usual_patterns_are_for_pcre2_and_doubtful_ones_are_not)
-{
-    static const char *const usual[] = { "^web\\d+$",
-                                         "(?i)(\\w+)\\s*=(\\S*)",
-                                         "^(?s:eu|us-.*)$",
-                                         "[^\\s,][\\w.-]{2,5}",
-                                         "(?<n>\\d{1,3}\\.){3}(.*)?",
-                                         "\\b[[:alpha:]]+?[\\s\\S]",
-                                         "^[\\pL\\p{Nd}_-]{1,255}$" };
-    static const char *const doubtful[] = { "\\v",         "a{,2}", "a{01}", "\\12",       "(a*)+",    "(a|\\b){2}",
-                                            "(?i)\\p{Lu}", "\\pC",  "\\PL",  "\\p{Greek}", "\\p{Lao}", "a\\Q\\E" };
-    for (size_t i = 0; i < KAP_COUNT(usual); i++)
-        assert_true(is_for_pcre2(usual[i]));
-    for (size_t i = 0; i < KAP_COUNT(doubtful); i++)
-        assert_false(is_for_pcre2(doubtful[i]));
 }
 
 static void add_random_pattern(struct kap_random *r, int depth, struct kap_buf *out)
@@ -358,46 +335,63 @@ static void add_random_pattern(struct kap_random *r, int depth, struct kap_buf *
 static void add_random_text(struct kap_random *r, struct kap_buf *out)
 {
     for (uint64_t n = kap_random_below(r, 8); n > 0; n--)
-        kap_buf_adds(
-            out, ONE_OF(r, "a", "a", "b", "A", "k", "1", " ", "-", "]", "\n", "\r", "\v", "é", "É", "\u212a", "\xff"));
+        kap_buf_adds(out, ONE_OF(r, "a", "a", "b", "A", "k", "1", " ", "-", "]", "\n", "\r", "\v", "é", "É", "\u212a",
+                                 "\xff", "\xe2\x84"));
 }
 
-static char *describe_matches(const struct kap_regex *re, struct kap_str text)
+static char *replace_all(const struct kap_regex *re, struct kap_str text, const char *with)
 {
     struct kap_error err;
     struct kap_buf out = { 0 };
-    bool match;
-    OK(kap_regex_match(re, text, &match, &err), &err);
-    kap_buf_addf(&out, "%d:", match);
-    OK(kap_regex_replace(re, text, KAP_STR("<$0|$1|$2|$n>"), &out, &err), &err);
+    OK(kap_regex_replace(re, text, kap_str(with), &out, &err), &err);
     return kap_buf_take(&out);
 }
 
-static void compare_libraries(struct kap_random *r)
+/* A match, a replacement without groups and one with groups each take their own way through RE2. */
+static void check_ways_agree(const struct kap_regex *re, struct kap_str text)
+{
+    struct kap_error err;
+    bool match;
+    OK(kap_regex_match(re, text, &match, &err), &err);
+    KAP_AUTO_FREE char *without_groups = replace_all(re, text, "<>");
+    KAP_AUTO_FREE char *with_groups = replace_all(re, text, "<$missing>");
+    assert_string_equal(without_groups, with_groups);
+    assert_int_equal(match, strchr(with_groups, '<') != NULL);
+}
+
+/* Each invalid byte matches like U+FFFD, but is copied as it is. */
+static void check_invalid_bytes(const struct kap_regex *re, struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf repaired_text = { 0 }, repaired_result = { 0 };
+    KAP_AUTO_FREE char *unchanged = replace_all(re, text, "$0");
+    STR_EQ(text, unchanged);
+    kap_text_add_valid(&repaired_text, text);
+    KAP_AUTO_FREE char *got = replace_all(re, text, "<$0|$1|$2|$n>");
+    KAP_AUTO_FREE char *want = replace_all(re, kap_buf_str(&repaired_text), "<$0|$1|$2|$n>");
+    kap_text_add_valid(&repaired_result, kap_str(got));
+    STR_EQ(kap_buf_str(&repaired_result), want);
+}
+
+static void check_random_pattern(struct kap_random *r)
 {
     KAP_AUTO_BUF struct kap_buf pattern = { 0 };
-    struct kap_regex *fast;
+    struct kap_regex *re;
     do {
         kap_buf_reset(&pattern);
         add_random_pattern(r, 2, &pattern);
-    } while (kap_regex_new(kap_buf_str(&pattern), &fast, NULL) != KAP_OK);
-    kap_buf_adds(&pattern, "\\Q\\E"); /* means nothing, and is for RE2 only */
-    struct kap_regex *linear = compile(pattern.p);
+    } while (kap_regex_new(kap_buf_str(&pattern), &re, NULL) != KAP_OK);
     for (int i = 0; i < 10; i++) {
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         add_random_text(r, &text);
-        KAP_AUTO_FREE char *got = describe_matches(fast, kap_buf_str(&text));
-        KAP_AUTO_FREE char *want = describe_matches(linear, kap_buf_str(&text));
-        if (strcmp(got, want) != 0)
-            fail_msg("/%s/: PCRE2 gives \"%s\", RE2 \"%s\"", pattern.p, got, want);
+        check_ways_agree(re, kap_buf_str(&text));
+        check_invalid_bytes(re, kap_buf_str(&text));
     }
-    kap_regex_unref(fast);
-    kap_regex_unref(linear);
+    kap_regex_unref(re);
 }
 
-TEST(test_both_libraries_find_the_same_matches)
+TEST(test_random_patterns_match_and_replace_consistently)
 {
-    for_seeds(2000, compare_libraries);
+    for_seeds(2000, check_random_pattern);
 }
 
 TEST(test_shared)
