@@ -64,15 +64,10 @@ struct kap_discoverer {
     uint64_t (*get_fingerprint)(const void *config);
 };
 
-/* KAP_DISCOVERERS(X) calls the macro X for each kind in this build. */
-#ifdef KAP_WITH_ZOOKEEPER
-#define KAP_ZOOKEEPER_DISCOVERERS(X) X(nerve) X(serverset)
-#else
-#define KAP_ZOOKEEPER_DISCOVERERS(X)
-#endif
+/* KAP_DISCOVERERS(X) calls the macro X for each kind. */
 #define KAP_DISCOVERERS(X) \
     X(azure) \
-    X(consul) X(dns) X(ec2) X(file) X(gce) X(kubernetes) X(marathon) X(static) X(triton) KAP_ZOOKEEPER_DISCOVERERS(X)
+    X(consul) X(dns) X(ec2) X(file) X(gce) X(kubernetes) X(marathon) X(static) X(triton) X(nerve) X(serverset)
 #define KAP_DISCOVERER_DECLARED(kind) extern const struct kap_discoverer kap_discoverer_##kind;
 KAP_DISCOVERERS(KAP_DISCOVERER_DECLARED)
 

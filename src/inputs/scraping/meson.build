@@ -12,14 +12,14 @@ sources += files(
     'discovery_gce.c',
     'discovery_kubernetes.c',
     'discovery_marathon.c',
+    'discovery_nerve.c',
+    'discovery_serverset.c',
     'discovery_static.c',
     'discovery_triton.c',
     'google.c',
     'kubernetes.c',
     'prometheus.c',
     'scraper.c',
+    'zookeeper.c',
     'zookeeper_client.c',
 )
-if get_option('zookeeper').allowed()
-    sources += files('discovery_nerve.c', 'discovery_serverset.c', 'zookeeper.c')
-endif
