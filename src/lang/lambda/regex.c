@@ -4,6 +4,7 @@
 #include "lang/lambda/regex.h"
 #include "base/threads/lock.h"
 #include "base/memory/mem.h"
+#include "base/text/text.h"
 #include "lang/lambda/linear.h"
 #include "lang/lambda/regex_scan.h"
 #include <stdatomic.h>
@@ -25,25 +26,6 @@ struct kap_regex {
     char pattern[];
 };
 
-/* Returns the length of the longest prefix of `s` that is valid UTF-8. ASCII text is skipped eight bytes at a time. */
-static size_t count_valid_utf8_bytes(struct kap_str s)
-{
-    for (size_t i = 0, width; i < s.n; i += width) {
-        uint64_t eight;
-        width = 8;
-        if (s.n - i >= sizeof eight) {
-            memcpy(&eight, s.p + i, sizeof eight);
-            if (!(eight & UINT64_C(0x8080808080808080)))
-                continue;
-        }
-        uint32_t rune;
-        width = (unsigned char)s.p[i] < 0x80 ? 1 : kap_utf8_decode(s.p + i, s.n - i, &rune);
-        if (width == 0)
-            return i;
-    }
-    return s.n;
-}
-
 static enum kap_status fail_invalid_pattern(const char *fault, struct kap_str part, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "error parsing regexp: %s: `%.*s`", fault, KAP_STR_ARG(part));
@@ -54,7 +36,7 @@ static enum kap_status parse_pattern(struct kap_regex *re, struct kap_error *err
 {
     const struct kap_str pattern = kap_regex_pattern(re);
     KAP_AUTO_BUF struct kap_buf translated = { 0 };
-    if (count_valid_utf8_bytes(pattern) < pattern.n)
+    if (!kap_utf8_is_valid(pattern))
         return fail_invalid_pattern("invalid UTF-8", pattern, err);
     if (!kap_regex_translate_for_re2(pattern, &translated))
         return fail_invalid_pattern("invalid escape sequence", KAP_STR("\\C"), err);
@@ -188,43 +170,39 @@ struct kap_str kap_regex_pattern(const struct kap_regex *re)
     return kap_strn(re->pattern, re->n);
 }
 
-/* Returns `s` if it is valid UTF-8. Otherwise returns a copy in `copy` with U+FFFD for each invalid byte, which is how
- * Go reads such a text. In that case `*offsets`, unless `offsets` is NULL, receives an array that maps each offset of
- * the copy, including its end, to the offset in `s`. The caller frees it. */
-static struct kap_str repair_utf8(struct kap_str s, struct kap_buf *copy, size_t **offsets)
+/* Go reads each invalid byte of a text as U+FFFD, while RE2 would match no character there. So RE2 gets a repaired
+ * copy of such a text. */
+static bool match_repaired(const struct kap_regex *re, struct kap_str text)
 {
-    if (count_valid_utf8_bytes(s) == s.n)
-        return s;
-    if (offsets)
-        *offsets = KAP_ARRAY(size_t, 3 * s.n + 1);
-    for (size_t i = 0, width; i < s.n; i += width) {
-        const size_t from = copy->n;
-        uint32_t rune;
-        width = kap_utf8_decode(s.p + i, s.n - i, &rune);
-        if (width)
-            kap_buf_addn(copy, s.p + i, width);
-        else
-            kap_buf_adds(copy, "\xef\xbf\xbd");
-        for (size_t k = from; offsets && k < copy->n; k++)
-            (*offsets)[k] = i + (width ? k - from : 0);
-        width += width == 0;
-    }
-    if (offsets)
-        (*offsets)[copy->n] = s.n;
-    return kap_buf_str(copy);
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    kap_text_add_valid(&copy, text);
+    return kap_linear_match(re->linear, copy.p, copy.n, 0, NULL, 0);
 }
 
 enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str text, bool *ret, struct kap_error *err)
 {
     if (!re->linear)
         KAP_TRY(compile_pattern(drop_const(re), err));
-    KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    const struct kap_str s = repair_utf8(text.p ? text : KAP_STR(""), &copy, NULL);
-    *ret = kap_linear_match(re->linear, s.p, s.n, 0, NULL, 0);
+    *ret = kap_utf8_is_valid(text) ? kap_linear_match(re->linear, text.p ? text.p : "", text.n, 0, NULL, 0)
+                                   : match_repaired(re, text);
     return KAP_OK;
 }
 
 /* --- Replacement --- */
+
+/* Returns an array that maps each offset in `repaired`, including its end, to the offset in `text`, of which it is the
+ * repaired copy. Only offsets between characters are set. The caller frees the array. */
+static size_t *map_offsets(struct kap_str repaired, struct kap_str text)
+{
+    size_t *offsets = KAP_ARRAY(size_t, repaired.n + 1);
+    for (size_t from = 0, to = 0; from < repaired.n; offsets[from] = to) {
+        uint32_t rune;
+        const size_t width = kap_utf8_decode(text.p + to, text.n - to, &rune);
+        from += width ? width : strlen("\ufffd");
+        to += width ? width : 1;
+    }
+    return offsets;
+}
 
 static bool is_name_char(char c)
 {
@@ -297,11 +275,13 @@ enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str tex
 {
     if (!re->linear)
         KAP_TRY(compile_pattern(drop_const(re), err));
-    KAP_AUTO_BUF struct kap_buf copy = { 0 };
-    KAP_AUTO_FREE size_t *offsets = NULL;
     if (!text.p)
         text = KAP_STR("");
-    const struct kap_str s = repair_utf8(text, &copy, &offsets);
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    if (!kap_utf8_is_valid(text))
+        kap_text_add_valid(&copy, text);
+    const struct kap_str s = copy.n ? kap_buf_str(&copy) : text;
+    KAP_AUTO_FREE size_t *offsets = copy.n ? map_offsets(s, text) : NULL;
     size_t copied = 0; /* Number of bytes of `text` that are already processed. */
     /* RE2 is faster if it need not find the groups. */
     const size_t npairs = with.n && memchr(with.p, '$', with.n) ? re->ngroups + 1 : 1;
