@@ -90,8 +90,9 @@ static enum kap_status create_regex(struct kap_str pattern, struct kap_regex **r
     return KAP_OK;
 }
 
-/* The latest long patterns stay compiled, and their users share them. The handlers of a converted route tree each
- * exclude the same long lists of earlier routes, which would otherwise be compiled and stored once for each handler. */
+/* The latest costly patterns stay compiled, and their users share them. The handlers of a converted route tree each
+ * exclude the same long lists of earlier routes, which would otherwise be compiled and stored once for each handler. A
+ * template creates its regex at each call, and one with a Unicode class can take a tenth of a second to compile. */
 enum { CACHED_REGEXES = 64, CACHED_MIN_BYTES = 128, CACHED_MAX_BYTES = 4096 };
 static kap_mutex cache_lock = KAP_MUTEX("lambda/regex");
 static struct kap_regex *cache[CACHED_REGEXES]; /* Each has a reference. The most recently used one is first. */
@@ -118,9 +119,16 @@ static struct kap_regex *find_cached(struct kap_str pattern)
     return re;
 }
 
+static bool is_worth_caching(struct kap_str pattern)
+{
+    if (pattern.n >= CACHED_MIN_BYTES)
+        return pattern.n <= CACHED_MAX_BYTES;
+    return pattern.n > 0 && (memmem(pattern.p, pattern.n, "\\p", 2) || memmem(pattern.p, pattern.n, "\\P", 2));
+}
+
 enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
 {
-    if (pattern.n < CACHED_MIN_BYTES || pattern.n > CACHED_MAX_BYTES)
+    if (!is_worth_caching(pattern))
         return create_regex(pattern, ret, err);
     *ret = find_cached(pattern);
     if (*ret)

@@ -394,6 +394,17 @@ TEST(test_random_patterns_match_and_replace_consistently)
     for_seeds(2000, check_random_pattern);
 }
 
+TEST(test_a_pattern_with_a_unicode_class_is_compiled_once)
+{
+    static const char *const patterns[] = { "^\\pL{1,9}$", "^\\PN{1,9}$" };
+    for (size_t i = 0; i < KAP_COUNT(patterns); i++) {
+        struct kap_regex *first = compile(patterns[i]), *second = compile(patterns[i]);
+        assert_ptr_equal(first, second);
+        kap_regex_unref(first);
+        kap_regex_unref(second);
+    }
+}
+
 TEST(test_shared)
 {
     struct kap_regex *re = compile("a/b");
