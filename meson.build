@@ -76,10 +76,6 @@ if dependency('jansson').version().version_compare('<2.14') or (kafka.found() an
     add_project_arguments('-include', meson.current_source_dir() / 'src/base/compat/libraries.h', language: 'c')
 endif
 
-if get_option('zookeeper').allowed()
-    add_project_arguments('-DKAP_WITH_ZOOKEEPER', language: 'c')
-endif
-
 # Every folder adds its own files to `sources`; together they are one library.
 sources = []
 foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'oncall', 'stream', 'inputs', 'tasks',
