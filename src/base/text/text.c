@@ -16,6 +16,12 @@
 size_t kap_utf8_count_valid_bytes(struct kap_str s)
 {
     size_t at = 0;
+    /* Most texts are ASCII, which is skipped eight bytes at a time. */
+    for (uint64_t eight; s.n - at >= sizeof eight; at += sizeof eight) {
+        memcpy(&eight, s.p + at, sizeof eight);
+        if (eight & UINT64_C(0x8080808080808080))
+            break;
+    }
     uint32_t rune;
     for (size_t width = 1; width && at < s.n; at += width)
         width = (unsigned char)s.p[at] < 0x80 ? 1 : kap_utf8_decode(s.p + at, s.n - at, &rune);
