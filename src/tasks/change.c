@@ -324,7 +324,6 @@ static enum kap_status update_task(struct kap_tasks *t, struct kap_definition *o
     if (st == KAP_OK) {
         const bool is_newly_enabled = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
         def->modified_ns = kap_clock_wall(t->opt.clock);
-        def->has_legacy_quiet = old->has_legacy_quiet && kap_str_eq(old->script, def->script);
         const bool is_reload = rq->reload && old->enabled && !renamed;
         const bool begins_new_run = def->enabled && (is_newly_enabled || renamed || is_reload);
         /* The flag stays set for the whole run, because another member may see the reload only together with a later

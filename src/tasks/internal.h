@@ -56,14 +56,11 @@ struct kap_definition {
     /* Identifies the current run: the time at which the task was last enabled or reloaded. Events carry it, and it is
      * equal on all members. */
     int64_t run_ns;
-    /* The query times of this batch task are shifted by a hash of its ID. The flag is stored so that a run that release
-     * 0.3.0 began, without a shift, keeps the same times on all members. */
+    /* The query times of this batch task are shifted by a hash of its ID. The flag is stored with the run, so that all
+     * members use the same times. */
     bool is_spread;
     /* The task keeps its state, because this run began with a reload or, if the task is disabled, the next run will. */
     bool reloading;
-    /* Release 0.4.0 may have stored the script, so from().quiet() may also stand for rare() (script.c). Changing the
-     * script clears the flag. The stored JSON has its opposite, "plain-quiet", which releases up to 0.4.0 omit. */
-    bool has_legacy_quiet;
     /* The compressed history of a task's rule (versions.c). Templates have none. */
     struct kap_str versions;
     /* The file from which `kapacitor apply` or the load directory defines the task, or "". */
@@ -542,10 +539,6 @@ enum kap_status kap_tasks_handle_request(struct kap_tasks *t, enum kap_definitio
 enum kap_status kap_definition_build_graph(const struct kap_tasks *t, const struct kap_definition *def,
                                            bool is_template, struct kap_graph **ret, struct kap_tick_vars *vars,
                                            struct kap_json *warnings, struct kap_error *err);
-/* Makes from().quiet() imply rare() in the graph of a task that was defined with release 0.4.0, as it did in that
- * release. May wait for the control loop. */
-void kap_definition_apply_legacy_quiet(const struct kap_tasks *t, const struct kap_definition *def,
-                                       struct kap_graph *graph);
 /* Parses a script. An error message begins with "invalid TICKscript", as the API shows it. */
 enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err);
 

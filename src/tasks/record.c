@@ -90,7 +90,6 @@ struct kap_definition *kap_definition_copy(const struct kap_definition *d)
     copy->run_ns = d->run_ns;
     copy->is_spread = d->is_spread;
     copy->reloading = d->reloading;
-    copy->has_legacy_quiet = d->has_legacy_quiet;
     return copy;
 }
 
@@ -141,8 +140,8 @@ void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out)
         kap_json_member_bool(&j, "spread", true);
     if (d->reloading)
         kap_json_member_bool(&j, "reloading", true);
-    if (!d->has_legacy_quiet)
-        kap_json_member_bool(&j, "plain-quiet", true);
+    /* Without this key, a member of 0.7.0 would take from().quiet() for rare(), and report no lack of data. */
+    kap_json_member_bool(&j, "plain-quiet", true);
     if (d->file.n)
         kap_json_member_str(&j, "file", d->file);
     if (d->versions.n)
@@ -188,8 +187,6 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
     d->run_ns = kap_json_get_int(json, "run");
     d->is_spread = json_is_true(json_object_get(json, "spread"));
     d->reloading = json_is_true(json_object_get(json, "reloading"));
-    /* Release 0.4.0 gave each task that it defined a history. A task without one is older, or was imported. */
-    d->has_legacy_quiet = d->versions.n > 0 && !json_is_true(json_object_get(json, "plain-quiet"));
     const enum kap_status st = kap_tick_vars_from_json(json_object_get(json, "vars"), &d->vars, err);
     json_decref(json);
     if (st != KAP_OK) {

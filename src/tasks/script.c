@@ -2,9 +2,6 @@
  * The functions are declared in internal.h and, for kap_task_copy(), in task.h. */
 #include "tasks/internal.h"
 
-#include "config/definitions/overrides.h"
-#include "stream/nodes/sources/from.h"
-
 enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err)
 {
     if (kap_tick_parse(script, ret, err) == KAP_OK)
@@ -19,27 +16,6 @@ static void write_warning(void *ctx, int line, int character, const char *messag
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_buf_addf(&text, "line %d char %d: %s", line, character, message);
     kap_json_str(ctx, kap_buf_str(&text));
-}
-
-/* Returns whether the site has skipped release 0.4.0. A task does not show this, as 0.3.0 stored the same JSON. But
- * only such a site has the catalog entry for the classic texts (server/site_origin.h). */
-static bool has_skipped_release_4(const struct kap_tasks *t)
-{
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    struct kap_error ignored;
-    return kap_definitions_get(t->opt.definitions, KAP_DEFINITION_CONFIG, KAP_STR(KAP_CLASSIC_TEXTS_ID), &json,
-                               &ignored) == KAP_OK;
-}
-
-/* The script stays as it is, so that it still equals its file, and members of release 0.4.0 can run it. */
-void kap_definition_apply_legacy_quiet(const struct kap_tasks *t, const struct kap_definition *def,
-                                       struct kap_graph *graph)
-{
-    for (size_t i = 0; def->has_legacy_quiet && i < graph->n; i++) {
-        const struct kap_graph_node *node = graph->nodes[i];
-        if (node->type == &kap_node_from && node->quiet && !has_skipped_release_4(t))
-            ((struct kap_from *)node->config)->is_rare = true;
-    }
 }
 
 enum kap_status kap_definition_build_graph(const struct kap_tasks *t, const struct kap_definition *def,

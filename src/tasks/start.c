@@ -226,7 +226,6 @@ static enum kap_status evaluate_and_start(struct start *s)
     KAP_WORK_ON(work, KAP_WORK_TASK, { s->def->id });
     struct kap_graph *graph;
     KAP_TRY(kap_definition_build_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
-    kap_definition_apply_legacy_quiet(s->tasks, s->def, graph);
     if (s->from.buffered.buffer)
         kap_task_restrict_input_buffer(s->from.buffered.buffer, graph);
     /* An earlier start may still be replaying the input log for kap_backfill_replay_first(), which ends by writing the

@@ -52,7 +52,6 @@ static enum kap_status apply_template_to_task(struct kap_tasks *t, const struct 
     if (n > 0)
         kap_definition_set_dbrps(def, dbrps, n);
     kap_tick_script_free(script);
-    def->has_legacy_quiet = task->has_legacy_quiet && kap_str_eq(task->script, def->script);
     def->reloading = def->enabled;
     if (def->enabled)
         kap_definition_begin_run(def, kap_clock_wall(t->opt.clock));

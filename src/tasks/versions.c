@@ -5,8 +5,7 @@
  *
  * The history is part of the task's definition, so every member has it. It is stored as "versions": "FORMAT SIZE TEXT".
  * TEXT is the JSON array of SIZE bytes, compressed with zlib and encoded in base64. Its last element is the present
- * rule. A history in a later format is left as it is. Members that run a release without versions drop the history, and
- * the others add it again.
+ * rule. A history in a later format is left as it is.
  *
  * If two members change a task at the same time, the member whose change is replaced adds its version to the winner's
  * history. internal.h and task.h declare the functions. */
@@ -138,8 +137,7 @@ void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const 
 {
     json_t *versions = NULL, *now = make_rule(def), *before = old ? make_rule(old) : NULL;
     if (!json_equal(now, before) && decode_versions(def->versions, &versions)) {
-        /* The history may lack the old rule, if that predates versions or comes from a member whose release has
-         * none. */
+        /* The history lacks the old rule if the task was stored without one, as by an import. */
         if (old)
             add_version(versions, old, old->modified_ns, NULL);
         if (add_version(versions, def, kap_clock_wall(t->opt.clock), t->request))

@@ -182,8 +182,6 @@ TEST_WITH(a_measurement_that_is_written_only_on_errors, start, stop)
 }
 
 #define QUIET_SCRIPT "stream|from().measurement('m').quiet()"
-#define Q_HAS_NO_DATA \
-    "1 task got no data here yet (q): are their measurements written? Mark rare ones with from().rare()"
 
 TEST_WITH(quiet_does_not_hide_that_data_stop, start, stop)
 {
@@ -193,70 +191,21 @@ TEST_WITH(quiet_does_not_hide_that_data_stop, start, stop)
     says("data stopped coming here 21s ago for 1 task (q): are their measurements still written?");
 }
 
-/* Restarts the tasks. Meanwhile it removes keys from the stored task "q", to give it the form of an earlier release.
- * `keys` ends with NULL. */
-static void restart_without_keys(const char *const *keys)
+TEST_WITH(quiet_does_not_mean_rare_in_a_task_that_was_stored_without_plain_quiet, start, stop)
 {
     KAP_AUTO_BUF struct kap_buf stored = { 0 };
     struct kap_error err;
+    define("q", QUIET_SCRIPT);
     kap_tasks_free(api.tasks);
     OK(kap_definitions_get(definitions, KAP_DEFINITION_TASK, KAP_STR("q"), &stored, &err), &err);
-    json_t *task = json_loadb(stored.p, stored.n, 0, NULL);
-    for (; *keys; keys++)
-        assert_int_equal(json_object_del(task, *keys), 0);
+    json_auto_t *task = json_loadb(stored.p, stored.n, 0, NULL);
+    assert_true(json_is_true(json_object_get(task, "plain-quiet"))); /* Members of 0.7.0 need it. */
+    json_object_del(task, "plain-quiet");
     KAP_AUTO_FREE char *text = json_dumps(task, 0);
-    json_decref(task);
     OK(kap_definitions_put(definitions, KAP_DEFINITION_TASK, KAP_STR("q"), kap_str(text), &err), &err);
     start_tasks();
-}
-
-static void update_q(const char *body)
-{
-    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
-    struct kap_error err;
-    OK(kap_task_update_by(api.tasks, &(struct kap_task_author){ 0 }, KAP_STR("q"), kap_str(body), &ignored, &err),
-       &err);
-}
-
-static void says_later(const char *wanted)
-{
     now_ns += 80 * KAP_S;
-    says(wanted);
-}
-
-TEST_WITH(quiet_of_release_4_means_rare_until_the_script_changes, start, stop)
-{
-    define("q", QUIET_SCRIPT);
-    restart_without_keys((const char *const[]){ "plain-quiet", NULL });
-    says_later("");
-    update_q("{\"reload\": true, \"script\": \"" QUIET_SCRIPT "\", \"dbrps\": [{\"db\": \"other\", \"rp\": \"r\"}]}");
-    says_later("");
-    restart_without_keys((const char *const[]){ NULL });
-    says_later("");
-    update_q("{\"reload\": true, \"script\": \"" QUIET_SCRIPT "|log()\"}");
-    says_later(Q_HAS_NO_DATA);
-    restart_without_keys((const char *const[]){ NULL });
-    says_later(Q_HAS_NO_DATA);
-}
-
-TEST_WITH(quiet_of_an_imported_task_does_not_mean_rare, start, stop)
-{
-    define("q", QUIET_SCRIPT);
-    restart_without_keys((const char *const[]){ "plain-quiet", "versions", NULL });
-    says_later(Q_HAS_NO_DATA);
-    update_q("{\"dbrps\": [{\"db\": \"other\", \"rp\": \"r\"}]}"); /* This gives the task a history. */
-    restart_without_keys((const char *const[]){ NULL });
-    says_later(Q_HAS_NO_DATA);
-}
-
-TEST_WITH(quiet_of_a_site_from_release_3_does_not_mean_rare, start, stop)
-{
-    struct kap_error err;
-    define("q", QUIET_SCRIPT);
-    OK(kap_definitions_put(definitions, KAP_DEFINITION_CONFIG, KAP_STR("alert/default-texts"), KAP_STR("{}"), &err),
-       &err);
-    restart_without_keys((const char *const[]){ "plain-quiet", NULL });
-    says_later(Q_HAS_NO_DATA);
+    says("1 task got no data here yet (q): are their measurements written? Mark rare ones with from().rare()");
 }
 
 TEST_WITH(a_node_that_always_fails, start, stop)
