@@ -241,7 +241,6 @@ struct kap_config_cluster {
     int64_t gossip_sync_interval_ns;
     /* Number of members that run each task; 0 means all. */
     int64_t task_redundancy;
-    bool select_measurements;
     /* RPC addresses of the servers that form the cluster. */
     struct kap_strings join;
     /* Secret that servers must prove to each other in order to join. */
@@ -283,10 +282,10 @@ struct kap_config_alert {
     int64_t single_messages;
     /* Notifications contain action links, which acknowledge or silence an alert without a login. */
     bool answer_links;
-    /* What people are sent where no user has written a text: "report", "single-report" or "classic". If it is empty,
-     * the site's origin decides (server/site_origin.h). */
+    /* What people are sent where no user has written a text: "report" or "classic". Read it with
+     * kap_overrides_get_default_texts(). */
     struct kap_str default_texts;
-    /* "notify" or "text". If it is empty, the site's origin decides. */
+    /* "notify" or "text". Read it with kap_overrides_get_mentions_in_data(). */
     struct kap_str mentions_in_data;
     /* The tags that say what an alert is about (alerts/state/events/identity.h). If it is empty, a default applies. */
     struct kap_strings subject_tags;

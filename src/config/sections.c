@@ -237,7 +237,6 @@ static void cluster_init(void *config)
     *(struct kap_config_cluster *)config = (struct kap_config_cluster){ .bind_address = KAP_STR(":9090"),
                                                                         .advertise_address = KAP_STR(""),
                                                                         .roles = { worker_role, 1 },
-                                                                        .select_measurements = true,
                                                                         .shared_secret = KAP_STR("") };
 }
 static const struct kap_prop cluster_props[] = {
@@ -254,8 +253,6 @@ static const struct kap_prop cluster_props[] = {
         "Time between exchanges of the full list of members. 0: 30 s."),
     SET(INT, struct kap_config_cluster, task_redundancy, "task-redundancy", "0",
         "Number of members that run each task. 0: all."),
-    KEY(BOOL, struct kap_config_cluster, select_measurements, "select-measurements",
-        "Accepted, without effect: each member gets all measurements."),
     KEY(STRINGS, struct kap_config_cluster, join, "join",
         "RPC addresses of the servers that form one cluster, such as [\"serverA:9091\", \"serverB:9091\"]. The list "
         "may be "
@@ -368,12 +365,12 @@ static const struct kap_prop alert_props[] = {
         "With console-url: mail, chats and push messages have links by which their alert is acknowledged or silenced "
         "without a login."),
     KEY(STRING, struct kap_config_alert, default_texts, "default-texts",
-        "What mail, chats and push messages say where you have written no text: \"report\", \"single-report\" for "
-        "plain lists of several alerts as in 0.4.0, or \"classic\" for the texts of InfluxData's Kapacitor. Default: "
-        "report for a new site, else the texts that it had. Must be equal on all members."),
+        "What mail, chats and push messages say where you have written no text: \"report\", or \"classic\" for the "
+        "texts of InfluxData's Kapacitor. Default: classic for an imported site, else report. Must be equal on all "
+        "members."),
     KEY(STRING, struct kap_config_alert, mentions_in_data, "mentions-in-data",
         "Whether @name in a tag, field or label notifies that person or group in a chat: \"notify\" or \"text\". Data "
-        "never notify a whole channel. Default: notify for a site that began with 0.4.0 or earlier, else text."),
+        "never notify a whole channel. Default: text, unless an import or an upgrade has stored notify."),
     KEY(STRINGS, struct kap_config_alert, subject_tags, "subject-tags",
         "The first of these tags that an alert has says what it is about. Default: agent_host, host, host.name, "
         "hostname, the objects of Kubernetes down to pod and node, instance, entity. Must be equal on all members."),
@@ -389,9 +386,10 @@ static enum kap_status check_alert(const void *config, struct kap_error *err)
     const struct kap_config_alert *c = config;
     if (c->resolve_timeout_ns < KAP_S || c->resolve_timeout_ns > 87600 * KAP_HOUR)
         return kap_fail(err, KAP_EINVAL, "resolve-timeout must be between 1s and 87600h");
+    /* Existing files may have "single-report", which means "report". */
     if (c->default_texts.n && !kap_str_is(c->default_texts, "report") && !kap_str_is(c->default_texts, "classic") &&
         !kap_str_is(c->default_texts, "single-report"))
-        return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\", \"single-report\" or \"classic\"");
+        return kap_fail(err, KAP_EINVAL, "default-texts must be \"report\" or \"classic\"");
     if (c->mentions_in_data.n && !kap_str_is(c->mentions_in_data, "notify") && !kap_str_is(c->mentions_in_data, "text"))
         return kap_fail(err, KAP_EINVAL, "mentions-in-data must be \"notify\" or \"text\"");
     return KAP_OK;

@@ -35,7 +35,7 @@ const char *kap_config_describe_key(const struct kap_config *c, const struct kap
 }
 
 /* Keys that are ignored without a note. Files that date from Kapacitor 0.x or 1.0 still have them, and its later
- * versions ignore them silently too. */
+ * versions ignore them silently too. The last one is in files that `kapacitord config` of 0.7.0 has printed. */
 static const struct {
     const char *section, *key;
 } outdated_keys[] = {
@@ -43,6 +43,7 @@ static const struct {
     { "", "reporting-disabled" },
     { "reporting", "enterprise-url" },
     { "reporting", "stats-interval" },
+    { "cluster", "select-measurements" },
 };
 
 static bool is_outdated(const struct kap_section *def, struct kap_str key)

@@ -18,7 +18,7 @@
 #include "server/kafka/kafka_inputs.h"
 #include "server/systemd_notify.h"
 #include "server/routes.h"
-#include "server/site_origin.h"
+#include "server/mentions_conversion.h"
 #include "alerts/handlers/handlers.h"
 #include "server/import/shadow.h"
 #include "storage/damage.h"
@@ -78,7 +78,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->changes = kap_changes_new();
     const struct kap_history_listener listener = kap_daemon_history_listener(d);
     d->history = kap_history_new(d->config, &d->time.clock, d->data_dir, d->identity.server_id, &listener);
-    KAP_TRY(kap_site_origin_examine(d->data_dir, d->identity.server_id, d->history, err));
+    KAP_TRY(kap_mentions_convert(d->data_dir, d->identity.server_id, err));
     kap_daemon_register_part(d, KAP_PART_IMPORT);
     KAP_TRY(kap_import_run(d->config, &d->identity, d->data_dir, &d->import, err));
     kap_daemon_register_part(d, KAP_PART_CATALOG);

@@ -50,8 +50,7 @@ void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark)
 /* Sets or reads a stored flag that says that entries were lost, and have not been received from other members yet. */
 void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete);
 bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db);
-/* Sets or reads a stored flag that says that the server has examined which release the catalog comes from. Releases up
- * to 0.4.0 ignore it. */
+/* Sets or reads a stored flag that says that the catalog no longer needs server/mentions_conversion.h. */
 void kap_catalog_db_set_origin_known(struct kap_catalog_db *db);
 bool kap_catalog_db_is_origin_known(struct kap_catalog_db *db);
 /* Keeps a copy of an entry that another member's version has replaced or deleted, so that the user can recover it. */

@@ -10,7 +10,6 @@ import gzip
 import html
 import json
 import pathlib
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -82,46 +81,39 @@ class DefaultTexts(unittest.TestCase):
         member.write_config('[alert]\ndefault-texts = "short"\n')
         result = subprocess.run(member.command(), capture_output=True, text=True, timeout=30)
         self.assertNotEqual(result.returncode, 0)
-        self.assertIn('default-texts must be "report", "single-report" or "classic"', result.stderr)
+        self.assertIn('default-texts must be "report" or "classic"', result.stderr)
 
-    def test_a_new_site_keeps_reports_even_if_only_its_catalog_remains(self):
-        member, = self.open_cluster('new')
-        self.define_alert(member.start())
-        self.expect_subject(member, REPORT)
-        self.assertEqual(member.stop(), 0)
-        for folder in 'history', 'checkpoints':
-            shutil.rmtree(member.folder / 'data' / folder, ignore_errors=True)
-        for path in (member.folder / 'data').glob('*.checkpoint'):
-            path.unlink()
-        self.expect_subject(member.start(), REPORT)
-
-    def test_a_site_of_0_4_0_keeps_reports(self):
-        for member, missing in zip(self.open_cluster('one', 'two'), ('history', 'checkpoints')):
-            with self.subTest(missing=missing):
-                unpack('data-dir-0.4.0.tar.xz', member)
-                shutil.rmtree(member.folder / 'data' / missing)
-                member.write_config(self.config + '[alert]\nhistory-age = "0s"\n')  # The history of the archive must not expire.
+    def test_the_data_of_a_release_do_not_choose_the_texts(self):
+        for member, archive in zip(self.open_cluster('new', 'three', 'four'), (None, 'catalog-0.3.0.tar.xz', 'data-dir-0.4.0.tar.xz')):
+            with self.subTest(archive):
+                if archive:
+                    unpack(archive, member)
                 self.define_alert(member.start())
+                self.restart(member)
                 self.expect_subject(member, REPORT)
+                self.assertEqual(member.log.read_text().count('the default texts change'), 1 if archive else 0)
 
-    def test_a_site_of_0_4_0_keeps_its_texts_of_groups_and_of_a_deadman_until_it_sets_the_key(self):
-        member, = self.open_cluster('old')
-        unpack('data-dir-0.4.0.tar.xz', member)
+    def test_a_file_with_deleted_settings_starts_and_has_reports_for_groups_and_a_deadman(self):
+        member, = self.open_cluster('new')
+        member.write_config(self.config + '[alert]\ndefault-texts = "single-report"\n')
+        member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\nselect-measurements = true\n'))
+        self.assertIn('select-measurements', member.config.read_text())
         self.define_alert(member.start())
+        self.assertNotIn('select-measurements', member.log.read_text())
         member.post('/alerts/topics/texts/handlers', {'id': 'group', 'kind': 'smtp', 'group': {'by': ['id'], 'wait': 0}, 'options': {'to': ['ben@example.org']}})
         member.post('/tasks', {'id': 'dead', 'status': 'enabled', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}],
                                'script': "stream|from().groupBy('host')|deadman(0.0, 1s).id('{{ .Group }}').stateChangesOnly().email('ann@example.org')"})
         wait_for('the deadman runs', lambda: 'dead' in member.running())
-        self.assertEqual(self.expect_subject(member, 'CRITICAL: {}')[1].strip(), 'h1 is CRITICAL (alertname=texts)')
-        self.mailbox.read('host=h1 is dead: 0.000 points/1s.')
-        self.restart(member, '[alert]\ndefault-texts = "report"\n')
-        wait_for('the deadman runs', lambda: 'dead' in member.running())
         self.expect_subject(member, 'CRITICAL: host={}, no data for 1s')
-        wait_for('the report of the group', lambda: ('ben@example.org', REPORT.format('h2')) in [(m['To'], m['Subject']) for m in self.mailbox.mails])
+        wait_for('the report of the group', lambda: ('ben@example.org', REPORT.format('h1')) in [(m['To'], m['Subject']) for m in self.mailbox.mails])
 
-    def test_a_site_of_0_3_0_keeps_classic_texts_until_it_sets_the_key(self):
+    def import_kapacitor(self, member):
+        (member.folder / 'data').mkdir()
+        (member.folder / 'data/kapacitor.db').write_bytes(gzip.decompress((HERE.parent / 'vectors/stock/kapacitor-1.5.7.db.gz').read_bytes()))
+
+    def test_an_imported_site_keeps_classic_texts_until_it_sets_the_key(self):
         member, = self.open_cluster('old')
-        unpack('catalog-0.3.0.tar.xz', member)
+        self.import_kapacitor(member)
         self.define_alert(member.start())
         self.expect_subject(member, CLASSIC)
         self.restart(member, '[alert]\ndefault-texts = "report"\n')
@@ -131,8 +123,7 @@ class DefaultTexts(unittest.TestCase):
 
     def test_an_imported_site_keeps_classic_texts_also_on_a_member_that_is_added(self):
         old, new = self.open_cluster('old', 'new')
-        (old.folder / 'data').mkdir()
-        (old.folder / 'data/kapacitor.db').write_bytes(gzip.decompress((HERE.parent / 'vectors/stock/kapacitor-1.5.7.db.gz').read_bytes()))
+        self.import_kapacitor(old)
         self.cluster.start()
         self.define_alert(old)
         self.expect_subject(old, CLASSIC)

@@ -40,7 +40,7 @@ class Mentions(unittest.TestCase):
         wait_equal('the number of messages', lambda: len(self.posts), count)
         return (self.posts[-1]['text'] or self.posts[-1]['attachments'][0]['text']).replace('\u200b', '_')
 
-    def test_the_origin_of_the_site_decides_unless_the_key_is_set(self):
+    def test_converted_data_keep_their_mentions_unless_the_key_is_set(self):
         for config, archive, expected in (('', None, '@_dba'), (NOTIFY, None, '@dba'), ('', 'catalog-0.3.0.tar.xz', '@dba'),
                                           ('', 'data-dir-0.4.0.tar.xz', '@dba'),
                                           ('[alert]\nmentions-in-data = "text"\n', 'data-dir-0.4.0.tar.xz', '@_dba')):

@@ -100,7 +100,7 @@ class Messages(unittest.TestCase):
             text = wait_for('the recovery', lambda: find_text('Resolved: An alert of t/night had reached nobody'), MARGIN_S)
             self.assertNotIn('correct the schedule', text)
 
-    def test_a_page_begins_with_the_headline_unless_the_site_has_older_texts(self):
+    def test_a_page_begins_with_the_headline_unless_the_site_has_classic_texts(self):
         def receive_page(texts):
             pages = []
             with Scene(BUILD, 1) as scene:
@@ -115,7 +115,7 @@ class Messages(unittest.TestCase):
                 scene.first.write('m v=2')
                 return wait_for('the page', lambda: [page for page in pages if 'nobody was notified' in page], MARGIN_S)[0]
         self.assertRegex(receive_page('report'), '^An alert of t/night has reached nobody: the schedule night does not exist')
-        self.assertRegex(receive_page('single-report'), r'^(at \S+: )?the schedule night does not exist')
+        self.assertRegex(receive_page('classic'), r'^(at \S+: )?the schedule night does not exist')
 
 
 class OneCause(unittest.TestCase):

@@ -116,8 +116,8 @@ class SeveralAlerts(Case):
             self.assertEqual(query, f'?filter=topic%3Dops%20{term}')
             self.assertEqual(sorted(e['id'] for e in self.member.get(f'/alerts/events{query}')['events']), ['cpu:a', 'cpu:b', 'cpu:c'])
 
-    def test_open_has_no_filter_with_older_texts(self):
-        self.start('[alert]\nsingle-messages = 1\ndefault-texts = "single-report"\n', has_links=True)
+    def test_open_has_no_filter_with_classic_texts(self):
+        self.start('[alert]\nsingle-messages = 1\ndefault-texts = "classic"\n', has_links=True)
         self.add_rule('cpu')
         self.add_chat('burst')
         self.member.write('\n'.join(f'cpu,host={host} v=95' for host in 'abc'))

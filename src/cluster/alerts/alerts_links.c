@@ -59,7 +59,6 @@ void alerts_find_rule_facts(void *ctx, const struct kap_event *ev, struct kap_ar
     struct kap_alerts *a = ctx;
     const struct kap_str texts = a->overrides ? kap_overrides_get_default_texts(a->overrides) : KAP_STR("report");
     ret->uses_classic_texts = kap_str_is(texts, "classic");
-    ret->has_only_single_reports = kap_str_is(texts, "single-report");
     ret->has_mentions_in_data = a->overrides && kap_str_is(kap_overrides_get_mentions_in_data(a->overrides), "notify");
     if (!ret->wants_templates && (ret->uses_classic_texts || kap_event_has_labels(ev)))
         return;

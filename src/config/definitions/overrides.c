@@ -20,8 +20,8 @@ struct kap_overrides {
     kap_mutex change_lock;
     /* The configuration in effect, and the one without overrides. */
     _Atomic(const struct kap_config *) current, base;
-    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID, or KAP_SINGLE_REPORT_ID. */
-    atomic_bool has_classic_entry, has_single_report_entry;
+    /* The catalog has the entry KAP_CLASSIC_TEXTS_ID, or KAP_NOTIFYING_MENTIONS_ID. */
+    atomic_bool has_classic_entry, has_mentions_entry;
     /* All configurations that were built or passed in by a reload. They are freed with this object. Only the control
      * loop uses the array. */
     struct kap_config **owned;
@@ -72,16 +72,16 @@ static void list_add(struct override_list *l, struct kap_str id, json_t *json)
     };
 }
 
-static bool is_default_texts_entry(struct kap_str id)
+static bool is_default_entry(struct kap_str id)
 {
-    return kap_str_is(id, KAP_CLASSIC_TEXTS_ID) || kap_str_is(id, KAP_SINGLE_REPORT_ID);
+    return kap_str_is(id, KAP_CLASSIC_TEXTS_ID) || kap_str_is(id, KAP_NOTIFYING_MENTIONS_ID);
 }
 
 /* Adds a stored override to the list `ctx`. A damaged one is logged and skipped. */
 static bool read_override(void *ctx, struct kap_str id, struct kap_str text)
 {
     struct override_list *l = ctx;
-    if (is_default_texts_entry(id))
+    if (is_default_entry(id))
         return true;
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     if (json_is_object(json_object_get(json, "options"))) {
@@ -176,10 +176,10 @@ static void note_entry(struct kap_overrides *o, const char *id, atomic_bool *exi
         atomic_store(exists, st == KAP_OK);
 }
 
-static void read_default_texts(struct kap_overrides *o)
+static void read_default_entries(struct kap_overrides *o)
 {
     note_entry(o, KAP_CLASSIC_TEXTS_ID, &o->has_classic_entry);
-    note_entry(o, KAP_SINGLE_REPORT_ID, &o->has_single_report_entry);
+    note_entry(o, KAP_NOTIFYING_MENTIONS_ID, &o->has_mentions_entry);
 }
 
 /* Called by the registry of definitions when any member has changed an override. */
@@ -187,8 +187,8 @@ static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str i
 {
     struct kap_overrides *o = ctx;
     struct kap_error err;
-    if (is_default_texts_entry(id)) {
-        read_default_texts(o);
+    if (is_default_entry(id)) {
+        read_default_entries(o);
         return;
     }
     if (o->opt.skip)
@@ -212,7 +212,7 @@ enum kap_status kap_overrides_new(const struct kap_overrides_options *options, s
     atomic_init(&o->current, options->base);
     atomic_init(&o->base, options->base);
     kap_mutex_init(&o->change_lock, "definitions/overrides:change");
-    read_default_texts(o);
+    read_default_entries(o);
     enum kap_status st = options->skip ? KAP_OK : apply_overrides(o, err);
     if (st == KAP_OK)
         st = kap_definitions_register(options->definitions, KAP_DEFINITION_CONFIG, &override_type, o, err);
@@ -244,11 +244,9 @@ const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
 struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o)
 {
     const struct kap_config_alert *alert = kap_config_section(o->opt.base, "alert");
-    if (alert->default_texts.n)
-        return alert->default_texts;
-    if (atomic_load(&o->has_classic_entry))
-        return KAP_STR("classic");
-    return kap_str(atomic_load(&o->has_single_report_entry) ? "single-report" : "report");
+    const bool is_classic = alert->default_texts.n ? kap_str_is(alert->default_texts, "classic")
+                                                   : atomic_load(&o->has_classic_entry);
+    return kap_str(is_classic ? "classic" : "report");
 }
 
 struct kap_str kap_overrides_get_mentions_in_data(const struct kap_overrides *o)
@@ -256,7 +254,7 @@ struct kap_str kap_overrides_get_mentions_in_data(const struct kap_overrides *o)
     const struct kap_config_alert *alert = kap_config_section(o->opt.base, "alert");
     if (alert->mentions_in_data.n)
         return alert->mentions_in_data;
-    return kap_str(atomic_load(&o->has_classic_entry) || atomic_load(&o->has_single_report_entry) ? "notify" : "text");
+    return kap_str(atomic_load(&o->has_classic_entry) || atomic_load(&o->has_mentions_entry) ? "notify" : "text");
 }
 
 /* --- Updates from the API --- */

@@ -57,16 +57,16 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
 
 /* The ID and the content of the entry that makes "classic" the site's default for [alert] default-texts. It is stored
  * among the overrides, so all members have it. Unlike an override, it yields to the configuration file, and it also
- * applies if overrides are disabled. server/site_origin.h says when it is written. */
+ * applies if overrides are disabled. The import of Kapacitor's data writes it, and it also implies the next entry. */
 #define KAP_CLASSIC_TEXTS_ID "alert/default-texts"
 #define KAP_CLASSIC_TEXTS_JSON "{\"options\":{\"default-texts\":\"classic\"}}"
 
-/* The entry that makes "single-report" the default in the same way. Members of 0.4.0 receive it during an upgrade, so
- * it has the form of an override that sets nothing. */
-#define KAP_SINGLE_REPORT_ID "smtp/default-texts"
-#define KAP_SINGLE_REPORT_JSON "{\"options\":{}}"
+/* The entry that makes "notify" the default of [alert] mentions-in-data in the same way. The ID does not name its
+ * purpose, but catalogs have stored it. server/mentions_conversion.h says when it is written. */
+#define KAP_NOTIFYING_MENTIONS_ID "smtp/default-texts"
+#define KAP_NOTIFYING_MENTIONS_JSON "{\"options\":{}}"
 
-/* Returns the value of [alert] default-texts, by the configuration or else by these entries. Thread-safe. */
+/* Returns "report" or "classic", by [alert] default-texts or else by these entries. Thread-safe. */
 struct kap_str kap_overrides_get_default_texts(const struct kap_overrides *o);
 /* Returns the value of [alert] mentions-in-data in the same way. Thread-safe. */
 struct kap_str kap_overrides_get_mentions_in_data(const struct kap_overrides *o);

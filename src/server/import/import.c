@@ -105,7 +105,7 @@ static void put_entry(struct kap_import *t, int kind, struct kap_str id, struct 
     kap_catalog_db_put(t->catalog, &row, NULL, NULL, 0);
 }
 
-/* Makes the site keep the texts of Kapacitor's notifications (server/site_origin.h), unless it has had alerts of its
+/* Makes the site keep the texts of Kapacitor's notifications (KAP_CLASSIC_TEXTS_ID), unless it has had alerts of its
  * own. Call it before the first definition is written, so that an interrupted import is not mistaken for such a
  * site. */
 static void keep_classic_texts(struct kap_import *t)

@@ -105,7 +105,7 @@ enum kap_status kap_handler_try_texts(const struct kap_handler *h, struct kap_er
     return KAP_OK;
 }
 
-/* --- The default text for programs, incident services and sites with older texts; others get a report --- */
+/* --- The default text for programs, incident services and sites with classic texts; others get a report --- */
 
 static bool is_in_text(struct kap_str text, struct kap_str part)
 {

@@ -116,7 +116,7 @@ static void add_rule_name(struct kap_buf *filter, const struct kap_event *group)
 }
 
 /* Returns the URL of the link "Open". For a report about several alerts, that is the list at `page`, filtered by their
- * topic and common tags. Sites with older default texts keep the whole list. */
+ * topic and common tags. Sites with the classic texts keep the whole list. */
 static struct kap_str make_open_url(const struct kap_handler_env *env, struct kap_str page, struct kap_arena *arena)
 {
     const struct kap_link_env *links = &env->links;
@@ -125,7 +125,7 @@ static struct kap_str make_open_url(const struct kap_handler_env *env, struct ka
     const struct kap_event *first = links->events[0];
     struct kap_rule_facts rule = { 0 };
     env->find_rule_facts(env->ctx, first, arena, &rule);
-    if (rule.uses_classic_texts || rule.has_only_single_reports)
+    if (rule.uses_classic_texts)
         return page;
     KAP_AUTO_BUF struct kap_buf filter = { 0 }, url = { 0 };
     bool has_one_topic = true; /* A message to a contact may have the alerts of several. */

@@ -82,7 +82,7 @@ struct kap_str kap_problem_report_make_page_title(const struct kap_handler_env *
     if (ev->group_data || !env->find_rule_facts || !kap_problem_report_make(ev, arena, &problem))
         return ev->message;
     env->find_rule_facts(env->ctx, ev, arena, &rule);
-    if (rule.uses_classic_texts || rule.has_only_single_reports)
+    if (rule.uses_classic_texts)
         return ev->message;
     if (problem.cause.n == 0)
         return problem.headline;

@@ -192,7 +192,7 @@ static struct kap_str make_labelled_headline(const struct kap_event *ev, struct 
     return kap_str(kap_arena_printf(arena, "%.*s (%.*s)", KAP_STR_ARG(text), KAP_STR_ARG(subject)));
 }
 
-static void describe_labelled(struct builder *m, const struct kap_rule_facts *rule)
+static void describe_labelled(struct builder *m)
 {
     const struct kap_event *ev = m->ev;
     struct kap_report *r = &m->report;
@@ -208,7 +208,7 @@ static void describe_labelled(struct builder *m, const struct kap_rule_facts *ru
     else if (ev->details.n > LINE_BYTES)
         r->description = ev->details; /* The title has only the beginning of such a long message. */
     struct kap_problem_report problem;
-    if (!rule->has_only_single_reports && kap_problem_report_make(ev, m->arena, &problem)) {
+    if (kap_problem_report_make(ev, m->arena, &problem)) {
         r->headline = problem.headline;
         r->description = problem.advice;
         add_row(m, &r->facts, KAP_STR("Cause"), problem.cause);
@@ -276,7 +276,7 @@ static struct kap_report describe_alert(const struct kap_event *ev, const struct
     struct builder m = { ev, arena, { .level = ev->level, .value = KAP_STR(""), .description = KAP_STR("") } };
     struct kap_report *r = &m.report;
     if (kap_event_has_labels(ev))
-        describe_labelled(&m, rule);
+        describe_labelled(&m);
     else
         describe_scripted(&m, rule);
     for (uint32_t i = 0; i < ev->tags->n; i++)
@@ -484,7 +484,7 @@ static struct kap_report report_several(const struct kap_handler_env *env, const
         return r;
     struct kap_notified_alerts all = kap_notified_alerts_list(env);
     const struct kap_rule_facts rule = find_facts(env, all.n ? all.v[0] : summary, arena);
-    if (all.n && !rule.uses_classic_texts && !rule.has_only_single_reports) {
+    if (all.n && !rule.uses_classic_texts) {
         r = all.n + all.nomitted == 1 ? describe_member(all.v[0], &rule, arena)
                                       : describe_list(env, summary, &all, arena);
         r.replaces = parts;

@@ -12,11 +12,9 @@ struct kap_rule_facts {
     /* The caller sets this to get the templates instead of the facts for a report. */
     bool wants_templates;
 
-    /* --- For a report (report.h); an alert with labels has only the first two --- */
+    /* --- For a report (report.h); an alert with labels has only the first --- */
     /* The site has chosen the texts of Kapacitor 1.5.7, so there is no report. The following facts are then zero. */
     bool uses_classic_texts;
-    /* The site has the texts of release 0.4.0: bursts and groups are plain lists, and a deadman keeps its message. */
-    bool has_only_single_reports;
     bool has_message, has_details; /* The script sets its own message, or its own details. */
     struct kap_str value;          /* The value that caused the alert, such as "used is 97". */
     struct kap_str rule;           /* The condition in words, such as "alerts if used is more than 90 for 5m". */

@@ -262,6 +262,5 @@ void kap_alert_find_facts(const struct kap_graph *g, const struct kap_event *ev,
     }
     ret->value = kap_arena_str(arena, kap_buf_str(&value));
     ret->rule = kap_arena_str(arena, kap_buf_str(&rule));
-    if (!ret->has_only_single_reports)
-        describe_deadman(node, &m, ev, arena, ret);
+    describe_deadman(node, &m, ev, arena, ret);
 }
