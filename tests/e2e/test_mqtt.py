@@ -18,21 +18,19 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 
 
 class Topics(unittest.TestCase):
-    def test_topic_behind_mqtt_reaches_all_that_0_3_0_or_0_4_0_reached(self):
-        cases = [  # the properties; the MQTT topics; the alert topics
-            (".mqtt('site/a')", ['site/a'], []),
-            (".topic('own').mqtt('site/a')", ['site/a'], ['own']),
-            (".mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops']),
-            (".mqtt('ops').topic('ops')", ['ops'], ['ops']),
-            (".mqtt('').topic('ops')", ['ops'], ['ops']),
-            (".mqtt('site/a').topic('')", ['site/a'], []),
-            (".topic('own').mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops', 'own']),
-            (".topic('ops').mqtt('site/a').topic('ops')", ['ops', 'site/a'], ['ops']),
-            (".mqtt('site/a').topic('ops').stateChangesOnly().topic('own')", ['ops', 'site/a'], ['own']),
-            (".mqtt('site/a').topic('site/b')", ['site/a', 'site/b'], []),
-            (".topic('own').mqtt('a-{{ .Level }}').topic('b-{{ .Level }}')", ['a-CRITICAL', 'b-CRITICAL'], ['own']),
-            (".mqtt('site/a').topic('own').mqtt('site/b').topic('ops')", ['ops', 'own', 'site/a', 'site/b'], ['ops']),
-            (".mqtt('site/a').topic('ops').mqtt('site/b')", ['ops', 'site/a', 'site/b'], ['ops'])]
+    def test_topic_behind_mqtt_only_replaces_the_mqtt_topic_and_lost_handlers_are_reported(self):
+        cases = [  # the properties; the MQTT topics; the alert topics; whether TaskFails is raised
+            (".mqtt('site/a')", ['site/a'], [], False),
+            (".topic('own').mqtt('site/a')", ['site/a'], ['own'], False),
+            (".mqtt('site/a').topic('ops')", ['ops'], [], True),
+            (".mqtt('').topic('ops')", ['ops'], [], True),
+            (".mqtt('').topic('schedule:db')", ['schedule:db'], [], True),
+            (".mqtt('').topic('unhandled')", ['unhandled'], [], False),
+            (".topic('own').mqtt('site/a').topic('ops')", ['ops'], ['own'], True),
+            (".topic('ops').mqtt('site/a').topic('ops')", ['ops'], ['ops'], False),
+            (".mqtt('site/a').topic('ops').stateChangesOnly().topic('own')", ['ops'], ['own'], False),
+            (".topic('own').mqtt('a-{{ .Level }}').topic('b-{{ .Level }}')", ['b-CRITICAL'], ['own'], False),
+            (".mqtt('site/a').topic('ops').mqtt('site/b')", ['ops', 'site/b'], [], True)]
         scene, (port,) = self.enterContext(Scene(BUILD, 1)), free_ports(1)
         log, conf = scene.cluster.folder / 'log', scene.cluster.folder / 'conf'
         conf.write_text(f'user root\nlistener {port} 127.0.0.1\nallow_anonymous true\nlog_type all\nlog_dest file {log}\n')
@@ -42,7 +40,7 @@ class Topics(unittest.TestCase):
         sinks = {topic: scene.open_sink() for topic in ('ops', 'own')}
         for topic, sink in sinks.items():
             scene.add_handler(topic, 'page', sink)
-        for i, (properties, _, _) in enumerate(cases):  # The log of Mosquitto shows the length of a message, which names the case.
+        for i, (properties, *_) in enumerate(cases):  # The log of Mosquitto shows the length of a message, which names the case.
             scene.define(f't{i}', f"stream|from().measurement('m')|alert().id('t{i}').message('{'x' * (i + 1)}').crit(lambda: TRUE){properties}")
         scene.first.write('m v=1')
 
@@ -51,10 +49,19 @@ class Topics(unittest.TestCase):
         wait_for('all are published', lambda: len(list_published()) >= sum(len(case[1]) for case in cases), 30)
         wait_for('all are sent', lambda: sum(len(sink.all()) for sink in sinks.values()) >= sum(len(case[2]) for case in cases), 30)
         wait_delivered([scene.first])
-        for i, (properties, mqtt_topics, alert_topics) in enumerate(cases):
+        for i, (properties, mqtt_topics, alert_topics, _) in enumerate(cases):
             with self.subTest(properties):
                 self.assertEqual(sorted(topic for topic, size in list_published() if int(size) == i + 1), mqtt_topics)
                 self.assertEqual([topic for topic, sink in sinks.items() for d in sink.all() if d.event['id'] == f't{i}'], alert_topics)
+        failing = {f't{i}' for i, case in enumerate(cases) if case[3]}
+        wait_for('each loss pages', lambda: all(scene.list_levels('TaskFails', {'task': task}) for task in failing), 30)
+        self.assertEqual(len(scene.list_problems('TaskFails')), len(failing))
+        status = scene.first.client('kapacitor', 'status', check=False)
+        self.assertNotEqual(status[0], 0)
+        self.assertIn('task t3: topic() behind mqtt() sets only the MQTT topic, so no handler of the topic ops is notified', status[1])
+        self.assertIn('the MQTT topic site/a gets nothing', status[1])
+        scene.first.request('PATCH', '/kapacitor/v1/tasks/t3', {'script': "stream|from()|alert().topic('ops').mqtt('ops')", 'reload': True})
+        wait_for('the corrected task recovers', lambda: scene.list_levels('TaskFails', {'task': 't3'})[-1] == 'OK', 60)
 
 
 @soak_only

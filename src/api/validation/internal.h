@@ -145,6 +145,8 @@ void validation_add_handler(struct validation *v, const json_t *body);
 /* Registers the alert nodes of the current task with their topics. Warns if one drops a tag that a handler matches, or
  * has the same event IDs as another proposed node. */
 void validation_add_alerts(struct validation *v, const struct kap_graph *g);
+/* Warns if a call of topic() behind mqtt() keeps the events of an alert node from an alert topic or an MQTT topic. */
+void validation_check_mqtt_topics(struct validation *v, const struct kap_graph_node *node);
 /* Warns if the topic will have no handler after the proposal. */
 void validation_require_handler(struct validation *v, struct kap_str topic);
 /* Checks the stored tasks against the proposed handlers and alert nodes, for dropped tags and equal event IDs. Call it

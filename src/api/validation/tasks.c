@@ -50,6 +50,8 @@ static void check_node(struct validation *v, const struct kap_graph_node *node)
         validation_warn(v, "unknown-name", "the configuration has no [[prometheus]] section, which queryProm needs");
     for (size_t i = 0; i < node->nhandlers; i++)
         validation_check_service(v, node->handlers[i].type, node->handlers[i].options);
+    if (node->type == &kap_node_alert)
+        validation_check_mqtt_topics(v, node);
     if (node->type == &kap_node_alert && kap_alert_topic(node).n && node->nhandlers == 0 &&
         !(v->site->topics && kap_topics_count_globals(v->site->topics, node, &changes_only)))
         validation_require_handler(v, kap_alert_topic(node));

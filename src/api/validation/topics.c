@@ -1,6 +1,7 @@
 /* Finds mistakes between the tasks that publish to a topic and the topic's handlers:
  * - The topic has no handler.
  * - A handler's match (the expression that selects its events) needs a tag that the alerts of a task lack.
+ * - A call of topic() behind mqtt() misses a topic that the script names.
  * - Two alert nodes produce the same event IDs, so that their alerts cannot be told apart.
  *
  * This is a part of the validation of definitions (internal.h). It compares the *proposed* definitions, which are being
@@ -12,6 +13,8 @@
 #include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
+#include "lang/pipeline/bind.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "tasks/outlines.h"
 
 /* The maximum number of stored tasks that are reported for dropping the tags of one handler. */
@@ -74,11 +77,16 @@ void validation_add_handler(struct validation *v, const json_t *body)
                       (struct known_handler){ v->subject.id, .is_proposed = true }, kap_json_get_str(body, "match"));
 }
 
+/* Returns whether the validation knows all handlers that the topics will have. */
+static bool knows_all_handlers(const struct validation *v)
+{
+    return v->site->topics || validation_is_listed(v, "complete", "handlers");
+}
+
 void validation_require_handler(struct validation *v, struct kap_str topic)
 {
     validation_mark_used(v->used_topics, topic);
-    if ((v->site->topics || validation_is_listed(v, "complete", "handlers")) &&
-        get_whole_topic(v, topic)->nhandlers == 0)
+    if (knows_all_handlers(v) && get_whole_topic(v, topic)->nhandlers == 0)
         validation_warn(v, "no-handler", "the topic %.*s has no handler, so nobody is notified", KAP_STR_ARG(topic));
 }
 
@@ -163,6 +171,37 @@ static void add_known_alert(struct validation *v, const struct known_topic *t, s
         check_ids(v, &own, similar->v[i].task, similar->v[i].outline);
     similar->v = KAP_ARENA_GROW(v->arena, similar->v, similar->n);
     similar->v[similar->n++] = own;
+}
+
+/* Warns about each MQTT handler of the node whose topic() replaces the argument of its mqtt(). */
+static void check_replaced_mqtt_topics(struct validation *v, const struct kap_graph_node *node)
+{
+    for (const struct kap_graph_call *call = node->calls; call; call = call->next) {
+        const struct kap_graph_handler *h = call->handler < 0 || call->prop ? NULL : &node->handlers[call->handler];
+        if (!h || strcmp(h->type->kind, "mqtt") != 0)
+            continue;
+        const size_t offset = kap_bind_find(h->type->props, KAP_STR("topic"))->offset;
+        const struct kap_str argument = call->args[0].value.s;
+        if (argument.n && !kap_str_eq(argument, *(const struct kap_str *)((const char *)h->options + offset)))
+            validation_warn(v, "invalid",
+                            "topic() replaces the argument of mqtt(), so the MQTT topic %.*s gets nothing; call mqtt() "
+                            "once for each MQTT topic",
+                            KAP_STR_ARG(argument));
+    }
+}
+
+/* Warns if topic() behind mqtt() keeps the events of an alert node from a topic that has handlers, or may have some. */
+static void check_mistaken_topic(struct validation *v, const struct kap_graph_node *node)
+{
+    const struct kap_str topic = kap_alert_mistaken_topic(node);
+    if (topic.n && (!knows_all_handlers(v) || kap_topic_get_schedule(topic).n || get_whole_topic(v, topic)->nhandlers))
+        validation_warn(v, "invalid", KAP_MISTAKEN_TOPIC_FORMAT, topic.p);
+}
+
+void validation_check_mqtt_topics(struct validation *v, const struct kap_graph_node *node)
+{
+    check_mistaken_topic(v, node);
+    check_replaced_mqtt_topics(v, node);
 }
 
 void validation_add_alerts(struct validation *v, const struct kap_graph *g)

@@ -22,9 +22,6 @@
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
     struct kap_str broker, topic;
-    /* The argument of mqtt() in a script. If topic() has set another `topic`, the message is published to both, because
-     * release 0.3.0 used only the argument, and 0.4.0 only the property. */
-    struct kap_str argument_topic;
     int64_t qos;
     bool retained;
 };
@@ -39,9 +36,7 @@ static enum kap_status read_args(void *options, struct kap_arena *arena, const s
                                  struct kap_error *err)
 {
     struct options *o = options;
-    KAP_TRY(kap_arg_text(&o->topic, arena, args, nargs, 0, "mqtt", err));
-    o->argument_topic = o->topic;
-    return KAP_OK;
+    return kap_arg_text(&o->topic, arena, args, nargs, 0, "mqtt", err);
 }
 
 /* The names of the quality-of-service levels 0 to 2. */
@@ -68,7 +63,7 @@ static enum kap_status read_option(void *options, struct kap_arena *arena, const
 static const struct kap_prop props[] = {
     KAP_OPTION(STRING, broker, "brokerName", "broker-name", "Broker. Default: the default one."),
     KAP_TEMPLATE(STRING, topic, "topic", "topic",
-                 "MQTT topic; a template. In a script it is used in addition to the argument of mqtt()."),
+                 "MQTT topic; a template. In a script it replaces the argument of mqtt()."),
     KAP_OPTION(INT, qos, "qos", "qos", "Quality of service: 0, 1 or 2."),
     KAP_OPTION(BOOL, retained, "retained", "retained",
                "Let the broker keep the message for new subscribers (retained)."),
@@ -103,7 +98,7 @@ static void init_config(void *config)
 static enum kap_status check_options(const void *options, const struct kap_handler_env *env, struct kap_error *err)
 {
     const struct options *o = options;
-    if (o->topic.n == 0 && o->argument_topic.n == 0)
+    if (o->topic.n == 0)
         return kap_fail(err, KAP_EINVAL, "missing MQTT topic");
     if (o->qos < 0 || o->qos > 2)
         return kap_fail(err, KAP_EINVAL, "invalid MQTT QoS level %lld", (long long)o->qos);
@@ -205,41 +200,26 @@ static struct kap_mqtt_broker make_broker(const struct config *c, const struct a
                                      .password = c->username.n ? c->password.p : a->password };
 }
 
-/* Publishes the event's message to the topic that `topic_template` renders. */
-static enum kap_verdict publish_message(const struct options *o, struct kap_str topic_template,
-                                        const struct kap_handler_env *env, const struct kap_event *ev,
-                                        struct kap_error *err)
+static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_error *err)
 {
+    const struct options *o = options;
     const struct config *c = env->config;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct kap_str topic;
     struct address address;
+    kap_record_content(env, ev->message);
     if (!parse_url(c->url, arena, &address)) {
         kap_fail(err, KAP_EINVAL, "mqtt: %s", BAD_URL);
         return KAP_GIVE_UP;
     }
-    if (kap_event_render("topic", topic_template, ev, env, arena, &topic, err) != KAP_OK)
+    if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
         return KAP_GIVE_UP;
     const struct kap_mqtt_broker broker = make_broker(c, &address, env);
     const struct kap_mqtt_message msg = {
         .topic = sanitize_topic(topic, arena), .text = ev->message, .qos = (int)o->qos, .retained = o->retained
     };
     return kap_mqtt_send(&broker, &msg, env, err);
-}
-
-/* Publishes to the handler's one or two topics. A topic that can never get the message does not keep it from the other,
- * but the event still becomes a dead letter. A retry publishes to both again. */
-static enum kap_verdict send_event(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
-                                   struct kap_error *err)
-{
-    const struct options *o = options;
-    const struct kap_str topic = kap_or(o->topic, o->argument_topic);
-    kap_record_content(env, ev->message);
-    const enum kap_verdict first = publish_message(o, topic, env, ev, err);
-    if (o->argument_topic.n == 0 || kap_str_eq(o->argument_topic, topic) || (first != KAP_SENT && first != KAP_GIVE_UP))
-        return first;
-    const enum kap_verdict second = publish_message(o, o->argument_topic, env, ev, err);
-    return second == KAP_SENT ? first : second;
 }
 
 /* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the

@@ -6,12 +6,14 @@
  * tasks query, such as InfluxDB. */
 #include "api/v1/health/problem_checks.h"
 
+#include "alerts/state/topics/routing.h"
 #include "base/encoding/json_member.h"
 #include "base/threads/lock.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/daemon/quarantine.h"
 #include "inputs/batch/source.h"
+#include "stream/nodes/alert/alert_fields.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/sources/from.h"
 #include "stream/nodes/prometheus_rule/rule.h"
@@ -432,6 +434,22 @@ static void raise_missing_data(const struct check *c)
 
 /* --- Tasks --- */
 
+/* Raises a problem if the script seems to send alerts to a topic with handlers, but does not. The topic of a schedule
+ * gets its handler only with its first event. */
+static void check_mistaken_topics(const struct check *c, struct kap_str task, const struct kap_graph *graph)
+{
+    for (size_t i = 0; i < graph->n; i++) {
+        if (graph->nodes[i]->type != &kap_node_alert)
+            continue;
+        const struct kap_str topic = kap_alert_mistaken_topic(graph->nodes[i]);
+        if (topic.n == 0 || (kap_topic_get_schedule(topic).n == 0 && !kap_topics_has_handlers(c->api->topics, topic)))
+            continue;
+        kap_problem_raise(KAP_PROBLEM_TASK_FAILS, task, "task %.*s: " KAP_MISTAKEN_TOPIC_FORMAT, KAP_STR_ARG(task),
+                          topic.p);
+        kap_problem_limit_delay(KAP_PROBLEM_TASK_FAILS, task, 0);
+    }
+}
+
 /* Checks the input, the nodes and the number of groups of an enabled task, if it runs on this member. */
 static void check_task(void *ctx, const struct kap_task_input *in)
 {
@@ -447,6 +465,7 @@ static void check_task(void *ctx, const struct kap_task_input *in)
         check_input(c, in, &st);
     if (graph->type == KAP_TASK_BATCH && graph->defaults.fill_absent_counts)
         check_queries(c, in, w, &st);
+    check_mistaken_topics(c, in->id, graph);
     check_nodes(c, in->id, w, &st);
     if (st.may_have_failing_hosts && !w->error)
         check_hosts(c, in->id);

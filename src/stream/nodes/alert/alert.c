@@ -30,7 +30,7 @@ static void init_config(void *config)
         .message = kap_str(alert_default_message),
         .details = kap_str(alert_default_details),
         .topic = KAP_STR(""),
-        .second_topic = KAP_STR(""),
+        .mistaken_topic = KAP_STR(""),
         .category = KAP_STR(""),
         .history = DEFAULT_HISTORY,
         .level_tag = KAP_STR(""),
@@ -238,25 +238,20 @@ static struct kap_str find_topic_behind_mqtt(const struct kap_graph_node *node)
     return topic;
 }
 
-/* Lets `.mqtt(..).topic(NAME)` also send the events to the alert topic NAME. Up to release 0.3.0 that was the only
- * meaning of the call, and in 0.4.0 it only set the MQTT topic, so stored scripts rely on either. An earlier topic of
- * the node stays. A path or a template can only be an MQTT topic, and fromLabels() did not exist before 0.4.0. */
-static void adopt_topic_behind_mqtt(const struct kap_graph_node *node)
+/* Notes the topic for kap_alert_mistaken_topic() while the script's calls are still known. A path or a template can
+ * only be meant as an MQTT topic. */
+static void note_mistaken_topic(const struct kap_graph_node *node)
 {
     struct config *c = node->config;
     const struct kap_str topic = find_topic_behind_mqtt(node);
-    if (topic.n == 0 || memchr(topic.p, '/', topic.n) || memmem(topic.p, topic.n, "{{", 2) || c->from_labels)
-        return;
-    if (c->topic.n == 0)
-        c->topic = topic;
-    else if (!kap_str_eq(c->topic, topic))
-        c->second_topic = topic;
+    if (topic.n && !memchr(topic.p, '/', topic.n) && !memmem(topic.p, topic.n, "{{", 2) && !kap_str_eq(c->topic, topic))
+        c->mistaken_topic = topic;
 }
 
-/* Completes the node's topics, and rejects a script with invalid options of the node or of its inline handlers. */
+/* Rejects a script with invalid options of the node or of its inline handlers. */
 static enum kap_status check_config(const struct kap_graph_node *node, struct kap_error *err)
 {
-    adopt_topic_behind_mqtt(node);
+    note_mistaken_topic(node);
     if (((const struct config *)node->config)->from_labels)
         KAP_TRY(check_from_labels(node, err));
     for (size_t i = 0; i < node->nhandlers; i++) {

@@ -156,9 +156,8 @@ void alert_collect(struct kap_node *n, struct state *s, struct group *g, struct 
         return;
     alert_note_latest(n, s, ev);
     sv->alert_collect(sv->ctx, ev);
-    const struct kap_str topics[] = { s->cfg->topic, s->cfg->second_topic };
-    for (size_t i = 0; s->anonymous_topic && i < KAP_COUNT(topics) && topics[i].n; i++) {
-        struct kap_event *named = kap_event_derive(ev, topics[i]);
+    if (s->anonymous_topic && s->cfg->topic.n) {
+        struct kap_event *named = kap_event_derive(ev, s->cfg->topic);
         sv->alert_collect(sv->ctx, named);
         kap_event_unref(named);
     }

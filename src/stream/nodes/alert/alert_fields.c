@@ -23,6 +23,11 @@ struct kap_str kap_alert_topic(const struct kap_graph_node *alert)
     return ((const struct config *)alert->config)->topic;
 }
 
+struct kap_str kap_alert_mistaken_topic(const struct kap_graph_node *alert)
+{
+    return ((const struct config *)alert->config)->mistaken_topic;
+}
+
 void alert_visit_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e),
                              void *ctx)
 {

@@ -15,5 +15,12 @@ void kap_alert_limit_fields(struct kap_graph_node *alert, const struct kap_colum
 struct kap_str kap_alert_category(const struct kap_graph_node *alert);
 /* Returns the topic that the script names with topic(), or "" if there is none. */
 struct kap_str kap_alert_topic(const struct kap_graph_node *alert);
+/* Returns NAME if the node's last topic() is `.mqtt(..).topic(NAME)`, and otherwise "". That call sets only the MQTT
+ * topic, as in InfluxData's Kapacitor, but it reads as if the handlers of the alert topic NAME got the events. */
+struct kap_str kap_alert_mistaken_topic(const struct kap_graph_node *alert);
+/* Explains that mistake. The format takes NAME as a C string. */
+#define KAP_MISTAKEN_TOPIC_FORMAT \
+    "topic() behind mqtt() sets only the MQTT topic, so no handler of the topic %s is notified; write it before " \
+    "mqtt(), and the MQTT topic as the argument of mqtt()"
 
 #endif

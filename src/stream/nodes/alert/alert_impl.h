@@ -48,8 +48,8 @@ extern const char alert_default_message[], alert_default_details[];
 /* The properties that the script has set. The table in alert.c documents them. */
 struct config {
     struct kap_str id, message, details, topic, category;
-    /* A further topic that gets the events, or empty. Only `.topic()` behind `.mqtt()` can name one. */
-    struct kap_str second_topic;
+    /* The result of kap_alert_mistaken_topic(). */
+    struct kap_str mistaken_topic;
     /* The conditions and reset expressions by level, or NULL where there is none. The index of OK is unused. */
     const struct kap_expr *levels[LEVELS], *resets[LEVELS];
     /* Points for which this condition is false are ignored. Only deadman() sets it; otherwise it is NULL. */

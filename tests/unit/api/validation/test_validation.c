@@ -106,6 +106,16 @@ TEST(unknown_names_in_a_script_are_named)
     expect_findings("", "batch|query('SELECT v FROM d.r.m').period(1m).cron('x')|log()", NULL, "script");
 }
 
+TEST(a_topic_that_is_lost_behind_mqtt_is_named)
+{
+    expect_findings("", BY_HOST "|alert().mqtt('').topic('t')", NULL, "invalid");
+    expect_findings("", BY_HOST "|alert().mqtt('').topic('schedule:db')", NULL, "invalid");
+    expect_findings("", BY_HOST "|alert().mqtt('site/a').topic('site/b')", NULL, "invalid");
+    expect_findings("", BY_HOST "|alert().mqtt('').topic('unhandled')", NULL, "");
+    expect_findings("", BY_HOST "|alert().topic('t').mqtt('t').topic('t')", NULL, "");
+    expect_findings("", BY_HOST "|alert().topic('t').mqtt('site/a').mqtt('site/b')", NULL, "");
+}
+
 #define READS(condition) ALERT ".warn(lambda: " condition ")"
 
 TEST(a_field_that_a_node_has_replaced_is_named)
