@@ -1,3 +1,4 @@
+sources += files('services.c')
 subdir('backtest')
 subdir('replay')
 subdir('test')

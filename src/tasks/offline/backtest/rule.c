@@ -8,6 +8,7 @@
 #include "tasks/offline/backtest/curve.h"
 #include "tasks/offline/backtest/messages.h"
 #include "tasks/offline/backtest/topics.h"
+#include "tasks/offline/services.h"
 #include "base/logging/log.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
@@ -32,9 +33,9 @@ struct suspect {
 };
 
 struct kap_rule {
+    struct kap_services services; /* This must be the first member (tasks/offline/services.h). */
     const struct kap_backtest *b;
     struct kap_graph *graph;
-    struct kap_services services;
     struct kap_rule_topics *topics;
     struct kap_runner *runner;
     struct kap_rule_curve *curve;
@@ -65,6 +66,8 @@ struct kap_rule {
     /* Handle of the subscription to the process-wide log. */
     int log_subscription;
 };
+
+_Static_assert(offsetof(struct kap_rule, services) == 0, "one ctx stands for both");
 
 /* The rule whose nodes are executing, or NULL. All rules subscribe to the same log, and this says which one an error
  * belongs to. */
@@ -203,25 +206,10 @@ static void on_alert(void *ctx, struct kap_event *ev)
         update_alert(r, ev);
 }
 
-/* Receives a recovery that the alert table raises. Like a node's event, it counts only in the anonymous topic. */
-static void on_forced_recovery(void *ctx, struct kap_event *ev)
-{
-    struct kap_event *passed = kap_topic_is_anonymous(ev->topic) ? kap_event_ref(ev) : kap_event_derive(ev, ev->topic);
-    on_alert(ctx, passed);
-    kap_event_unref(passed);
-}
-
 static void execute_command(void *ctx, struct kap_str command)
 {
     const struct kap_rule *r = ctx;
-    kap_rule_topics_execute(r->topics, command, kap_runner_now(r->runner), on_forced_recovery);
-}
-
-static void end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
-{
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    kap_command_end_group(who, last_ns, reason, &command);
-    execute_command(ctx, kap_buf_str(&command));
+    kap_rule_topics_execute(r->topics, command, kap_runner_now(r->runner), kap_offline_collect_recovery);
 }
 
 /* Returns the number of global handlers of an alert node, but at least 1. A node without any handler would emit no
@@ -348,14 +336,12 @@ static void find_dropping_node(struct kap_rule *r)
 
 static void set_services(struct kap_rule *r)
 {
-    r->services = kap_services_none;
-    r->services.ctx = r;
-    r->services.hostname = r->b->hostname.n ? r->b->hostname : KAP_STR("localhost");
-    r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
+    kap_offline_init_services(&r->services);
+    if (r->b->hostname.n)
+        r->services.hostname = r->b->hostname;
     r->services.is_fast_forward = true;
     r->services.alert_collect = on_alert;
     r->services.alert_command = execute_command;
-    r->services.alert_end_group = end_group;
     r->services.alert_globals = alert_globals;
     r->services.alert_open = alert_open;
     r->services.alert_close = alert_close;

@@ -14,18 +14,21 @@
 #include "base/numbers/number.h"
 #include "base/data/line.h"
 #include "stream/runtime/offline_runner.h"
+#include "tasks/offline/services.h"
 
 /* The state of one run of a case. */
 struct run {
+    struct kap_services services; /* This must be the first member (tasks/offline/services.h). */
     const struct kap_task_test_case *c;
     struct kap_graph *graph;
     struct kap_topics *topics; /* A private alert table, which only decides whether alerts are inhibited. */
     struct kap_task_test_outputs *out;
-    struct kap_services services;
     struct kap_runner *runner;
     struct kap_field *fields; /* Scratch array of `cap` elements for the fields of a point, sorted by key. */
     size_t cap;
 };
+
+_Static_assert(offsetof(struct run, services) == 0, "one ctx stands for both");
 
 /* --- Outputs --- */
 
@@ -243,14 +246,6 @@ static void on_alert(void *ctx, struct kap_event *ev)
         add_data(b, ev);
 }
 
-/* Receives a recovery that the alert table raises. Like a node's event, it counts only in the anonymous topic. */
-static void on_forced_recovery(void *ctx, struct kap_event *ev)
-{
-    struct kap_event *passed = kap_topic_is_anonymous(ev->topic) ? kap_event_ref(ev) : kap_event_derive(ev, ev->topic);
-    on_alert(ctx, passed);
-    kap_event_unref(passed);
-}
-
 static int64_t read_clock(void *ctx)
 {
     const struct run *r = ctx;
@@ -265,10 +260,8 @@ static void execute_command(void *ctx, struct kap_str command)
 /* Ends the alerts of a group that is gone. The output of a test has no recovery for a group that a node deletes. */
 static void end_group(void *ctx, const struct kap_alert_lookup *who, int64_t last_ns, const char *reason)
 {
-    KAP_AUTO_BUF struct kap_buf command = { 0 };
-    kap_command_end_group(who, last_ns, reason, &command);
     if (reason)
-        execute_command(ctx, kap_buf_str(&command));
+        kap_offline_end_group(ctx, who, last_ns, reason);
 }
 
 /* --- httpOut, writes, requests and errors --- */
@@ -381,10 +374,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
 
 static void set_services(struct run *r)
 {
-    r->services = kap_services_none;
-    r->services.ctx = r;
-    r->services.hostname = KAP_STR("localhost");
-    r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
+    kap_offline_init_services(&r->services);
     r->services.alert_collect = on_alert;
     r->services.alert_command = execute_command;
     r->services.alert_end_group = end_group;
@@ -414,8 +404,8 @@ enum kap_status kap_task_test_run(const struct kap_task_test_case *c, struct kap
 {
     struct run r = { .c = c, .graph = graph, .out = ret };
     const struct kap_clock clock = { read_clock, read_clock, &r };
-    r.topics = kap_topics_new(
-        &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &r, .raise = on_forced_recovery } });
+    r.topics = kap_topics_new(&(struct kap_topics_options){
+        .clock = &clock, .driver = { .ctx = &r, .raise = kap_offline_collect_recovery } });
     *ret = (struct kap_task_test_outputs){ .arena = kap_arena_new() };
     for (size_t i = 0; i < c->nexpect; i++)
         (void)find_or_add_output(ret, c->expect[i].kind, c->expect[i].key);
