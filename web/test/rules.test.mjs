@@ -1,12 +1,10 @@
 /* Tests the logic behind the forms of rules, handlers and schedules. Run it with: node --test web/test */
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { importSources } from './sources.mjs'
 
 const {
   listAlternatives,
-  LEGACY_FORMS,
   notifySchedule,
   extractAsVar,
   setRuleValue,
@@ -41,7 +39,6 @@ const {
   'rules/values/rule_values',
   'rules/forms/forms',
   'rules/forms/entries',
-  'rules/forms/legacy_forms',
   'rules/paging',
   'rules/forms/form_script',
   'rules/forms/tag_filters',
@@ -129,8 +126,7 @@ test('form, script, form gives the same', () => {
       routingTags: 'team',
       runbook: 'https://wiki/cpu?a=1&b=$&',
       tags: 'host, dc',
-      measurement: 'a.b (c)',
-      digits: ''
+      measurement: 'a.b (c)'
     }
     if (form.fields.some((e) => e.name === 'side')) entries.side = 'below'
     Object.assign(entries, { to: 'onCall', filter: `("dc" == 'a) b' OR "dc" == '\\C:') AND "role" != '"x"'` })
@@ -150,9 +146,11 @@ test('form, script, form gives the same', () => {
   assert.equal(validateEntry(FORMS[0].fields[1], 'cpu'), undefined)
 })
 
-test('a script that a form wrote without filters is still shown as that form', () => {
-  const script = generateScript(FORMS[0], getInitialEntries(FORMS[0])).replace(/ +\.where.*\n/, '')
-  assert.equal(recognizeForm(script)?.entries.filter, '')
+test('a script that no form generates opens in the editor', () => {
+  const script = generateScript(FORMS[0], getInitialEntries(FORMS[0]))
+  assert.equal(recognizeForm(script)?.form.id, FORMS[0].id)
+  assert.equal(recognizeForm(script.replace(/ +\.where.*\n/, '')), undefined)
+  assert.equal(recognizeForm(script.replace('.topic(', ".message('m')\n        .topic(")), undefined)
   assert.equal(recognizeForm(script.replace('.topic(', '.log(')), undefined)
 })
 
@@ -163,21 +161,6 @@ test('the tags for routing are in the groups, but not in the event ID', () => {
     assert.ok(!script.includes('.message('), script)
     const { tags, routingTags } = recognizeForm(script).entries
     assert.deepEqual([tags, routingTags], ['host', 'team'])
-  }
-})
-
-test('rules that earlier releases saved open in their forms, and an edit changes nothing else', () => {
-  const state = '{{ if eq .Level "OK" }}Resolved{{ else }}{{ .Level }}{{ end }}: '
-  const saved = JSON.parse(readFileSync(new URL('rules_of_0.5.0.json', import.meta.url)))
-  assert.equal(Object.keys(saved).length, 10)
-  for (const [id, withState] of Object.entries(saved)) {
-    let withoutState = withState.replace(state, '')
-    if (id === 'for_a_time') withoutState = withoutState.replace('index .Fields "usage_user"', '.Level')
-    for (const script of [withState, withoutState]) {
-      const { form, entries } = recognizeForm(script)
-      assert.equal(form.id, id)
-      assert.equal(generateScript(form, { ...entries, topic: 'db' }, readVarValues(script)), script.replace("topic('ops')", "topic('db')"))
-    }
   }
 })
 
@@ -303,7 +286,7 @@ test('weeks follow the clocks of the zone across a change to summer time', () =>
 })
 
 test('every form pages at its highest level, and keeps paging for warnings with another schedule', () => {
-  for (const form of [...FORMS, ...LEGACY_FORMS]) {
+  for (const form of FORMS) {
     const paging = { to: 'onCall', topic: 'web' }
     assert.deepEqual(notifySchedule(form, 'web'), form.id === 'limit' ? { to: 'topic', topic: 'oncall-web' } : paging, form.id)
     assert.deepEqual(notifySchedule(form, 'web', { to: 'onCall', topic: 'ops' }), paging, form.id)

@@ -84,12 +84,6 @@ export function findMixedTags(form: RuleForm, entries: FormEntries, measurement:
     .map((t) => t.name)
 }
 
-/* Makes the message of a legacy form round the field if it is a float. */
-export function withLegacyRounding(entries: FormEntries, measurement: Measurement | undefined): FormEntries {
-  const type = measurement?.fields.find((f) => f.name === entries.field)?.type
-  return type ? { ...entries, digits: type === 'float' ? ' | printf "%.1f"' : '' } : entries
-}
-
 /* Telegraf reports a series for each core and one for their total. This filter selects the total. */
 const ALL_CORES: TagFilter = { tag: 'cpu', op: '==', value: 'cpu-total' }
 
@@ -119,7 +113,7 @@ export function fitToMeasurement(form: RuleForm, entries: FormEntries, measureme
     mixed = findMixedTags(form, fitted, measurement)
   )
     fitted.tags = [...splitList(fitted.tags), mixed[0]].join(', ')
-  return withLegacyRounding(fitted, measurement)
+  return fitted
 }
 
 /* Returns the entries for a new rule. They use the measurement that is most like the form's example and suits its limits, and among equals

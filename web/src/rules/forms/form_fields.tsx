@@ -16,8 +16,7 @@ import {
   listMeasurements,
   listNumericFields,
   listTagValues,
-  type Measurement,
-  withLegacyRounding
+  type Measurement
 } from './fit_to_data'
 import { type FormEntries, type FormField, notificationFields, type RuleForm } from './forms'
 import { formatFilters, parseFilters, type TagFilter, validateTagValue } from './tag_filters'
@@ -226,8 +225,7 @@ export function RuleFormFields({ form, entries, onChange, children }: Props & { 
       return onChange(nextMeasurement ? fitToMeasurement(form, next, nextMeasurement) : next)
     // The entry `is` holds the value that the chosen tag must have. Preselect the first value without a validation error.
     if (field.kind === 'tag') next.is = listTagValues(measurement, text).find((v) => !validateName(v)) ?? next.is ?? ''
-    // The forms in legacy_forms.ts print the field's value in their message, rounded if it is a float.
-    onChange(withLegacyRounding(next, measurement))
+    onChange(next)
   }
   const renderField = (field: FormField) => {
     const value = entries[field.name] ?? ''

@@ -4,14 +4,12 @@
 import { escapeRegex } from '../../silences/terms'
 import { listGroupTags, parseDatabase, splitList } from './entries'
 import { FORMS, type FormEntries, type RuleForm } from './forms'
-import { LEGACY_FORMS } from './legacy_forms'
 import { SIDES } from './script_parts'
 import { formatFilters, parseFilters } from './tag_filters'
 
-/* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
- * that were saved without this condition have the entry `unchecked`, and stay as they are. */
+/* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. */
 function buildWhere(form: RuleForm, entries: FormEntries): string {
-  const fields = entries.unchecked ? [] : form.fields.filter((field) => field.kind === 'field')
+  const fields = form.fields.filter((field) => field.kind === 'field')
   const terms = [...fields.map((field) => `isPresent("${entries[field.name]}")`), entries.filter].filter(Boolean)
   return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
 }
@@ -26,16 +24,13 @@ export function generateScript(form: RuleForm, entries: FormEntries, values: str
     ...parseDatabase(entries.database),
     where: buildWhere(form, entries),
     // «known» restricts a deadman to groups with tags. Before the first point, it has a group without tags, whose alert would never end.
-    known: idTagNames[0] && !entries.unchecked ? `, lambda: isPresent("${idTagNames[0]}")` : '',
+    known: idTagNames[0] ? `, lambda: isPresent("${idTagNames[0]}")` : '',
     tags: listGroupTags(entries)
       .map((tag) => `'${tag}'`)
       .join(', '),
     id: idTagNames.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
     ...SIDES[entries.side === 'below' ? 'below' : 'above'],
-    runbookNode: entries.runbook ? `    |default()\n        .field('runbook_url', '${entries.runbook}')\n` : '',
-    // Only the legacy forms have a message, which uses these two.
-    digits: entries.digits ?? '',
-    more: entries.more ? ` ${entries.more.trim()}` : ''
+    runbookNode: entries.runbook ? `    |default()\n        .field('runbook_url', '${entries.runbook}')\n` : ''
   }
   let i = 0
   return form.script
@@ -65,26 +60,23 @@ function parseAsForm(form: RuleForm, script: string): FormEntries | undefined {
   const found = new RegExp(`^${pattern}$`).exec(script)
   if (!found) return undefined
   for (const match of script.matchAll(VAR_DECLARATIONS)) values.push(match[2] as string)
-  const { db, rp, tags = '', id = '', more = '', where = '', known = '', ...rest } = found.groups ?? {}
+  const { db, rp, tags = '', id = '', where = '', ...rest } = found.groups ?? {}
   const idTags = [...id.matchAll(/\.Tags "([^"]*)"/g)].map(([, tag]) => tag)
   const routingTags = splitList(tags.replaceAll("'", '')).filter((tag) => !idTags.includes(tag))
   const entries: FormEntries = {
     ...rest,
     database: `${db}.${rp}`,
     tags: idTags.join(', '),
-    routingTags: routingTags.join(', '),
-    more: more.slice(1)
+    routingTags: routingTags.join(', ')
   }
   entries.filter = formatFilters(parseFilters(where))
-  const hasChecks = idTags.length > 0 || form.fields.some((field) => field.kind === 'field')
-  if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
   if (form.fields.some((field) => field.choices?.every(([value]) => value !== entries[field.name]))) return undefined
   if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
   return generateScript(form, entries, values) === script ? entries : undefined
 }
 
 export function recognizeForm(script: string): { form: RuleForm; entries: FormEntries } | undefined {
-  for (const form of [...FORMS, ...LEGACY_FORMS]) {
+  for (const form of FORMS) {
     const entries = parseAsForm(form, script)
     if (entries) return { form, entries }
   }
