@@ -1,6 +1,5 @@
 /* The pane that shows one alert: its state and buttons, followed by the sections with its details. */
 
-import { useState } from 'preact/hooks'
 import { getUserName } from '../../account/author'
 import { mayRespond } from '../../api/session'
 import type { AlertRow } from '../../api/types'
@@ -19,6 +18,7 @@ import { EndButtons } from '../actions/end_buttons'
 import { getAlertName, getAlertSummary } from '../alert_names'
 import { AlertSections } from './alert_sections'
 import { ResponderNotes } from './description'
+import { NoteForm } from './note_form'
 import { CurrentValue } from './values_section'
 
 export const AlertTitle = ({ text }: { text: string }) => (
@@ -45,7 +45,6 @@ export const BackToAlerts = () => (
 /* `alert.by` is the alert's acknowledgement, if it has one. `alert.fold` is set if the row groups several alerts. */
 function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; text: string }) {
   const [runAction, error] = useAction()
-  const [note, setNote] = useState('')
 
   const isOpen = alert.level !== 'OK'
   const handover = alert.handover ? `, handed to ${alert.handover.to} by ${alert.handover.by}` : ''
@@ -90,27 +89,7 @@ function AlertHeader({ alert, name, text }: { alert: AlertRow; name: string; tex
           <Button shortcut="y" label="Copy link" onClick={copyLink} />
         </div>
       )}
-      {alert.by && alert.by.name === getUserName() && mayRespond() && (
-        <form
-          class="note-form"
-          onSubmit={(event) => {
-            event.preventDefault()
-            runAction(() => acknowledge([alert], note).then(() => setNote('')))
-          }}
-        >
-          <input
-            class="field"
-            aria-label="Note"
-            placeholder="Add a note for your team"
-            maxLength={1000}
-            value={note}
-            onInput={(event) => setNote(event.currentTarget.value)}
-          />
-          <button class="button" type="submit" disabled={!note.trim()}>
-            Save
-          </button>
-        </form>
-      )}
+      {alert.by && alert.by.name === getUserName() && mayRespond() && <NoteForm alert={alert} runAction={runAction} />}
       <ErrorBanner error={error} title="The action failed." />
     </div>
   )

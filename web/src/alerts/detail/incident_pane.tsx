@@ -27,6 +27,7 @@ import { describeAcknowledgedShare } from '../list/headline'
 import { AlertTitle, BackToAlerts } from './alert_pane'
 import { RunbookLink } from './description'
 import { EscalationSection } from './escalation_section'
+import { NoteForm } from './note_form'
 
 const INITIAL_ALERTS = 20
 const MAX_ALERTS = 200
@@ -106,7 +107,6 @@ function OpenAlertsPlot({ curve: { from, to, counts } }: { curve: IncidentDetail
 
 function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[] }) {
   const [runAction, error] = useAction()
-  const [note, setNote] = useState('')
   const isMine = !!alert.by && alert.by.name === getUserName()
   return (
     <>
@@ -129,27 +129,7 @@ function IncidentActions({ alert, alerts }: { alert: AlertRow; alerts: AlertRow[
         <EndButtons alert={alert} runAction={runAction} />
         <Button shortcut="y" label="Copy link" onClick={copyLink} />
       </div>
-      {isMine && (
-        <form
-          class="note-form"
-          onSubmit={(event) => {
-            event.preventDefault()
-            runAction(() => acknowledge([alert], note).then(() => setNote('')))
-          }}
-        >
-          <input
-            class="field"
-            aria-label="Note"
-            placeholder="Add a note for your team"
-            maxLength={1000}
-            value={note}
-            onInput={(event) => setNote(event.currentTarget.value)}
-          />
-          <button class="button" type="submit" disabled={!note.trim()}>
-            Save
-          </button>
-        </form>
-      )}
+      {isMine && <NoteForm alert={alert} runAction={runAction} />}
       <ErrorBanner error={error} title="The action failed." />
     </>
   )

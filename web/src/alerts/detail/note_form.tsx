@@ -1,0 +1,31 @@
+/* The form by which the user who has acknowledged an alert or an incident adds a note. */
+
+import { useState } from 'preact/hooks'
+import type { AlertRow } from '../../api/types'
+import type { useAction } from '../../api/use_action'
+import { acknowledge } from '../actions/acknowledge'
+
+export function NoteForm({ alert, runAction }: { alert: AlertRow; runAction: ReturnType<typeof useAction>[0] }) {
+  const [note, setNote] = useState('')
+  return (
+    <form
+      class="note-form"
+      onSubmit={(event) => {
+        event.preventDefault()
+        runAction(() => acknowledge([alert], note).then(() => setNote('')))
+      }}
+    >
+      <input
+        class="field"
+        aria-label="Note"
+        placeholder="Add a note for your team"
+        maxLength={1000}
+        value={note}
+        onInput={(event) => setNote(event.currentTarget.value)}
+      />
+      <button class="button" type="submit" disabled={!note.trim()}>
+        Save
+      </button>
+    </form>
+  )
+}
