@@ -383,7 +383,7 @@ class Console(unittest.TestCase):
         b.sees('Critical for', 'pager accepted it')
         b.eval('[...document.querySelectorAll("a")].find((a) => a.innerText == "disk_filling").click()')
         b.sees('Pipeline')
-        self.assertEqual(b.eval('location.pathname'), '/tools/kap/tasks/disk_filling')
+        self.assertEqual(b.eval('location.pathname'), '/tools/kap/rules/disk_filling')
         self.open(f'/alerts/disk/{urllib.parse.quote(HOSTILE)}', 'Critical for', 'pager accepted it')  # as typed
         self.assertEqual([p for p in proxy.strays if '/console/' not in p], [])
 
@@ -550,7 +550,7 @@ class Console(unittest.TestCase):
         wait_for('its points fail', lambda: self.a.get('/explain/wrong_field')['nodes'][-1]['errors'])
         b = self.open('/tasks', '3 rules, 1 of them cannot alert', 'all points fail', 'disk_filling', 'stopped')
         self.shown('tasks')
-        b.click('a[href="/tasks/disk_filling"]')
+        b.click('a[href="/rules/disk_filling"]')
         b.sees('Pipeline', 'from1')
         b = self.open('/tasks/disk_filling?why=db-03', 'used was 88.2. A warning needs more than 85.', 'critical', 'Condition', 'short')
         b.until('document.querySelector(".plot svg path")', 10)

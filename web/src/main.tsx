@@ -28,7 +28,7 @@ function CurrentScreen({ isWide }: { isWide: boolean }) {
   if (!screens) return <main />
   const { ClusterScreen, DeliveriesScreen, NewSilenceScreen, OnCallScreen, SilencesScreen, TaskRoutes, TimelineScreen } = screens
   if (section === 'silences') return subsection === 'new' && mayRespond() ? <NewSilenceScreen /> : <SilencesScreen />
-  if (section === 'deliveries') return <DeliveriesScreen />
+  if (section === 'notifications') return <DeliveriesScreen />
   if (section === 'heartbeats') return <screens.HeartbeatsScreen />
   if (section === 'setup') return <screens.SetupScreen />
   if (section === 'timeline') return <TimelineScreen />

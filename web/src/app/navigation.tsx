@@ -46,16 +46,16 @@ const SCREENS: [string, string][] = [
   ['Alerts', ''],
   ['Silences', 'silences'],
   ['Timeline', 'timeline'],
-  ['Rules', 'tasks'],
+  ['Rules', 'rules'],
   ['Heartbeats', 'heartbeats'],
-  ['Notifications', 'deliveries'],
+  ['Notifications', 'notifications'],
   ['On call', 'oncall'],
   ['Cluster', 'cluster']
 ]
 
 export const isCurrentScreen = (segment: string): boolean => {
   const first = route.value.path[0] ?? ''
-  return first === segment || (first === 'alerts' && !segment) || (first === 'new' && segment === 'tasks')
+  return first === segment || (first === 'alerts' && !segment) || (first === 'new' && segment === 'rules')
 }
 
 async function signOut(): Promise<void> {

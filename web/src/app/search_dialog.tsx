@@ -39,9 +39,9 @@ const SCREENS: SearchResult[] = [
   { url: '/', name: 'Alerts' },
   { url: '/silences', name: 'Silences' },
   { url: '/timeline', name: 'Timeline' },
-  { url: '/tasks', name: 'Rules', text: 'tasks' },
+  { url: '/rules', name: 'Rules', text: 'tasks' },
   { url: '/heartbeats', name: 'Heartbeats' },
-  { url: '/deliveries', name: 'Notifications', text: 'handlers and deliveries' },
+  { url: '/notifications', name: 'Notifications', text: 'handlers and deliveries' },
   { url: '/oncall', name: 'On call', text: 'people and schedules' },
   { url: '/cluster', name: 'Cluster' },
   { url: '/setup', name: 'Get started', text: 'test page' }
@@ -109,7 +109,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
         ...(firstAlert && getTaskId(firstAlert)
           ? [
               {
-                url: buildUrl(buildPath('tasks', getTaskId(firstAlert)), { why: firstAlert.id }),
+                url: buildUrl(buildPath('rules', getTaskId(firstAlert)), { why: firstAlert.id }),
                 name: `Why did ${getAlertName(firstAlert)} alert?`,
                 text: 'Shows its values and conditions'
               }
@@ -120,7 +120,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
           : [])
       ]
     ],
-    ['Rules', (tasks?.tasks ?? []).map((task) => ({ url: buildPath('tasks', task.id), name: task.id, text: task.status }))],
+    ['Rules', (tasks?.tasks ?? []).map((task) => ({ url: buildPath('rules', task.id), name: task.id, text: task.status }))],
     [
       watchingTasks.length > MAX_PER_GROUP
         ? `Rules that watch it, ${MAX_PER_GROUP} of ${formatNumber(watchingTasks.length)}`
@@ -128,7 +128,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
       watchingTasks.slice(0, MAX_PER_GROUP).map((task) => {
         const worst = LEVELS.find((l) => task.open[l])
         return {
-          url: buildUrl(buildPath('tasks', task.id), { about: term }),
+          url: buildUrl(buildPath('rules', task.id), { about: term }),
           name: task.id,
           text: `${formatNumber(task.series)} series, ${worst ? `${task.series > 1 ? 'the worst is ' : ''}${formatLevelLowercase(worst)}` : 'OK'}`
         }
@@ -138,7 +138,7 @@ export function SearchDialog({ onClose }: { onClose: () => void }) {
       'Handlers',
       keepMatches(
         handlers.map((receiver) => ({
-          url: buildUrl('/deliveries', { topic: receiver.topic, handler: receiver.handler }),
+          url: buildUrl('/notifications', { topic: receiver.topic, handler: receiver.handler }),
           name: getReceiverName(receiver),
           text: `${describeDestination(receiver)} ${describeConditions(receiver)}`
         }))

@@ -26,7 +26,7 @@ export function Hints({ kind, task }: { kind: 'task' | 'handler' | 'schedule'; t
         <p key={`${id} ${line} ${message}`} class="banner">
           <LevelIcon level="INFO" decorative />
           <span>
-            Hint for {kind === 'task' && !task ? <a href={buildPath('tasks', id)}>{id}</a> : id}
+            Hint for {kind === 'task' && !task ? <a href={buildPath('rules', id)}>{id}</a> : id}
             {line ? `, line ${line}` : ''}: {message}
           </span>
         </p>

@@ -146,7 +146,7 @@ export function DeliveriesScreen() {
         <section class="pane" aria-label="Notifications">
           {event && (
             <p class="padded muted">
-              Showing the notifications of <bdi>{formatAlertId(event)}</bdi>. <a href="/deliveries">Show all</a>
+              Showing the notifications of <bdi>{formatAlertId(event)}</bdi>. <a href="/notifications">Show all</a>
             </p>
           )}
           {waiting.length > 0 && (

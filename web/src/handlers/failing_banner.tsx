@@ -9,7 +9,7 @@ export function FailingHandlersBanner() {
     (handler) => handler.state === 'failing'
   )
   return failing?.length ? (
-    <a class="banner banner-error" href="/deliveries">
+    <a class="banner banner-error" href="/notifications">
       <LevelIcon level="CRITICAL" decorative />
       <b>Failing handlers: {failing.map((handler) => handler.handler).join(', ')}</b>
     </a>

@@ -150,7 +150,7 @@ export function HandlerDialog({
       <SourceNotice folder="handlers" id={storedId} />
       {savedHandler ? (
         <p class="muted">
-          {getProductName(kind)}, {task ? <a href={buildPath('tasks', task)}>in the script of {task}</a> : `of the topic ${topic}`}
+          {getProductName(kind)}, {task ? <a href={buildPath('rules', task)}>in the script of {task}</a> : `of the topic ${topic}`}
         </p>
       ) : (
         destination.kindField

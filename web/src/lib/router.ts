@@ -24,10 +24,10 @@ const getCurrentPath = (): string => location.pathname.slice(BASE_PATH.length)
 export const getUrlOnMember = (memberAddress: string): string =>
   `${location.protocol}//${memberAddress}${getCurrentPath()}${location.search}${location.hash}`
 
-/* The address that a user would guess from the name of a screen leads to it too. */
+/* The API's names for these screens lead to them too, because users have stored such links. */
 const ALIASES = new Map([
-  ['rules', 'tasks'],
-  ['notifications', 'deliveries']
+  ['tasks', 'rules'],
+  ['deliveries', 'notifications']
 ])
 
 function parseRoute(): Route {

@@ -15,8 +15,8 @@ const SCREEN_KEYS: Record<string, string> = {
   a: '/',
   s: '/silences',
   l: '/timeline',
-  t: '/tasks',
-  d: '/deliveries',
+  t: '/rules',
+  d: '/notifications',
   o: '/oncall',
   c: '/cluster'
 }

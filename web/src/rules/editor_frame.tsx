@@ -49,7 +49,7 @@ export function EditorFrame({
   const isNameTaken = useIsNameTaken(id ? '' : review.name)
   const canSave = invalidFieldCount.use() === 0 && isValid && !isNameTaken
   const lacksHandler = !!id && !isChanged && !!review.newHandler // Somebody has deleted it, or a rule file has set the label.
-  const backUrl = id ? buildPath('tasks', id) : '/new'
+  const backUrl = id ? buildPath('rules', id) : '/new'
   const cancel = () => navigate(backUrl)
   useTitle(id ? `Edit ${id}` : 'New rule')
   useShortcuts({ Escape: () => (isReviewing ? setReviewing(false) : isChanged || cancel()) })
@@ -88,7 +88,7 @@ export function EditorFrame({
             </span>
           )}
         </div>
-        {id && <Button label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />}
+        {id && <Button label="Versions" onClick={() => navigate(`${buildPath('rules', id)}/versions`)} />}
         {mayChange() && <span class="wide-only">{saveButton}</span>}
       </div>
       <ErrorBanner error={error} />

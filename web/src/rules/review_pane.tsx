@@ -111,7 +111,7 @@ export function ReviewPane({
       if (newHandler) await createHandler(newHandler) // It comes first, because the rule may alert at once.
       await request('POST', '/tasks', { id: name.trim(), ...definition, ...extraProperties, vars, note, status: 'enabled', ...author })
       showMessage(`${name} runs.`)
-      return navigate(route.value.query.get('from') === 'setup' ? '/setup' : buildPath('tasks', name.trim()))
+      return navigate(route.value.query.get('from') === 'setup' ? '/setup' : buildPath('rules', name.trim()))
     }
     const definition = base['template-id'] ? { vars } : { script, vars }
     if (!(await confirmPageEffects({ tasks: { [id]: definition }, ...proposeHandler(newHandler) }))) return
@@ -125,7 +125,7 @@ export function ReviewPane({
     const undo = { 'restore-version': base.version, reload: true, note: 'undone', ...author }
     showMessage(`${id} is saved.`, () => request('PATCH', buildPath('tasks', id), undo))
     setTimeout(() => warnIfOverwritten(id, author.by ?? currentUser.value?.name ?? '', note).catch(() => {}), 1500)
-    navigate(buildPath('tasks', id))
+    navigate(buildPath('rules', id))
   }
   const continueWith = (next: Rule) => {
     if (conflictingVersion) setBase(conflictingVersion)

@@ -44,7 +44,7 @@ export function RuleStep({ rule, diskForm, isCurrent }: { rule: ReturnType<typeo
     return (
       <>
         <p>
-          <a href={buildPath('tasks', task.id)}>{task.id}</a>{' '}
+          <a href={buildPath('rules', task.id)}>{task.id}</a>{' '}
           {task.trouble?.['cannot-alert'] ? (
             <span class="error-text">cannot alert: {task.trouble.text}</span>
           ) : rule.hasEvaluatedData ? (
@@ -54,7 +54,7 @@ export function RuleStep({ rule, diskForm, isCurrent }: { rule: ReturnType<typeo
           )}
         </p>
         <Warnings findings={rule.findings} />
-        {rule.findings.length > 0 && <a href={`${buildPath('tasks', task.id, 'edit')}?from=setup`}>Choose whom it notifies</a>}
+        {rule.findings.length > 0 && <a href={`${buildPath('rules', task.id, 'edit')}?from=setup`}>Choose whom it notifies</a>}
       </>
     )
   return (

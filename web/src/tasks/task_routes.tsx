@@ -1,4 +1,4 @@
-/* Chooses the screen for the URLs below /tasks and /new. The screens that edit rules are loaded on demand. */
+/* Chooses the screen for the URLs below /rules and /new. The screens that edit rules are loaded on demand. */
 
 import { useEffect, useState } from 'preact/hooks'
 import { route } from '../lib/router'
@@ -20,7 +20,7 @@ function LazyRuleScreen({ id, screen }: { id: string; screen: string }) {
 
 export function TaskRoutes() {
   const [section, id = '', screen = ''] = route.use().path
-  if (section !== 'tasks' && section !== 'new')
+  if (section !== 'rules' && section !== 'new')
     return (
       <main class="padded">
         <h1>There is no page at this address</h1>

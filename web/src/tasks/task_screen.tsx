@@ -68,7 +68,7 @@ export function TaskScreen({ id }: { id: string }) {
   const summary = useSummary(id, Math.max(0, ...(explanation?.nodes.map((node) => node.groups) ?? [])))
   const isEnabled = task?.status === 'enabled'
   useTitle(id)
-  useShortcuts({ Escape: () => navigate('/tasks') })
+  useShortcuts({ Escape: () => navigate('/rules') })
   const toggleEnabled = async () => {
     const lost = isEnabled ? await describeLostPages({ tasks: { [id]: { status: 'disabled' } } }) : ''
     if (isEnabled && !(await promptForText(`Disable ${id}`, `No member runs it then, and it does not alert. Type its name.${lost}`, id)))
@@ -80,7 +80,7 @@ export function TaskScreen({ id }: { id: string }) {
     if (!(await promptForText(`Delete ${id}`, `Its script and versions are deleted, and its alerts end. Type its name.${lost}`, id))) return
     await deleteResource(buildPath('tasks', id))
     showMessage(`${id} is deleted.`)
-    navigate('/tasks')
+    navigate('/rules')
   }
   return (
     <main class="task">
@@ -89,8 +89,8 @@ export function TaskScreen({ id }: { id: string }) {
         <span class="muted grow">
           {task && (task.error ? <b class="error-text">{task.error}</b> : isEnabled ? summary : 'is disabled')}
         </span>
-        <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('tasks', id)}/versions`)} />
-        {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
+        <Button shortcut="v" label="Versions" onClick={() => navigate(`${buildPath('rules', id)}/versions`)} />
+        {task && mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('rules', id)}/edit`)} />}
         {task && mayChange() && <Button label={isEnabled ? 'Disable…' : 'Enable'} onClick={() => runAction(toggleEnabled)} />}
         {task && mayChange() && <Button label="Delete…" onClick={() => runAction(remove)} />}
         <Button shortcut="y" label="Copy link" onClick={copyLink} />

@@ -43,7 +43,7 @@ function NodeError({ task }: { task: TaskRow }) {
 
 const NameCell = ({ task }: { task: TaskRow }) => (
   <td>
-    <a class="item-name" href={buildPath('tasks', task.id)}>
+    <a class="item-name" href={buildPath('rules', task.id)}>
       {task.id}
     </a>
   </td>

@@ -224,7 +224,7 @@ export function TimelineScreen() {
           <p class="padded muted">
             In {period}: {pluralize(report.messages ?? 0, 'message')} to people, counted once for each alert in them.{' '}
             <NoisiestIncidents report={report} />
-            {report.failed ? <a href="/deliveries">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
+            {report.failed ? <a href="/notifications">{pluralize(report.failed, 'notification')} failed.</a> : 'No notification failed.'}{' '}
             {endsNow &&
               `${pluralize(report['silences-ending'], 'silence')} end${report['silences-ending'] === 1 ? 's' : ''} in the next ${last}. `}
             {knownSince && Date.parse(knownSince) > Date.parse(report.from) && `The history begins at ${formatMoment(knownSince)}.`}

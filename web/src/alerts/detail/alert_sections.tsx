@@ -76,7 +76,7 @@ function OriginSection({ alert }: { alert: AlertRow }) {
       <p>
         {getTaskId(alert) ? (
           <>
-            Task <a href={buildPath('tasks', getTaskId(alert))}>{alert.task}</a>,{' '}
+            Task <a href={buildPath('rules', getTaskId(alert))}>{alert.task}</a>,{' '}
           </>
         ) : (
           /^http/.test(`${alert.fields?.generatorURL}`) && (

@@ -68,7 +68,7 @@ export function HistorySection({ alert }: { alert: Pick<AlertRow, 'topic' | 'id'
     `/alerts/deliveries?${new URLSearchParams({ event: alert.id, done: 'true', limit: '50' })}`,
     'deliveries'
   )
-  const deliveriesUrl = `/deliveries?${new URLSearchParams({ event: alert.id })}`
+  const deliveriesUrl = `/notifications?${new URLSearchParams({ event: alert.id })}`
   // An alert's ID may be empty, in which case the server returns the changes of all alerts.
   const changes = history.value?.changes.filter((change) => change.id === alert.id)
   // The handlers in a script have a topic of their own.

@@ -27,7 +27,7 @@ export function ReceiversSection({ alert }: { alert: AlertRow }) {
         <p class="muted">
           Nobody: its topics have no handlers.{' '}
           {mayChange() && !alert.topic.startsWith('main:') && (
-            <a href={`/deliveries?${new URLSearchParams({ new: alert.topic })}`}>New handler</a>
+            <a href={`/notifications?${new URLSearchParams({ new: alert.topic })}`}>New handler</a>
           )}
         </p>
       )}

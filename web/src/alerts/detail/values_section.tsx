@@ -49,7 +49,7 @@ export function ValuesSection({ alert }: { alert: AlertRow }) {
   const task = getTaskId(alert)
   const { value, error } = useExplanation(alert)
   const evaluation = value?.why
-  const explanationUrl = `${buildPath('tasks', task)}?${new URLSearchParams({ why: alert.id, ...(alert['level-since'] ? { at: alert['level-since'] } : {}) })}`
+  const explanationUrl = `${buildPath('rules', task)}?${new URLSearchParams({ why: alert.id, ...(alert['level-since'] ? { at: alert['level-since'] } : {}) })}`
   useShortcuts(task ? { w: () => navigate(explanationUrl) } : {})
   if (!evaluation?.series && !error) return null
   return (

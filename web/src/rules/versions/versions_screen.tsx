@@ -48,7 +48,7 @@ function RestorePane({ id, target, latest }: { id: string; target: Version; late
       })
     await restoreVersion(target.version, note, latest.version)
     showMessage(`${id} is as it was in version ${target.version}.`, () => restoreVersion(latest.version, 'undone', latest.version + 1))
-    navigate(`${buildPath('tasks', id)}/versions`)
+    navigate(`${buildPath('rules', id)}/versions`)
   }
   return (
     <section class="pane" aria-label={`Version ${target.version}`}>
@@ -104,10 +104,10 @@ export function VersionsScreen({ id }: { id: string }) {
   }
   const down = () => moveSelection(1)
   const up = () => moveSelection(-1)
-  useShortcuts({ j: down, ArrowDown: down, k: up, ArrowUp: up, Escape: () => navigate(buildPath('tasks', id)) })
+  useShortcuts({ j: down, ArrowDown: down, k: up, ArrowUp: up, Escape: () => navigate(buildPath('rules', id)) })
   return (
     <main class="task rules">
-      <a class="back-link" href={buildPath('tasks', id)}>
+      <a class="back-link" href={buildPath('rules', id)}>
         ‹ {id}
       </a>
       <div class="screen-header">
@@ -115,7 +115,7 @@ export function VersionsScreen({ id }: { id: string }) {
           <h1>{id}</h1>
           <span class="muted">{versions.length > 0 && pluralize(versions.length, 'version')}</span>
         </div>
-        {mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('tasks', id)}/edit`)} />}
+        {mayChange() && <Button shortcut="e" label="Edit" onClick={() => navigate(`${buildPath('rules', id)}/edit`)} />}
       </div>
       <ErrorBanner error={response.error ?? selected.error} />
       <div class={selected.value ? 'split scrolling-panes details-first' : 'split scrolling-panes'}>
