@@ -552,6 +552,8 @@ class Console(unittest.TestCase):
         self.shown('tasks')
         b.click('a[href="/rules/disk_filling"]')
         b.sees('Pipeline', 'from1')
+        script_name = b.eval('document.scripts[0].src').rpartition('/')[2]
+        b.until(f'localStorage.getItem("last:{script_name}:/tasks/disk_filling?script-format=raw")', 10)  # The cache is kept by version.
         b = self.open('/tasks/disk_filling?why=db-03', 'used was 88.2. A warning needs more than 85.', 'critical', 'Condition', 'short')
         b.until('document.querySelector(".plot svg path")', 10)
         b.sees('measurement disk, groupBy host, dc', 'used 88.2', 'warning, 6.8 below critical', 'runs on all 3 members, watches 29 series')

@@ -65,6 +65,11 @@ async function fetchEntry(key: string, entry: CacheEntry): Promise<void> {
   }, 1000)
 }
 
+/* The key has the console's version, so that no screen gets a stored response with the fields of another release. The name of the entry
+ * script serves as that version, because it has a hash of all scripts. */
+const getStorageKey = (key: string): string =>
+  `${STORAGE_PREFIX}${document.querySelector<HTMLScriptElement>('script[src*="console/main-"]')?.src.split('/').pop()}:${key}`
+
 const listPersistedKeys = (): string[] => Object.keys(localStorage).filter((key) => key.startsWith(STORAGE_PREFIX))
 
 function persistEntry(key: string, entry: CacheEntry): void {
@@ -72,12 +77,12 @@ function persistEntry(key: string, entry: CacheEntry): void {
   const text = JSON.stringify([entry.receivedAt, entry.value])
   const persistedKeys = listPersistedKeys()
   if (persistedKeys.length > 40) for (const storedKey of persistedKeys) writeStorage(storedKey, '')
-  writeStorage(STORAGE_PREFIX + key, text)
+  writeStorage(getStorageKey(key), text)
 }
 
 function readPersistedEntry(key: string): Partial<CacheEntry> {
   try {
-    const [receivedAt, value] = JSON.parse(readStorage(STORAGE_PREFIX + key))
+    const [receivedAt, value] = JSON.parse(readStorage(getStorageKey(key)))
     return { receivedAt, value, isStale: true }
   } catch {
     return {}

@@ -83,8 +83,8 @@ function OverrideForm({ schedule, people, zone }: { schedule: Schedule; people: 
   )
 }
 
-/* Describes who an escalation step notifies. `people` may be missing if the browser has cached a response of an earlier release. */
-function describeStep({ notify, names: scheduleNames, people = [] }: Schedule['steps'][number]): string {
+/* Describes who an escalation step notifies. */
+function describeStep({ notify, names: scheduleNames, people }: Schedule['steps'][number]): string {
   const role = notify === 'schedule' ? `Who is on call in ${formatList(scheduleNames)}` : STEP_NAMES[notify]
   return role ? `${role}: ${formatList(people) || 'nobody'}` : formatPeople(people)
 }
@@ -99,7 +99,7 @@ function listProblems(schedule: Schedule): string[] {
 function ScheduleCard({ schedule, people, onEdit }: { schedule: Schedule; people: string[]; onEdit: () => void }) {
   const [runAction, error] = useAction()
   const zone = createTimeZone(schedule.zone)
-  const { steps = [] } = schedule // The browser may have stored the response of an earlier release.
+  const { steps } = schedule
   const formatInZone = (time: string) => formatWallTime(zone.toWallTime(Date.parse(time)))
   return (
     <section class="card" aria-label={schedule.id}>

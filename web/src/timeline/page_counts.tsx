@@ -39,8 +39,8 @@ function DayChart({ days }: Pick<IncidentReport, 'days'>) {
   )
 }
 
-export function PageCounts({ report: { days, receivers = [] } }: { report: IncidentReport }) {
-  if (!receivers.length) return null // The browser may also have stored a report of an earlier release, which has none.
+export function PageCounts({ report: { days, receivers } }: { report: IncidentReport }) {
+  if (!receivers.length) return null
   return (
     <section aria-label="Pages">
       <Section title="Pages" count={receivers.reduce((sum, { pages }) => sum + pages, 0)} />
