@@ -222,7 +222,7 @@ static void report_edition(const struct kap_config *config)
         kap_log(KAP_LOG_INFO, "config", "using the defaults of an edition", kap_kv_n("edition", top->edition),
                 kap_kv_n("except", overrides.n ? kap_buf_str(&overrides) : KAP_STR("none")));
     else
-        kap_log(KAP_LOG_INFO, "config", "no edition is set, so the defaults of earlier releases apply");
+        kap_log(KAP_LOG_INFO, "config", "no edition is set, so each key has its own default");
     if (kap_config_ends_alerts_unasked(config))
         kap_problem_raise(KAP_PROBLEM_SILENT_ALERTS_END, KAP_STR(""),
                           "an alert ends when its data stop for an hour, even if the cause is a failure: add the line "

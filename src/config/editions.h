@@ -30,7 +30,7 @@ enum kap_status kap_config_apply_edition(struct kap_config *c, struct kap_error 
  * "[task] fill = false, [alert] single-messages = 0". Appends nothing if it has no edition. */
 void kap_config_list_edition_overrides(const struct kap_config *c, struct kap_buf *out);
 /* Returns whether the lack of data ends alerts although no key asks for that. This is so with [task] follow-hosts and
- * no edition, because end-vanished-alerts then keeps the default of release 0.5.0. */
+ * no edition, because end-vanished-alerts is then true by default. */
 bool kap_config_ends_alerts_unasked(const struct kap_config *c);
 
 #endif

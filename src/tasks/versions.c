@@ -199,6 +199,7 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
     if (def->created_ns != mine->created_ns || kap_str_eq(def->versions, mine->versions) ||
         !decode_versions(def->versions, &theirs))
         return false;
+    /* An imported task has no history until its rule changes. */
     if (decode_versions(mine->versions, &ours) && json_array_size(theirs) == 0) {
         merged = json_array_size(ours) > 0;
         json_array_extend(theirs, ours);

@@ -219,8 +219,8 @@ TEST_WITH(two_members_save_at_the_same_time, setup, teardown)
     kap_definition_unref(theirs);
 }
 
-/* It drops what it does not know. */
-TEST_WITH(a_member_of_an_earlier_release_changes_the_task, setup, teardown)
+/* An imported task has no history, and gets none if the other member only enables it meanwhile. */
+TEST_WITH(a_definition_without_history_replaces_one_that_has_it, setup, teardown)
 {
     struct server *s = *cmocka_state;
     changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
