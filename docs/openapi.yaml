@@ -387,7 +387,7 @@ paths:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '422': {description: 'The body has no message, or the alert is open but reaches no handler.'}
         '429': {description: 'Memory is exhausted, or 100,000 alerts are open.'}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
 
@@ -407,7 +407,7 @@ paths:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: The action is not supported.}
         '422': {description: 'The body is invalid, or identifierType is tiny.'}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     put:
@@ -458,7 +458,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: No heartbeat has this name.}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     post:
@@ -472,7 +472,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: No heartbeat has this name.}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     put:
@@ -491,7 +491,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: No heartbeat has this name.}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     patch:
@@ -510,7 +510,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/OpsgenieResponse'}
         '404': {description: No heartbeat has this name.}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
 
@@ -2598,7 +2598,7 @@ paths:
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '429': {description: '100,000 alerts are open.'}
-        '503': {description: 'The member accepts no alerts, or a member is not upgraded yet.'}
+        '503': {description: 'The member accepts no alerts.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
 
@@ -2681,7 +2681,7 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Heartbeat'}
         '400': {$ref: '#/components/responses/BadRequest'}
-        '503': {description: 'The member accepts no alerts, or a member is not upgraded yet.'}
+        '503': {description: 'The member accepts no alerts.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     delete:
@@ -2716,7 +2716,7 @@ paths:
       responses:
         '204': {description: The leader has recorded the ping.}
         '404': {$ref: '#/components/responses/NotFound'}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
     post:
@@ -2726,7 +2726,7 @@ paths:
       responses:
         '204': {description: The leader has recorded the ping.}
         '404': {$ref: '#/components/responses/NotFound'}
-        '503': {description: 'The member accepts no alerts, a member is not upgraded yet, or the leader has not confirmed the request within 5 s.'}
+        '503': {description: 'The member accepts no alerts, or the leader has not confirmed the request within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
 
@@ -4001,7 +4001,7 @@ paths:
                         user: {type: string, description: 'Empty: authentication is disabled.'}
                         address: {type: string, description: Of the client.}
                         host: {type: string, description: The member that made the change.}
-                        member: {type: string, description: Its ID. Records of version 0.2.0 lack it.}
+                        member: {type: string, description: Its ID. Old records may lack it.}
                         kind: {type: string}
                         id: {type: string}
                         change: {type: string, description: 'created, changed, deleted or restored; else the method of the request.'}
@@ -4321,7 +4321,6 @@ paths:
                   properties:
                     heard: {type: boolean, description: 'Whether the member was informed; if not, it learns this when it returns.'}
                     why: {type: string, description: Why the member was not informed.}
-                    discards-writes: {type: boolean, description: 'The member runs 0.6.0 or older, which keeps accepting writes after a removal. Stop it.'}
         '204': {description: It is removed.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
@@ -5226,7 +5225,7 @@ components:
           description: 'PATCH only: an enabled task is started again with the change.'
         replace:
           type: boolean
-          description: 'PATCH only: the body is the whole definition, so the template-id, vars and dbrps that it omits are removed. Servers up to 0.4.0 ignore this.'
+          description: 'PATCH only: the body is the whole definition, so the template-id, vars and dbrps that it omits are removed.'
         note: {type: string, description: 'The reason for the change, for the versions.'}
         by: {type: string, description: 'Who changes it, for servers without users.'}
         if-version:

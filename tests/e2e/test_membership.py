@@ -218,10 +218,10 @@ class Calls(unittest.TestCase):
             self.assertIn(why.encode(), s.makefile('rb').read())
         wait_for('it is logged', lambda: why in member.log.read_text())
 
-    def test_a_member_of_release_3_is_refused_with_the_ways_to_upgrade(self):
+    def test_a_member_older_than_the_previous_release_is_refused_with_the_ways_to_upgrade(self):
         member = self.start(('serverA',), lambda text: text.replace('[rpc]', '[rpc]\n  plain-text = true')).members[0]
         identity = str(uuid.uuid4()).encode()
-        hello = b'\x0a\x24' + identity + b'\x12\x24' + identity + b'\x18\x02\x20\x05\x4a\x050.3.0'  # versions 2 to 5
+        hello = b'\x0a\x24' + identity + b'\x12\x24' + identity + b'\x18\x06\x20\x08\x4a\x050.6.0'  # versions 6 to 8
         old = self.enterContext(socket.create_server(('127.0.0.1', 0)))
 
         def greet():
@@ -231,11 +231,11 @@ class Calls(unittest.TestCase):
                         s.sendall(struct.pack('>IBBHQ', len(hello), 4, 1, 0, 0) + hello)
                         s.makefile('rb').read()
         threading.Thread(target=greet, daemon=True).start()
-        advice = 'upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start)'
+        advice = 'upgrade member by member to 0.7.0 first, or stop all members and upgrade them together'
         for _ in range(2):
             code, text = member.client('kapacitor-ctl', 'member', 'add', f'127.0.0.1:{old.getsockname()[1]}', check=False)
             self.assertNotEqual(code, 0)
-            self.assertIn('Kapacitor 0.3.0 supports 2 to 5', text)
+            self.assertIn('Kapacitor 0.6.0 supports 6 to 8', text)
             self.assertIn(advice, text)
 
         def list_notices():

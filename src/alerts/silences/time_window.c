@@ -198,19 +198,6 @@ static size_t take_span(struct kap_str *s, struct kap_window ret[SPAN_WINDOWS])
     return n;
 }
 
-bool kap_windows_have_span(struct kap_str text)
-{
-    struct kap_window ignored[SPAN_WINDOWS];
-    for (size_t at = 0; at < text.n;) {
-        struct kap_str rest = kap_strn(text.p + at, text.n - at);
-        const size_t letters = first_word(rest).n;
-        if (letters > 0 && take_span(&rest, ignored) > 0)
-            return true;
-        at += KAP_MAX(letters, (size_t)1);
-    }
-    return false;
-}
-
 /* Fails with a message that quotes the text, and the `rest` of it that was not understood. */
 static enum kap_status fail_syntax(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
 {

@@ -28,8 +28,6 @@ enum kap_times {
  * those of the previous time in the same string, or else all days. */
 enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MAX],
                                  size_t *ret_n, struct kap_error *err);
-/* Returns whether the text has a range with a day at both ends, such as "fri 18:00 - mon 08:00". */
-bool kap_windows_have_span(struct kap_str text);
 /* Reads the JSON object of one window. Days and times have the same syntax as in strings. */
 enum kap_status kap_window_read(const json_t *json, struct kap_window *ret, struct kap_error *err);
 /* Writes the object that kap_window_read() reads. */

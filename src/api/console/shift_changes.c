@@ -10,7 +10,6 @@
 #include "base/daemon/author.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
-#include "cluster/membership/rolling_upgrade.h"
 
 /* The most contacts of a person, how many of them are tried for a notice, and the largest request. */
 enum { CONTACTS = 16, ATTEMPTS = 2, BODY_BYTES = 8192 };
@@ -95,8 +94,7 @@ static void change_shifts(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "\"by\" is too long: at most %d bytes", KAP_AUTHOR_BYTES);
         return;
     }
-    if (kap_cluster_check_members_support(api->cluster, KAP_DEFINITION_ON_CALL, body, &err) != KAP_OK ||
-        kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"),
+    if (kap_oncall_change_shifts(api->oncall, kap_json_get_str(body, "schedule"), kap_json_get_str(body, "by"),
                                  json_object_get(body, "overrides"), kap_request_arena(rq), &change, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;

@@ -10,13 +10,8 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/alerts/alerts_api.h"
 #include "cluster/input/writes.h"
-#include "cluster/membership/cluster.h"
 #include "stream/engine/budget.h"
 
-/* The first protocol between members that has heartbeats, the topics of schedules and the command to close an alert. */
-enum { SENDERS_PROTOCOL = 8 };
-/* The first protocol whose members have personal schedules. */
-enum { PEOPLE_PROTOCOL = 9 };
 enum {
     /* While memory is short, a description or a note is cut to this many bytes, and so is the value of a label. */
     SHORT_TEXT_BYTES = 1000,
@@ -31,8 +26,6 @@ enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct ka
     KAP_AUTO_BUF struct kap_buf why = { 0 };
     if (kap_api_is_waiting(api, true, &why))
         return kap_fail(err, KAP_ESTATE, "%s", why.p);
-    if (kap_cluster_has_older_member(api->cluster, SENDERS_PROTOCOL))
-        return kap_fail(err, KAP_ESTATE, "this works once all members are upgraded");
     return KAP_OK;
 }
 
@@ -44,11 +37,7 @@ struct kap_str kap_api_get_sender_tail(const struct kap_request *rq)
 
 struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct kap_str name, struct kap_arena *arena)
 {
-    const struct kap_recipient to = kap_topics_find_recipient(api->topics, name, KAP_LOOKUP_TEAM_OR_PERSON, arena);
-    const bool has_person = to.n && kap_schedule_is_personal(kap_topic_get_schedule(to.topics[to.n - 1]));
-    return has_person && kap_cluster_has_older_member(api->cluster, PEOPLE_PROTOCOL)
-               ? kap_topics_find_recipient(api->topics, name, KAP_LOOKUP_TEAM, arena)
-               : to;
+    return kap_topics_find_recipient(api->topics, name, KAP_LOOKUP_TEAM_OR_PERSON, arena);
 }
 
 const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena)

@@ -9,13 +9,12 @@
 #include "alerts/state/topics/recipients.h"
 #include "api/v1/api.h"
 
-/* Returns KAP_ESTATE while a member runs a release that lacks heartbeats and open-ended alerts, or while this member
- * accepts no alerts. The request should then be repeated later or at another member. */
+/* Returns KAP_ESTATE while this member accepts no alerts. The request should then be repeated later or at another
+ * member. */
 enum kap_status kap_api_check_senders_ready(const struct kap_api *api, struct kap_error *err);
 /* Returns the rest of the request's path without a final slash, which senders often add. */
 struct kap_str kap_api_get_sender_tail(const struct kap_request *rq);
-/* Returns the team or the person with this name. People are not found while a member runs a release that could not
- * page them. The strings of the result are in the arena. */
+/* Returns the team or the person with this name. The strings of the result are in the arena. */
 struct kap_recipient kap_api_find_recipient(const struct kap_api *api, struct kap_str name, struct kap_arena *arena);
 /* Returns the end of a sentence that begins with the name of an unknown or ambiguous recipient. It is in the arena. */
 const char *kap_api_explain_recipient(const struct kap_recipient *to, struct kap_arena *arena);

@@ -96,8 +96,7 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
 
 void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
-    if (!o->thread || o->ev->level == KAP_LEVEL_OK || a->is_closed ||
-        (a->cluster && !kap_cluster_supports_protocol(a->cluster, KAP_THREADS_PROTOCOL)))
+    if (!o->thread || o->ev->level == KAP_LEVEL_OK || a->is_closed)
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_set_thread(o->ev, o->handler, o->thread, &command);

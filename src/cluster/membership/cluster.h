@@ -182,13 +182,6 @@ struct kap_placement kap_cluster_get_placement(struct kap_cluster *c);
 bool kap_cluster_has_api_address(void *cluster, struct kap_str address);
 /* Like kap_cluster_has_api_address(), but true only if no member with that address is running. */
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address);
-/* Returns whether every member is known to support this version of the protocol. Call it on the loop. */
-bool kap_cluster_supports_protocol(const struct kap_cluster *c, uint32_t version);
-/* Returns whether a member is known to lack this version of the protocol. A member that this process has never reached
- * does not count. Any thread but the loop's. */
-bool kap_cluster_has_older_member(struct kap_cluster *c, uint32_t version);
-/* Does the same for the one member with this ID. */
-bool kap_cluster_is_older_member(struct kap_cluster *c, struct kap_str id, uint32_t version);
 
 /* Writes the statistics of members, catalog, RPC and gossip. Any thread but the loop's. */
 void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w);

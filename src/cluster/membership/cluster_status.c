@@ -130,49 +130,6 @@ static const char *rpc_security(const struct kap_cluster *c)
     return !c->tls ? "none" : kap_tls_key(c->tls).n ? "keys" : "ca";
 }
 
-bool kap_cluster_supports_protocol(const struct kap_cluster *c, uint32_t version)
-{
-    struct kap_rpc_version v;
-    for (size_t i = 1; i < kap_members_count(c->members); i++)
-        if (!kap_rpc_net_version(c->rpc, kap_str(kap_members_at(c->members, i)->id), &v) || v.max < version)
-            return false;
-    return true;
-}
-
-/* The argument and the result of kap_cluster_has_older_member(). */
-struct version_search {
-    const struct kap_cluster *c;
-    /* The ID of the only member that counts, or empty for all. */
-    struct kap_str id;
-    uint32_t version;
-    bool has_older_member;
-};
-
-static void search_versions_on_loop(void *arg)
-{
-    struct version_search *search = arg;
-    const struct kap_cluster *c = search->c;
-    struct kap_rpc_version v;
-    for (size_t i = 1; i < kap_members_count(c->members); i++) {
-        const struct kap_str id = kap_str(kap_members_at(c->members, i)->id);
-        if ((search->id.n == 0 || kap_str_eq(id, search->id)) && kap_rpc_net_version(c->rpc, id, &v) &&
-            v.max < search->version)
-            search->has_older_member = true;
-    }
-}
-
-bool kap_cluster_has_older_member(struct kap_cluster *c, uint32_t version)
-{
-    return kap_cluster_is_older_member(c, KAP_STR(""), version);
-}
-
-bool kap_cluster_is_older_member(struct kap_cluster *c, struct kap_str id, uint32_t version)
-{
-    struct version_search search = { c, id, version, false };
-    kap_loop_call(c->opts.loop, search_versions_on_loop, &search);
-    return search.has_older_member;
-}
-
 /* Returns where the gossip keys come from: the cluster, the configuration, or nowhere. */
 static const char *gossip_security(const struct kap_cluster *c)
 {

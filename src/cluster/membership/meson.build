@@ -16,5 +16,4 @@ sources += files(
     'member_file.c',
     'open_port.c',
     'peers.c',
-    'rolling_upgrade.c',
 )

@@ -10,9 +10,6 @@
 
 #include "base/containers/buf.h"
 
-/* The first version of the protocol that has compressed messages. */
-enum { KAP_RPC_COMPRESSION_PROTOCOL = 7 };
-
 /* Initialize it with zeros. */
 struct kap_rpc_compressor {
     /* The latest tail, its compressed form, and the latest result. */

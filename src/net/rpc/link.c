@@ -70,7 +70,7 @@ static void store_version(const struct conn *c)
     p->version = (struct kap_rpc_version){ .protocol = kap_rpc_common_protocol(&c->hello),
                                            .min = c->hello.version_min,
                                            .max = c->hello.version_max };
-    p->version.has_other_zone = c->hello.zone_hash && c->hello.zone_hash != c->net->hello.zone_hash;
+    p->version.has_other_zone = c->hello.zone_hash != c->net->hello.zone_hash;
     memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 

@@ -319,8 +319,7 @@ bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_r
     }
     net->stats.messages_out++;
     /* Definitions are not compressed, as the size of a message could then give away their secrets. */
-    const bool may_compress = channel == KAP_RPC_REPLOG &&
-                              kap_rpc_common_protocol(&p->link->hello) >= KAP_RPC_COMPRESSION_PROTOCOL;
+    const bool may_compress = channel == KAP_RPC_REPLOG;
     const struct kap_str compressed = may_compress ? kap_rpc_compress_message(&net->compressor, bytes) : KAP_STR("");
     if (compressed.n)
         kap_rpc_conn_send(p->link, KAP_RPC_COMPRESSED_MESSAGE, channel, 0, compressed);

@@ -108,7 +108,7 @@ struct kap_rpc_version {
     uint32_t protocol;
     /* The range of protocol versions that the member supports. */
     uint32_t min, max;
-    /* The member's release, such as "0.4.0". */
+    /* The member's release, such as "0.7.0". */
     char program[KAP_RPC_PROGRAM_BYTES];
     /* The member's local time differs from that of this process in some part of the year. */
     bool has_other_zone;

@@ -98,10 +98,10 @@ void kap_rpc_hello_put(struct kap_buf *out, const struct kap_rpc_hello *hello)
 }
 
 /* Copies the sender's release number to `ret`. The text is shown to operators, so `ret` is left unchanged if it has
- * characters that do not belong in a version. Release 0.1.0 did not send the field. */
+ * characters that do not belong in a version. */
 static void copy_program_version(const Kap__Rpc__Hello *m, char ret[KAP_RPC_PROGRAM_BYTES])
 {
-    const struct kap_str given = m->program.len ? kap_pb_str(m->program) : KAP_STR("0.1.0");
+    const struct kap_str given = kap_pb_str(m->program);
     for (size_t i = 0; i < given.n; i++)
         if (!isalnum((unsigned char)given.p[i]) && !strchr(".+~-", given.p[i]))
             return;
@@ -146,7 +146,8 @@ const char *kap_rpc_get_upgrade_advice(uint32_t version_max)
 {
     if (version_max >= KAP_RPC_PROTOCOL_MIN)
         return "see docs/operation/upgrade.md";
-    return "upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
+    return "upgrade member by member to " KAP_RPC_PREVIOUS_RELEASE
+           " first, or stop all members and upgrade them together; "
            "see docs/operation/upgrade.md";
 }
 

@@ -24,18 +24,15 @@
 enum { KAP_IP_BYTES = 46 }; /* Buffer size for an IP address as text, including the NUL. */
 
 /* The version of the protocol between members, which is the meaning of all messages. A released version never
- * changes. A change that members of the last release would misread gets the next number; kap_rpc_net_version()
- * returns the version of a member.
- *   1 to 5  Kapacitor 0.1.0 to 0.3.0, whose members are refused
- *   6       Kapacitor 0.4.0
- *   7       Kapacitor 0.5.0
- *   8       Kapacitor 0.6.0
- *   9       Kapacitor 0.7.0 */
-enum { KAP_RPC_PROTOCOL_MIN = 6, KAP_RPC_PROTOCOL_MAX = 9 };
+ * changes. A change that members of the previous release would misread gets the next number; kap_rpc_net_version()
+ * returns the version of a member. A cluster accepts only this release and the previous one, so the minimum is the
+ * latest version of KAP_RPC_PREVIOUS_RELEASE. */
+enum { KAP_RPC_PROTOCOL_MIN = 9, KAP_RPC_PROTOCOL_MAX = 9 };
+#define KAP_RPC_PREVIOUS_RELEASE "0.7.0"
 /* The version of the frame format, the size of a header, and the largest size of a body. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 
-/* Buffer size for a release number such as "0.4.0". */
+/* Buffer size for a release number such as "0.7.0". */
 enum { KAP_RPC_PROGRAM_BYTES = 32 };
 
 /* How the sender of a hello is treated. */
@@ -65,7 +62,7 @@ enum kap_rpc_type {
     KAP_RPC_PONG,
     /* The sender closes the connection. The body is a Failure message with the reason. */
     KAP_RPC_GOODBYE,
-    /* A one-way message in the form of compression.h. Since protocol 7. */
+    /* A one-way message in the form of compression.h. */
     KAP_RPC_COMPRESSED_MESSAGE,
 };
 
@@ -77,8 +74,8 @@ enum kap_rpc_channel {
     KAP_RPC_MEMBER,
     /* Messages that replicate definitions such as tasks and handlers (CatalogMessage). */
     KAP_RPC_CATALOG,
-    /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 was used
-     * only by protocol version 1. */
+    /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 is unused.
+     */
     KAP_RPC_DAEMON = 4,
     /* Messages of the replicated log, the sequence of writes and alert events that all members apply in the same order.
      * protocol/replicated_log/replog.h has their format. */
@@ -111,9 +108,9 @@ struct kap_rpc_hello {
     kap_uuid member_id, cluster_id;
     /* The range of protocol versions that the sender supports. */
     uint32_t version_min, version_max;
-    /* The sender's release, such as "0.2.0". */
+    /* The sender's release, such as "0.7.0". */
     char program[KAP_RPC_PROGRAM_BYTES];
-    /* Hash of the sender's time zone (kap_tz_hash_local()), or 0 if it was not sent. */
+    /* Hash of the sender's time zone (kap_tz_hash_local()). */
     uint64_t zone_hash;
     char rpc_address[256];
     /* The receiver's IP address as the sender's socket sees it, or "" if it was not sent. */

@@ -9,9 +9,6 @@
 #include "alerts/state/table/table.h"
 #include "lang/pipeline/handler.h"
 
-/* The first protocol between members with which all of them can read a row that has a thread. */
-enum { KAP_THREADS_PROTOCOL = 7 };
-
 struct kap_active_alert;
 
 /* Appends the command by which the leader stores the thread of a message that the handler has sent (commands.c). */

@@ -20,7 +20,6 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/input/writes.h"
 #include "cluster/alerts/alerts_api.h"
-#include "cluster/membership/rolling_upgrade.h"
 #include "config/config.h"
 
 #include <jansson.h>
@@ -205,9 +204,6 @@ static enum kap_status submit_alert(const struct kap_api *api, json_t *json, int
     return st;
 }
 
-/* The first protocol whose members know forwarded events. */
-enum { FORWARDING_PROTOCOL = 9 };
-
 /* Sends the event that a cell has put into an alert to the leader, without waiting. An alert without one only ends a
  * level for servers that ignore the member "cell". */
 static enum kap_status submit_forwarded_event(const struct kap_api *api, const json_t *json, int64_t now_ns,
@@ -238,11 +234,10 @@ static enum kap_status submit_forwarded_event(const struct kap_api *api, const j
     return KAP_OK;
 }
 
-/* Returns whether the alert comes from a cell, and all members can take its event. */
-static bool is_forwarded(const struct kap_api *api, const json_t *json)
+/* Returns whether the alert comes from a cell. */
+static bool is_forwarded(const json_t *json)
 {
-    return json_object_get(json_object_get(json, KAP_CELL_KEY), "number") &&
-           !(api->cluster && kap_cluster_find_older_member(api->cluster, FORWARDING_PROTOCOL));
+    return json_object_get(json_object_get(json, KAP_CELL_KEY), "number");
 }
 
 /* Checks that all alerts have the member "labels", as Alertmanager's OpenAPI document requires, before any is
@@ -266,8 +261,8 @@ static void submit_alerts(const struct kap_api *api, json_t *alerts, int64_t del
     struct kap_error err;
     for (size_t i = 0; i < json_array_size(alerts); i++) {
         json_t *alert = json_array_get(alerts, i);
-        const enum kap_status status = is_forwarded(api, alert) ? submit_forwarded_event(api, alert, now_ns, &err)
-                                                                : submit_alert(api, alert, now_ns, &err);
+        const enum kap_status status = is_forwarded(alert) ? submit_forwarded_event(api, alert, now_ns, &err)
+                                                           : submit_alert(api, alert, now_ns, &err);
         if (status != KAP_OK)
             kap_buf_addf(errors, "%s%s", errors->n ? "; " : "", err.msg);
     }

@@ -15,7 +15,6 @@
 #include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "cluster/alerts/alerts_api.h"
-#include "cluster/membership/cluster_api.h"
 #include "config/definitions/retirements.h"
 #include "stream/engine/ordered_input.h"
 #include "stream/engine/silent_groups.h"
@@ -30,28 +29,6 @@
 
 /* A request has at most NAMES_MAX names, whose patterns may match SUBJECTS_MAX subjects. */
 enum { NAMES_MAX = 100, SUBJECTS_MAX = 2000, TAGS_MAX = 16, NAME_BYTES_MAX = 255 };
-/* The first protocols whose members know retirements, and those of only a part of a host. */
-enum { RETIREMENT_PROTOCOL = 7, PART_OF_HOST_PROTOCOL = 8 };
-
-/* Fails while a member runs a release that has an older protocol. */
-static enum kap_status check_members(const struct kap_api *api, int protocol, struct kap_error *err)
-{
-    struct kap_json_tree tree;
-    struct kap_json j;
-    kap_json_tree_init(&j, &tree);
-    kap_json_object(&j);
-    kap_cluster_write_status(api->cluster, &j);
-    kap_json_object_end(&j);
-    json_t *status = kap_json_tree_done(&j), *members = json_object_get(status, "members");
-    bool has_old_member = false;
-    for (size_t i = 0; i < json_array_size(members); i++)
-        has_old_member |= json_integer_value(json_object_get(json_array_get(members, i), "protocol")) < protocol;
-    json_decref(status);
-    if (has_old_member)
-        return kap_fail(err, KAP_ESTATE, "%s can be retired once all members are upgraded",
-                        protocol == PART_OF_HOST_PROTOCOL ? "a part of a host" : "hosts");
-    return KAP_OK;
-}
 
 static struct kap_retirement_terms make_terms(const struct kap_api *api, struct kap_str by, int64_t for_ns)
 {
@@ -87,8 +64,7 @@ void kap_alert_retire_if_silent(const struct kap_api *api, const struct kap_list
     r.terms.until_ns = KAP_MAX(a->open_ns, r.terms.until_ns - SILENT_NS);
     if (host && host->n && find_groups_by_tag(api, KAP_HOST_TAG, *host).arrival_ns + KAP_S <= r.terms.until_ns)
         r.task = kap_sym_empty;
-    if (check_members(api, RETIREMENT_PROTOCOL, &err) != KAP_OK ||
-        kap_stored_retirements_put(api->retirements, &r, &err) != KAP_OK)
+    if (kap_stored_retirements_put(api->retirements, &r, &err) != KAP_OK)
         kap_log(KAP_LOG_WARN, "alert", "cannot retire the group of an ended alert", kap_kv_n("id", a->id),
                 kap_kv_s("err", err.msg));
 }
@@ -265,8 +241,6 @@ static enum kap_status add_tags(struct retire_request *r, json_t *object, struct
         return kap_fail(err, KAP_EINVAL,
                         "name each thing to retire by 1 to %d tags, whose names and values are texts of 1 to %d bytes",
                         TAGS_MAX, NAME_BYTES_MAX);
-    if (json_object_size(object) > 1 && json_object_get(object, KAP_HOST_TAG))
-        KAP_TRY(check_members(r->api, PART_OF_HOST_PROTOCOL, err));
     const struct kap_tags *tags = kap_retirement_read_tags(object);
     const size_t count = r->n;
     const enum kap_status status = add_matches(r, tags, err);
@@ -299,7 +273,7 @@ static enum kap_status read_request(struct retire_request *r, const json_t *body
         KAP_TRY(add_tags(r, json_array_get(tags, i), err));
     if (r->n > SUBJECTS_MAX)
         return kap_fail(err, KAP_EINVAL, "the patterns match more than %d things; retire them in parts", SUBJECTS_MAX);
-    return check_members(r->api, RETIREMENT_PROTOCOL, err);
+    return KAP_OK;
 }
 
 /* --- Retiring --- */

@@ -11,14 +11,11 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 #include "base/time/time_input.h"
-#include "cluster/membership/cluster.h"
 #include "config/section_sso.h"
 
 /* The default and the maximum lifetime of a token. */
 #define DEFAULT_LIFETIME_NS (90 * 24 * KAP_HOUR)
 #define MAX_LIFETIME_NS (3650 * 24 * KAP_HOUR)
-/* The first protocol whose members know that a token can have a new owner. */
-enum { OWNERS_PROTOCOL = 9 };
 
 /* Writes the fields of a token, without its secret, into the open JSON object. */
 static void write_token_fields(struct kap_json *j, const struct kap_token *t, int64_t now_ns)
@@ -267,16 +264,12 @@ static void warn_of_lacking_permission(const struct kap_api *api, struct kap_req
         kap_reply_header(rq, "X-Kapacitor-Warning", text.p);
 }
 
-/* Gives the token to the stored user `owner`. A member of release 0.6.0 would still delete it with its first user. */
+/* Gives the token to the stored user `owner`. */
 static bool give_token(const struct kap_api *api, struct kap_request *rq, struct kap_str owner, struct kap_token *t)
 {
     struct kap_error err;
     if (!kap_request_is_admin(rq)) {
         kap_reply_error(rq, 403, "only an admin can give a token to another user");
-        return false;
-    }
-    if (api->cluster && kap_cluster_has_older_member(api->cluster, OWNERS_PROTOCOL)) {
-        kap_reply_error(rq, 503, "this works once all members are upgraded");
         return false;
     }
     const enum kap_status st = kap_tokens_give(api->users, t, owner, kap_clock_wall(api->clock), &err);

@@ -7,7 +7,6 @@
  *   POST   /cluster/join-token  Returns a new token that permits another cluster to add this server.
  *   DELETE /cluster/members/ID  204. With ?report=true it returns the member as it was listed. "heard" says whether
  *                               the member knows of its removal, and "why" gives the reason if it does not.
- *                               "discards-writes" says that its release keeps accepting writes after a removal.
  *   POST   /cluster/records     For other members only: exchanges records of the audit and the history.
  *
  * An observer is a program that takes part in the cluster's gossip without being a member. */
@@ -19,9 +18,6 @@
 #include "cluster/records/records.h"
 
 #include <jansson.h>
-
-/* The first version of the protocol whose servers refuse writes after their removal. */
-enum { REMOVED_STATE_PROTOCOL = 9 };
 
 /* Writes the fields of a member into the JSON object that is open. */
 static void write_member_fields(struct kap_json *j, const struct kap_listed_member *m)
@@ -179,7 +175,6 @@ static void remove_and_report(struct kap_request *rq, struct kap_cluster *cluste
     kap_json_init(&r.j, &text, false);
     kap_json_object(&r.j);
     kap_cluster_each_member(cluster, begin_report, &r);
-    kap_json_member_bool(&r.j, "discards-writes", kap_cluster_is_older_member(cluster, id, REMOVED_STATE_PROTOCOL));
     if (kap_cluster_remove_member(cluster, id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;

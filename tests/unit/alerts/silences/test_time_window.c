@@ -193,13 +193,6 @@ static void check_range_of_days(struct kap_random *r)
     }
 }
 
-TEST(a_range_over_several_days_is_found_anywhere_in_a_text)
-{
-    assert_true(kap_windows_have_span(KAP_STR("wed 01:00-02:00, Fri 18:00 - Mon 08:00")));
-    assert_false(kap_windows_have_span(KAP_STR("mon-fri 08:00-18:00, sat 22:00-06:00")));
-    assert_false(kap_windows_have_span(KAP_STR("")));
-}
-
 TEST(a_range_over_several_days_has_exactly_its_hours)
 {
     for_seeds(1000, check_range_of_days);

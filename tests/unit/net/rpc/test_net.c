@@ -598,7 +598,7 @@ TEST_WITH(test_strangers_do_not_keep_members_out, set_up, tear_down)
 static void say_hello(int s, uint32_t from, uint32_t to)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 }, frame = { 0 };
-    struct kap_rpc_hello hello = { .version_min = from, .version_max = to };
+    struct kap_rpc_hello hello = { .version_min = from, .version_max = to, .program = "1.2.3" };
     snprintf(hello.member_id, sizeof hello.member_id, "%s", ids[1]);
     snprintf(hello.cluster_id, sizeof hello.cluster_id, "%s", cluster);
     kap_rpc_hello_put(&body, &hello);
@@ -642,15 +642,15 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
         uint32_t from, to, common;
         const char *refusal; /* NULL: understood */
     } cases[] = {
-        { 2, 6, 6, NULL }, /* Kapacitor 0.4.0 */
+        { 6, 9, 9, NULL }, /* the versions of Kapacitor 0.7.0 */
         { 1, 10, KAP_RPC_PROTOCOL_MAX, NULL },
         { 10, 11, 0,
-          "no common protocol version: Kapacitor 0.1.0 supports 10 to 11, Kapacitor " KAP_VERSION
-          " supports 6 to 9; see docs/operation/upgrade.md" },
+          "no common protocol version: Kapacitor 1.2.3 supports 10 to 11, Kapacitor " KAP_VERSION
+          " supports 9 to 9; see docs/operation/upgrade.md" },
         { 3, 2, 0, "hello has a bad identity" },
-        { 2, 5, 0, /* the versions of Kapacitor 0.3.0 */
-          "no common protocol version: Kapacitor 0.1.0 supports 2 to 5, Kapacitor " KAP_VERSION
-          " supports 6 to 9; upgrade member by member to 0.4.0 first, or all at once (stop all, upgrade, start); "
+        { 6, 8, 0,
+          "no common protocol version: Kapacitor 1.2.3 supports 6 to 8, Kapacitor " KAP_VERSION
+          " supports 9 to 9; upgrade member by member to 0.7.0 first, or stop all members and upgrade them together; "
           "see docs/operation/upgrade.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
@@ -675,7 +675,7 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
             assert_true(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
             assert_int_equal(known.protocol, cases[i].common);
             assert_int_equal(known.max, cases[i].to);
-            assert_string_equal(known.program, "0.1.0");
+            assert_string_equal(known.program, "1.2.3");
         }
         close(s);
         run_for(20);
@@ -683,23 +683,20 @@ TEST_WITH(test_other_versions_are_understood_or_refused_clearly, set_up, tear_do
     kap_rpc_net_close(a.net);
 }
 
-TEST_WITH(test_only_the_log_is_compressed_and_not_for_0_4_0, set_up, tear_down)
+TEST_WITH(test_only_the_log_is_compressed, set_up, tear_down)
 {
     static struct node a;
     static const char zeros[4000];
     const struct {
-        uint32_t protocol;
         enum kap_rpc_channel channel;
         enum kap_rpc_type type;
-    } cases[] = { { 6, KAP_RPC_REPLOG, KAP_RPC_MESSAGE },
-                  { 7, KAP_RPC_CATALOG, KAP_RPC_MESSAGE },
-                  { 7, KAP_RPC_REPLOG, KAP_RPC_COMPRESSED_MESSAGE } };
+    } cases[] = { { KAP_RPC_CATALOG, KAP_RPC_MESSAGE }, { KAP_RPC_REPLOG, KAP_RPC_COMPRESSED_MESSAGE } };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         node_open_with(&a, 0, cluster, NULL);
         kap_rpc_net_set_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), KAP_STR("no port"), KAP_STR("") }, 1);
         const int s = dial_node(&a);
-        say_hello(s, 2, cases[i].protocol);
+        say_hello(s, 2, KAP_RPC_PROTOCOL_MIN);
         run_until(&a.linked);
         assert_true(kap_rpc_net_send(a.net, kap_str(ids[1]), cases[i].channel, kap_strn(zeros, sizeof zeros)));
         assert_int_equal(read_until(s, cases[i].type, &bytes).body.n == sizeof zeros, cases[i].type == KAP_RPC_MESSAGE);
@@ -714,7 +711,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
     struct kap_rpc_version known;
     node_open_with(&a, 0, cluster, NULL);
     const int s = dial_node(&a);
-    say_hello(s, 2, 6);
+    say_hello(s, 2, KAP_RPC_PROTOCOL_MIN);
     for (int i = 0; i < PATIENCE_MS && !a.hellos; i++)
         run_for(1);
     assert_int_equal(a.hellos, 1);
@@ -724,7 +721,7 @@ TEST_WITH(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known, 
     kap_rpc_net_set_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), KAP_STR("") }, 1);
     assert_true(a.linked);
     assert_true(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
-    assert_int_equal(known.protocol, 6);
+    assert_int_equal(known.protocol, KAP_RPC_PROTOCOL_MIN);
     assert_int_equal(known.min, 2);
     close(s);
     kap_rpc_net_close(a.net);
@@ -736,7 +733,7 @@ static int link_by_hand(struct node *a)
     const struct kap_rpc_peer p = { kap_str(ids[1]), KAP_STR("127.0.0.1:1"), KAP_STR("") };
     kap_rpc_net_set_peers(a->net, &p, 1);
     const int s = dial_node(a);
-    say_hello(s, 1, 7);
+    say_hello(s, 1, KAP_RPC_PROTOCOL_MIN);
     run_until(&a->linked);
     return s;
 }
@@ -843,7 +840,7 @@ TEST_WITH(test_one_that_asks_and_does_not_read_is_cut_off, set_up, tear_down)
     KAP_AUTO_BUF struct kap_buf frame = { 0 };
     char *big = kap_alloc(256 << 10);
     memset(big, 'x', 256 << 10);
-    say_hello(s, 2, 6);
+    say_hello(s, 2, KAP_RPC_PROTOCOL_MIN);
     kap_rpc_frame_put(&frame, KAP_RPC_REQUEST, KAP_RPC_MEMBER, 1, kap_strn(big, 256 << 10));
     kap_free(big);
     bool gone = false;
