@@ -189,7 +189,7 @@ static size_t remove_copies(struct kap_cluster_input *input, struct kap_str byte
                                                          ? kap_dedup_window_keep_missing(&input->merge.exchange, b)
                                                          : kap_dedup_markers_read(trailer.markers, n);
     const struct kap_dedup_window_entry e = { position, markers,
-                                              trailer.size || is_missed ? KAP_HASH_CURRENT : KAP_HASH_FORMER,
+
                                               .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
     cluster_input_check_dated_lines(input, b, &e, trailer.sender);
     if (input->window)

@@ -44,7 +44,7 @@ void cluster_input_check_dated_lines(struct kap_cluster_input *input, const stru
     struct kap_dedup_key point;
     one.points += i;
     one.n = 1;
-    kap_hash_points(&one, KAP_HASH_CURRENT, &point);
+    kap_hash_points(&one, &point);
     const uint64_t hash = kap_hash_make_own_key(&point, &(struct kap_dedup_marker){ KAP_DEDUP_MARKER_TIMELESS }).hash;
     struct cluster_input_dated_line *seen = &input->copies.dated[hash % KAP_COUNT(input->copies.dated)];
     const struct kap_str db = cluster_input_get_database_name(b);

@@ -109,20 +109,6 @@ static struct kap_dedup_window *load_window(struct kap_cluster_input *input, kap
     return kap_dedup_window_read(kap_buf_str(&encoded));
 }
 
-/* Returns true if an older release may have logged only some measurements, as it did with task-redundancy. It recorded
- * that as a gap, and stored no window. The states of tasks contain the other points too, so other members must not
- * resubmit those. */
-static bool may_have_logged_partly(struct kap_cluster_input *input, const struct kap_input_log_stats *log,
-                                   kap_position window_position)
-{
-    const int64_t redundancy = input->opts.task_redundancy;
-    kap_lock(&input->lock);
-    const int64_t members = (int64_t)input->nmembers + 1;
-    kap_unlock(&input->lock);
-    return members > 3 && redundancy > 0 && redundancy < members && log->was_complete_after_ns > window_position &&
-           log->was_complete_after_ns != INT64_MAX;
-}
-
 void cluster_input_restore_window(struct kap_cluster_input *input, kap_position position)
 {
     const struct kap_input_log_stats log = input->opts.log ? kap_input_log_stats(input->opts.log)
@@ -135,8 +121,6 @@ void cluster_input_restore_window(struct kap_cluster_input *input, kap_position 
         window = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, start_position);
     }
     cluster_input_read_log(input, start_position, position, add_logged_points, window);
-    if (may_have_logged_partly(input, &log, start_position))
-        kap_dedup_window_note_gap(window, log.was_complete_after_ns);
     kap_lock(&input->window_lock);
     kap_dedup_window_free(input->window);
     input->window = window;

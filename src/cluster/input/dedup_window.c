@@ -209,11 +209,6 @@ kap_position kap_dedup_window_since(const struct kap_dedup_window *k)
     return k->head.start_position;
 }
 
-void kap_dedup_window_note_gap(struct kap_dedup_window *k, kap_position position)
-{
-    k->head.start_position = KAP_MAX(k->head.start_position, position);
-}
-
 size_t kap_dedup_window_bytes(const struct kap_dedup_window *k)
 {
     size_t bytes = k->nblocks * sizeof **k->blocks + kap_newest_times_bytes(&k->newest_times);

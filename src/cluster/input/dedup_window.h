@@ -34,8 +34,6 @@ struct kap_dedup_window_entry {
     kap_position position;
     /* One marker for each point, or NULL if all are the default. A marker is removed together with its point. */
     struct kap_dedup_marker *markers;
-    /* The version of the hash with which the points are recorded. */
-    enum kap_hash_version version;
     /* The proposing member has left another replicated log that may already have this write. So even points whose
      * markers always count are compared by `earlier` of their markers. */
     bool is_resent;
@@ -94,15 +92,13 @@ void kap_dedup_window_forget_before(struct kap_dedup_window *k, kap_position pos
 
 /* Returns the position after which the window has all points. */
 kap_position kap_dedup_window_since(const struct kap_dedup_window *k);
-/* Records that the window may lack points up to this position. */
-void kap_dedup_window_note_gap(struct kap_dedup_window *k, kap_position position);
 /* Returns the approximate memory use of the window. */
 size_t kap_dedup_window_bytes(const struct kap_dedup_window *k);
 
 /* --- Encoding, for another member or the next process --- */
 
 enum kap_dedup_window_format {
-    /* The format of protocol version 5, which has no counts. */
+    /* This format is only read. It has no counts, and its points were hashed differently, so their copies count. */
     KAP_DEDUP_WINDOW_FORMAT_1 = 1,
     /* The current format. */
     KAP_DEDUP_WINDOW_FORMAT = 2

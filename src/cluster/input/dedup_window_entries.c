@@ -4,7 +4,7 @@
  * batch is hashed in chunks, and compacted in place: the points that count move to its front.
  *
  * Terms:
- * - Plain hash: the hash of the whole point. Its former version is that of release 0.3.0.
+ * - Plain hash: the hash of the whole point.
  * - Own key: a variant of that hash by which some points are compared instead. It leaves out a time that the server has
  *   assigned, or includes the kapacitorLoopback node that wrote the point.
  * - Number of a point: `earlier` in its marker, which is how many equal points the receiving member had before. The
@@ -26,35 +26,25 @@ struct batch_chunk {
     size_t at, n;
     /* Number of points of the batch that were kept so far. */
     size_t kept;
-    bool is_hashed[KAP_HASH_VERSIONS];
-    /* The keys of the chunk's points for each version of the hash. They are valid where `is_hashed` is set. */
-    struct kap_dedup_key (*points)[POINTS_PER_CHUNK];
+    /* The keys of the chunk's points, in an array of POINTS_PER_CHUNK. */
+    struct kap_dedup_key *points;
 };
 
-/* Advances to the next chunk, which is small enough for its hashes to stay in the processor's L1 cache. If no points
- * are left, it truncates the batch to the kept points, and returns false. */
+/* Advances to the next chunk and hashes it. It is small enough for its hashes to stay in the processor's L1 cache. If
+ * no points are left, it truncates the batch to the kept points, and returns false. */
 static bool next_chunk(struct batch_chunk *p)
 {
     p->at += p->n;
     p->n = KAP_MIN(p->b->n - p->at, (size_t)POINTS_PER_CHUNK);
-    memset(p->is_hashed, 0, sizeof p->is_hashed);
-    if (p->n == 0)
+    if (p->n == 0) {
         p->b->n = p->kept;
-    return p->n > 0;
-}
-
-/* Returns the keys of the chunk's points, and computes them on first use. They are valid only for the points that were
- * not yet kept or left out. */
-static const struct kap_dedup_key *hash_chunk(struct batch_chunk *p, enum kap_hash_version version)
-{
-    if (!p->is_hashed[version]) {
-        struct kap_line_batch chunk = *p->b;
-        chunk.points += p->at;
-        chunk.n = p->n;
-        kap_hash_points(&chunk, version, p->points[version]);
-        p->is_hashed[version] = true;
+        return false;
     }
-    return p->points[version];
+    struct kap_line_batch chunk = *p->b;
+    chunk.points += p->at;
+    chunk.n = p->n;
+    kap_hash_points(&chunk, p->points);
+    return true;
 }
 
 /* Keeps `n` points from index `i` on, by moving them and their markers behind those that were kept before. */
@@ -69,24 +59,12 @@ static void keep_points(struct batch_chunk *p, size_t i, size_t n)
     p->kept += n;
 }
 
-/* Looks up a point by one version of the hash. A version other than the entry's is skipped if no record has it. */
-static struct kap_dedup_record find_version(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
-                                            enum kap_hash_version version)
+/* Returns the latest record of a point's plain hash. */
+static struct kap_dedup_record find_point(struct kap_dedup_window *k, const struct batch_chunk *p, size_t i)
 {
-    if (version != p->entry->version && k->versions.end[version] <= dedup_window_get_oldest_number(k))
-        return (struct kap_dedup_record){ 0 };
-    const struct kap_dedup_key *points = hash_chunk(p, version);
     if (i + FETCH_AHEAD < p->n)
-        dedup_window_prefetch_slot(k, points[i + FETCH_AHEAD].hash);
-    return kap_dedup_window_find(k, &points[i]);
-}
-
-/* Returns the latest record of a point under either version of the hash. */
-static struct kap_dedup_record find_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t i)
-{
-    const struct kap_dedup_record current = find_version(k, p, i, KAP_HASH_CURRENT),
-                                  former = find_version(k, p, i, KAP_HASH_FORMER);
-    return current.number > former.number ? current : former;
+        dedup_window_prefetch_slot(k, p->points[i + FETCH_AHEAD].hash);
+    return kap_dedup_window_find(k, &p->points[i]);
 }
 
 static struct kap_dedup_marker get_marker(const struct batch_chunk *p, size_t i)
@@ -95,7 +73,8 @@ static struct kap_dedup_marker get_marker(const struct batch_chunk *p, size_t i)
 }
 
 /* Returns true if the point is a copy. `latest` is the latest record of its plain hash. */
-static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i, const struct kap_dedup_record *latest)
+static bool is_copy(struct kap_dedup_window *k, const struct batch_chunk *p, size_t i,
+                    const struct kap_dedup_record *latest)
 {
     const struct kap_dedup_marker m = get_marker(p, i);
     if (p->entry->is_counted || (kap_dedup_marker_always_counts(&m) && !p->entry->is_resent))
@@ -105,7 +84,7 @@ static bool is_copy(struct kap_dedup_window *k, struct batch_chunk *p, size_t i,
     /* A record that was restored from the points on disk has no own key, so it may stand for a point of any origin. */
     if (!latest->has_own_key && latest->count > (m.kind == KAP_DEDUP_MARKER_LOOPED ? m.earlier : 0))
         return true;
-    const struct kap_dedup_key key = kap_hash_make_own_key(&hash_chunk(p, KAP_HASH_CURRENT)[i], &m);
+    const struct kap_dedup_key key = kap_hash_make_own_key(&p->points[i], &m);
     return kap_dedup_window_find(k, &key).count > m.earlier;
 }
 
@@ -116,7 +95,7 @@ static void add_point(struct kap_dedup_window *k, struct batch_chunk *p, size_t 
     const struct kap_dedup_record latest = find_point(k, p, i);
     if (is_copy(k, p, i, &latest))
         return;
-    const struct kap_dedup_key *point = &hash_chunk(p, p->entry->version)[i];
+    const struct kap_dedup_key *point = &p->points[i];
     const struct kap_dedup_marker m = get_marker(p, i);
     struct kap_dedup_record record = { .position = p->entry->position,
                                        .count = m.earlier + 1,
@@ -143,10 +122,9 @@ static size_t count_plain(const struct batch_chunk *p)
 
 static void add_chunk(struct kap_dedup_window *k, struct batch_chunk *p)
 {
-    const struct kap_dedup_key *points = hash_chunk(p, p->entry->version);
     for (size_t i = 0, plain = count_plain(p); i < p->n; i++) {
         if (i < plain) {
-            const size_t newest = kap_dedup_window_put_newest(k, points + i, plain - i, p->entry->position);
+            const size_t newest = kap_dedup_window_put_newest(k, p->points + i, plain - i, p->entry->position);
             keep_points(p, i, newest);
             i += newest;
         }
@@ -157,20 +135,15 @@ static void add_chunk(struct kap_dedup_window *k, struct batch_chunk *p)
 
 void kap_dedup_window_add(struct kap_dedup_window *k, struct kap_line_batch *b, const struct kap_dedup_window_entry *e)
 {
-    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    struct kap_dedup_key points[POINTS_PER_CHUNK];
     for (struct batch_chunk p = { b, e, k->head.next, .points = points }; next_chunk(&p);)
         add_chunk(k, &p);
-    if (b->n == 0)
-        return;
-    k->versions.end[e->version] = k->head.next;
-    if (e->version == KAP_HASH_CURRENT)
-        k->versions.current_position = e->position;
 }
 
 void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_batch *b,
                                   const struct kap_dedup_window_entry *e)
 {
-    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    struct kap_dedup_key points[POINTS_PER_CHUNK];
     for (struct batch_chunk p = { b, e, UINT64_MAX, .points = points }; next_chunk(&p);) {
         for (size_t i = 0; i < p.n; i++) {
             const struct kap_dedup_record latest = find_point(k, &p, i);
@@ -180,19 +153,16 @@ void kap_dedup_window_remove_from(struct kap_dedup_window *k, struct kap_line_ba
     }
 }
 
-/* Returns true if the member with the window `x->to` lacks the point, and sets the number in its marker. A record with
- * the former hash may lack its count, so it stands for any number of equal points. */
+/* Returns true if the member with the window `x->to` lacks the point, and sets the number in its marker. */
 static bool pass_if_missing(struct kap_dedup_window_exchange *x, struct batch_chunk *p, size_t i)
 {
-    const uint32_t received = find_version(x->to, p, i, KAP_HASH_CURRENT).count;
-    if (!received && find_version(x->to, p, i, KAP_HASH_FORMER).count)
-        return false;
+    const uint32_t received = find_point(x->to, p, i).count;
     const uint32_t counted = find_point(x->from, p, i).count;
     if (counted <= 1)
         return received == 0;
     if (!x->passed)
         x->passed = kap_dedup_window_new(KAP_DEDUP_WINDOW_POINTS, 0);
-    const struct kap_dedup_key *point = &hash_chunk(p, KAP_HASH_CURRENT)[i];
+    const struct kap_dedup_key *point = &p->points[i];
     const uint32_t passed = kap_dedup_window_find(x->passed, point).count, earlier = KAP_MAX(received, passed);
     if (earlier >= counted)
         return false;
@@ -203,7 +173,7 @@ static bool pass_if_missing(struct kap_dedup_window_exchange *x, struct batch_ch
 
 struct kap_dedup_marker *kap_dedup_window_keep_missing(struct kap_dedup_window_exchange *x, struct kap_line_batch *b)
 {
-    struct kap_dedup_key points[KAP_HASH_VERSIONS][POINTS_PER_CHUNK];
+    struct kap_dedup_key points[POINTS_PER_CHUNK];
     const struct kap_dedup_window_entry e = { .markers = KAP_ARRAY(struct kap_dedup_marker, b->n + 1) };
     for (struct batch_chunk p = { b, &e, .points = points }; next_chunk(&p);)
         for (size_t i = 0; i < p.n; i++)

@@ -4,7 +4,7 @@
  * Format 1 is only read.
  *
  *   format 1  head, block..., (newest time, 24 bytes about its intervals)...
- *   format 2  MAGIC, versions, head, block..., (number of a block's notes, note...)..., newest time... */
+ *   format 2  MAGIC, padding, head, block..., (number of a block's notes, note...)..., newest time... */
 #include "cluster/input/dedup_window_impl.h"
 
 #include "base/memory/mem.h"
@@ -12,15 +12,17 @@
 #define MAGIC KAP_STR("known 2\n")
 
 enum { FORMAT_1_INTERVAL_BYTES = 24 }; /* In format 1, these bytes follow each newest time. They are skipped. */
+enum { PADDING_WORDS = 3 }; /* In format 2, these words precede the head. They are written as 0, and skipped. */
 
 void kap_dedup_window_write(const struct kap_dedup_window *k, struct kap_buf *out)
 {
+    static const uint64_t padding[PADDING_WORDS];
     struct head head = k->head;
     head.nblocks = k->nblocks;
     head.nnewest = k->newest_times.n;
     head.newest_cap = k->newest_times.cap;
     kap_buf_add(out, MAGIC);
-    kap_buf_addn(out, &k->versions, sizeof k->versions);
+    kap_buf_addn(out, padding, sizeof padding);
     kap_buf_addn(out, &head, sizeof head);
     for (size_t i = 0; i < k->nblocks; i++)
         kap_buf_addn(out, k->blocks[i], offsetof(struct record_block, hash) + k->blocks[i]->n * sizeof(uint64_t));
@@ -93,7 +95,6 @@ static bool read_format_1(struct kap_dedup_window *k, struct kap_str bytes)
 {
     if (!read_bytes(&bytes, &k->head, sizeof k->head))
         return false;
-    k->versions.end[KAP_HASH_FORMER] = k->head.next;
     k->head.forgotten_ns = INT64_MIN;
     return read_blocks(k, &bytes) &&
            read_newest_times(k, bytes, sizeof(struct kap_newest_time) + FORMAT_1_INTERVAL_BYTES);
@@ -101,7 +102,8 @@ static bool read_format_1(struct kap_dedup_window *k, struct kap_str bytes)
 
 static bool read_format_2(struct kap_dedup_window *k, struct kap_str bytes)
 {
-    return read_bytes(&bytes, &k->versions, sizeof k->versions) && read_bytes(&bytes, &k->head, sizeof k->head) &&
+    uint64_t padding[PADDING_WORDS];
+    return read_bytes(&bytes, padding, sizeof padding) && read_bytes(&bytes, &k->head, sizeof k->head) &&
            read_blocks(k, &bytes) && read_notes(k, &bytes) &&
            read_newest_times(k, bytes, sizeof(struct kap_newest_time));
 }

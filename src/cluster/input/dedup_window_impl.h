@@ -75,22 +75,14 @@ struct head {
     uint64_t next;
     /* The window has all points after this position. */
     kap_position start_position;
-    /* Always INT64_MIN. A member of protocol version 5 would estimate whether points up to this time are copies. */
+    /* Unused, and always INT64_MIN. It only keeps its place in the encoded window. */
     int64_t forgotten_ns;
     /* Number of blocks, and size and capacity of the table of newest times. They are set only in the encoded window. */
     uint64_t nblocks, nnewest, newest_cap;
 };
 
-/* Which versions of the point hash (hashes.h) the records have. */
-struct versions {
-    uint64_t
-        end[KAP_HASH_VERSIONS]; /* For each version, the number after that of the last record that was added with it. */
-    kap_position current_position; /* Position of the latest record with the current version. */
-};
-
 struct kap_dedup_window {
     struct head head;
-    struct versions versions;
     struct record_block **blocks; /* The oldest block comes first. All but the last one are full. */
     size_t nblocks, blocks_cap;
     struct index_part index[INDEX_PARTS]; /* Finds records by hash. A block is added when a late point may be in it. */

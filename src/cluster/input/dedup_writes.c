@@ -76,7 +76,7 @@ void cluster_input_make_dedup_write(struct kap_cluster_input *input, const struc
     struct kap_dedup_write *t = &ret->points;
     *t = (struct kap_dedup_write){ kap_alloc(b->n * sizeof *t->keys), kap_alloc(b->n * sizeof *t->markers), b->n,
                                    from->has_client_left, from->ctx };
-    kap_hash_points(b, KAP_HASH_CURRENT, t->keys);
+    kap_hash_points(b, t->keys);
     bool has_own_keys = false;
     for (size_t i = 0; i < b->n; i++) {
         t->markers[i] = choose_marker(from, rule, b->assigned_ns && b->points[i].time_ns == b->assigned_ns);

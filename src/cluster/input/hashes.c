@@ -1,10 +1,6 @@
 /* Hashes points for the dedup window (hashes.h). Consecutive points usually have the same family (database, policy and
  * measurement) and shape (names and types of fields), so those parts are hashed once for each such run. The hashes are
- * stored and sent to other members, so they must not change.
- *
- * The hash has two versions. The *former* one is that of release 0.3.0. It mixed the bits of a value too little, so two
- * different points could get the same hash, and one was dropped as a copy. It is still computed to recognize copies of
- * the points that such a member has put into the replicated log or into a stored dedup window. */
+ * stored and sent to other members, so they must not change. */
 #include "cluster/input/hashes.h"
 
 #include "base/memory/prefetch.h"
@@ -28,9 +24,9 @@ static inline uint64_t scramble_bits(uint64_t v)
 
 /* Hashes the `bits` of a value together with `field`, the hash of its name and type. The results for the fields of a
  * point are added, so their order does not matter. */
-static inline uint64_t hash_value(bool is_former, uint64_t field, uint64_t bits)
+static inline uint64_t hash_value(uint64_t field, uint64_t bits)
 {
-    return is_former ? mix(field, bits) : scramble_bits(field ^ bits);
+    return scramble_bits(field ^ bits);
 }
 
 static uint64_t get_value_bits(const struct kap_value *v)
@@ -52,12 +48,12 @@ static uint64_t hash_field_key(const struct kap_field *f)
     return mix(f->key->hash, f->v.type);
 }
 
-static uint64_t hash_fields(bool is_former, const struct kap_field *fields, uint32_t n)
+static uint64_t hash_fields(const struct kap_field *fields, uint32_t n)
 {
     uint64_t sum = 0;
     for (uint32_t i = 0; i < n; i++)
         if (fields[i].v.type != KAP_MISSING)
-            sum += hash_value(is_former, hash_field_key(&fields[i]), get_value_bits(&fields[i].v));
+            sum += hash_value(hash_field_key(&fields[i]), get_value_bits(&fields[i].v));
     return sum;
 }
 
@@ -65,8 +61,6 @@ static uint64_t hash_fields(bool is_former, const struct kap_field *fields, uint
 struct shape_hashes {
     const struct kap_line_shape *shape;
     const struct kap_family *family;
-    /* The points get the hash of release 0.3.0 instead of the current one. */
-    bool is_former;
     /* The hashes of the family, of all field names, and of each field's name and type. The last are valid only with
      * `has_only_numbers`. */
     uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
@@ -95,13 +89,10 @@ static inline struct kap_dedup_key make_key(const struct shape_hashes *h, const 
                                             uint64_t fields)
 {
     const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
-    uint64_t hash;
-    if (h->is_former)
-        hash = mix(mix(series, (uint64_t)p->time_ns), fields);
-    else
-        /* In `series`, a database and a policy with equal names cancel out, so the database is added again. The time is
-         * a separate summand, which kap_hash_make_own_key() can subtract. */
-        hash = scramble_bits(series + h->family->source->db->hash + fields) + scramble_bits((uint64_t)p->time_ns);
+    /* In `series`, a database and a policy with equal names cancel out, so the database is added again. The time is a
+     * separate summand, which kap_hash_make_own_key() can subtract. */
+    const uint64_t hash = scramble_bits(series + h->family->source->db->hash + fields) +
+                          scramble_bits((uint64_t)p->time_ns);
     return (struct kap_dedup_key){ .hash = hash,
                                    .time_ns = p->time_ns,
                                    .series_hash = (uint32_t)((series + h->of_names) >> 32) };
@@ -123,7 +114,7 @@ static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch
         kap_prefetch(b->points + i + FETCH_AHEAD); /* Another processor may have parsed the points. */
         kap_prefetch(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
-            sum += hash_value(h->is_former, h->of_fields[k], (uint64_t)cells[k].i);
+            sum += hash_value(h->of_fields[k], (uint64_t)cells[k].i);
         ret[i] = make_key(h, &b->points[i], sum);
     }
     return i;
@@ -137,15 +128,14 @@ static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct
         struct kap_line_field_buf room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
-        ret[i] = make_key(h, &b->points[i], hash_fields(h->is_former, p.fields, p.nfields));
+        ret[i] = make_key(h, &b->points[i], hash_fields(p.fields, p.nfields));
     }
     return i;
 }
 
-void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_dedup_key *ret)
+void kap_hash_points(const struct kap_line_batch *b, struct kap_dedup_key *ret)
 {
     struct shape_hashes h;
-    h.is_former = version == KAP_HASH_FORMER;
     for (size_t i = 0; i < b->n;) {
         hash_shape(&h, b->points[i].shape, b->points[i].series->family);
         i = h.has_only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);

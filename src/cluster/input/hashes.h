@@ -16,17 +16,12 @@ struct kap_dedup_key {
     uint32_t series_hash;
 };
 
-/* The versions of the hash. Points that release 0.3.0 has stored have the former one, in which changes of two fields
- * may cancel out. */
-enum kap_hash_version { KAP_HASH_CURRENT, KAP_HASH_FORMER, KAP_HASH_VERSIONS };
-
-/* Writes one key for each point of the batch to `ret`. Only `hash` depends on the version. */
-void kap_hash_points(const struct kap_line_batch *b, enum kap_hash_version version, struct kap_dedup_key *ret);
+/* Writes one key for each point of the batch to `ret`. */
+void kap_hash_points(const struct kap_line_batch *b, struct kap_dedup_key *ret);
 /* Returns a hash of only the database, measurement and tags of a point. */
 uint64_t kap_hash_series(const struct kap_line_point *p);
 /* Derives the own key, a variant of the hash by which a point with a TIMELESS or LOOPED marker (dedup_markers.h) is
- * compared. For TIMELESS it excludes the time, and for LOOPED it includes the node that wrote the point. `p` must have
- * the current version of the hash. */
+ * compared. For TIMELESS it excludes the time, and for LOOPED it includes the node that wrote the point. */
 struct kap_dedup_key kap_hash_make_own_key(const struct kap_dedup_key *p, const struct kap_dedup_marker *m);
 
 #endif

@@ -17,7 +17,7 @@ static struct kap_input_log *open_log(void)
     return log;
 }
 
-/* One entry a second. A member that selected measurements noted a gap with each entry of which it got only a part. */
+/* One entry a second. Each of the first `partial_entries` comes with a gap. */
 static void write_log(int partial_entries)
 {
     struct kap_input_log *log = open_log();
@@ -42,10 +42,9 @@ static void write_log(int partial_entries)
 }
 
 /* Returns the position after which other members bring the points that this one does not know. */
-static int64_t recall_points(size_t members, int64_t redundancy)
+static int64_t recall_points(void)
 {
-    struct kap_cluster_input o = { .opts = { .data_dir = test_dir, .log = open_log(), .task_redundancy = redundancy },
-                                   .nmembers = members - 1 };
+    struct kap_cluster_input o = { .opts = { .data_dir = test_dir, .log = open_log() } };
     struct kap_error err;
     OK(kap_engine_new(&(struct kap_engine_options){ .workers = 1 }, &o.opts.engine, &err), &err);
     kap_mutex_init(&o.lock, "input/order");
@@ -60,28 +59,20 @@ static int64_t recall_points(size_t members, int64_t redundancy)
     return since_ns;
 }
 
-TEST_WITH(the_log_of_a_member_that_has_selected_has_a_gap, make_test_dir, drop_test_dir)
+TEST_WITH(a_complete_log_has_all_known_points, make_test_dir, drop_test_dir)
+{
+    write_log(0);
+    assert_true(recall_points() < START_NS + KAP_S);
+}
+
+TEST_WITH(other_members_fill_the_gap_of_a_log, make_test_dir, drop_test_dir)
 {
     write_log(7);
     struct kap_input_log *log = open_log();
     kap_input_log_resume(log);
     assert_int_equal(kap_input_log_stats(log).complete_after_ns, START_NS + 7 * KAP_S);
     kap_input_log_close(log);
-    assert_int_equal(recall_points(5, 2), START_NS + 7 * KAP_S);
-}
-
-TEST_WITH(a_complete_log_has_all_known_points, make_test_dir, drop_test_dir)
-{
-    write_log(0);
-    assert_true(recall_points(5, 2) < START_NS + KAP_S);
-}
-
-TEST_WITH(other_members_fill_the_gap_of_one_that_cannot_have_selected, make_test_dir, drop_test_dir)
-{
-    write_log(7);
-    assert_true(recall_points(5, 0) < START_NS + KAP_S);
-    assert_true(recall_points(5, 5) < START_NS + KAP_S);
-    assert_true(recall_points(3, 1) < START_NS + KAP_S);
+    assert_true(recall_points() < START_NS + KAP_S);
 }
 
 int main(void)

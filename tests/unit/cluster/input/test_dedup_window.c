@@ -329,7 +329,7 @@ static struct kap_dedup_marker *receive_batch(struct kap_arrivals *member, struc
     struct kap_dedup_marker_writer w = { 0 };
     *t = (struct kap_dedup_write){ KAP_ARRAY(struct kap_dedup_key, batch.n),
                                    KAP_ARRAY(struct kap_dedup_marker, batch.n), batch.n, read_flag, has_left };
-    kap_hash_points(&batch, KAP_HASH_CURRENT, t->keys);
+    kap_hash_points(&batch, t->keys);
     (void)kap_arrivals_find_repeats(member, t);
     kap_arrivals_number_points(member, t, NOW_NS);
     kap_dedup_markers_append(&w, t->markers, t->n / 2);
@@ -400,7 +400,8 @@ TEST(a_point_counts_as_often_as_one_member_has_confirmed_it)
     for_seeds(4, check_highest_counts);
 }
 
-TEST(the_stored_points_of_protocol_5_are_recognised)
+/* Its points were hashed differently, so each counts once more. */
+TEST(a_stored_window_of_format_1_opens)
 {
     static const uint64_t stored[] = {
         0x401,
@@ -431,15 +432,13 @@ TEST(the_stored_points_of_protocol_5_are_recognised)
     static const char lines[] = "cpu,host=a v=1,w=2i 1\nlog text=\"x\" 2\n";
     struct kap_dedup_window *k = kap_dedup_window_read(kap_strn((const char *)stored, sizeof stored));
     assert_non_null(k);
-    NONE_STAYS(k, NOW_NS, lines);
+    assert_int_equal(kap_dedup_window_get_next_number(k), 3);
+    ALL_STAY(k, NOW_NS, lines);
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     kap_dedup_window_write(k, &bytes);
     kap_dedup_window_free(k);
     k = kap_dedup_window_read(kap_buf_str(&bytes));
     NONE_STAYS(k, NOW_NS, lines);
-    ALL_STAY(k, NOW_NS, "cpu,host=a v=1,w=3i 1\n");
-    kap_dedup_window_add(k, &batch, &(struct kap_dedup_window_entry){ NOW_NS, .version = KAP_HASH_FORMER });
-    assert_int_equal(batch.n, 0);
     kap_dedup_window_free(k);
 }
 
