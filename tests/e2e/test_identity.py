@@ -96,7 +96,7 @@ class Machines(AlertingCase):
     def reinstall_second(self, cluster):
         """Empties the second member, and waits until it refuses writes. Returns its former ID, and the command that repairs it."""
         a, b = cluster.start().join().members
-        former_id, advice = b.member_id, f"'kapacitor-ctl member add {b.rpc_address}'"
+        former_id, advice = b.member_id, f"'kapacitor member add {b.rpc_address}'"
         self.define_task(a)
         b.stop()
         shutil.rmtree(b.folder / 'data')

@@ -160,7 +160,7 @@ class Joining(unittest.TestCase):
             code, text = member.client('kapacitor-ctl', 'status', check=False)
             self.assertEqual(code, 5, text)
             self.assertIn('is a Kapacitor server and no member of this cluster: both send every alert', text)
-            self.assertIn(f'kapacitor-ctl member add {other.rpc_address}', text)
+            self.assertIn(f'kapacitor member add {other.rpc_address}', text)
         a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
         self.cluster.wait_alive()
         self.well(a)

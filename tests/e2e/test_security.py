@@ -289,7 +289,7 @@ class Operators(Members):
         text = wait_for('the loss is told', lambda: (t := a.client('kapacitor-ctl', 'status', check=False)) and
                         f'member {b_id}' in t[1] and t, 20, 0.3)
         self.assertEqual(text[0], 5)
-        wait_for('it is failed', lambda: f'Problem: member {b_id} ({b.rpc_address}) is failed'
+        wait_for('it is failed', lambda: f'Problem: member {b_id} ({b.rpc_address}) has been down for '
                  in a.client('kapacitor-ctl', 'status', check=False)[1], 20, 0.5)
         self.assertEqual(json.loads(a.client('kapacitor-ctl', '-json', 'status', check=False)[1])['health'], 'degraded')
         for words, code in ((('status', 'x'), 2), (('topic', 'owners', 'a', 'b'), 2), (('member', 'add'), 2),

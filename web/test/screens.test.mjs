@@ -80,8 +80,8 @@ test('sentences of the server lose their long IDs', () => {
 
 test('an alert about a member has its name', () => {
   rememberMembers([{ name: 'serverC', 'rpc-address': '10.0.0.3:9091' }])
-  const summary = 'member 32987cf0-c7bc-4519-acd6-1d615cb1bd34 (10.0.0.3:9091) is failed for 50s: it does not answer'
+  const summary = 'member 32987cf0-c7bc-4519-acd6-1d615cb1bd34 (10.0.0.3:9091) has been down for 50s: it does not answer'
   assert.equal(getAlertName({ title: '10.0.0.3 is down' }), 'serverC is down')
   assert.equal(getAlertName({ title: '10.0.0.30 is down' }), '10.0.0.30 is down')
-  assert.equal(getAlertSummary({ summary }), 'Down for 50s: it does not answer')
+  assert.equal(getAlertSummary({ summary }), 'It has been down for 50s: it does not answer')
 })

@@ -154,10 +154,9 @@ void kap_cluster_check_observers(struct kap_cluster *c, bool is_periodic,
         struct member_query s = { .c = c, .id = kap_str(o.id) };
         if (!o.id[0] || !kap_loop_call(c->opts.loop, find_on_loop, &s) || s.is_member)
             continue;
-        /* Scripts may take the command from this text, so it keeps the name `kapacitor-ctl` of earlier releases. */
         KAP_AUTO_FREE char *text = kap_asprintf(
             "%.*s is in [cluster] gossip-join, but is a Kapacitor server and no member of this cluster: both send "
-            "every alert; add it with 'kapacitor-ctl member add %.*s:%d' or [cluster] join",
+            "every alert; add it with 'kapacitor member add %.*s:%d' or [cluster] join",
             KAP_STR_ARG(address), KAP_STR_ARG(parts.host), o.rpc_port);
         fn(ctx, text, false);
     }

@@ -29,10 +29,9 @@
 #define WHY_REMOVED \
     "this server was removed from its cluster: add it again there ('kapacitor member add %s'), or stop it; to " \
     "use it alone, define or enable a task or handler on it"
-/* Scripts may take the command from this text, so it keeps the name `kapacitor-ctl` of earlier releases. */
 #define WHY_EXPECTED \
     "this server has no tasks or handlers, but %s calls it as a member of its cluster: if this machine was " \
-    "installed again, run 'kapacitor-ctl member add %s' on one of that cluster's members"
+    "installed again, run 'kapacitor member add %s' on one of that cluster's members"
 
 bool kap_cluster_has_definitions(const struct kap_cluster *c)
 {

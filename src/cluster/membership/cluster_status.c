@@ -238,9 +238,11 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
                              (!seen && link && now_ns - link->down_since_ns < KAP_START_ABSENT_NS);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     append_status_age(c, seen, &time);
+    const char *verb = time.n ? "has been" : "is";
+    const bool is_down = strcmp(status, "failed") == 0 || strcmp(status, "left") == 0;
     if (strcmp(status, "left") == 0 && !linked)
-        raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) is left%s: it was stopped", m->id,
-                      KAP_STR_ARG(m->rpc_address), time.p ? time.p : "");
+        raise_problem(l, KAP_PROBLEM_MEMBER_STOPPED, m, false, "member %s (%.*s) %s down%s: it was stopped", m->id,
+                      KAP_STR_ARG(m->rpc_address), verb, time.p ? time.p : "");
     else if (kap_rpc_net_is_responding(c->rpc, kap_str(m->id)))
         raise_problem(
             l, KAP_PROBLEM_MEMBER_DEGRADED, m, is_starting || strcmp(status, "failed") != 0,
@@ -249,8 +251,8 @@ static void report_not_alive(struct status_query *l, const struct kap_member_inf
             KAP_STR_ARG(kap_address_split(m->gossip_address).port));
     else
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, is_starting || strcmp(status, "failed") != 0,
-                      "member %s (%.*s) is %s%s: it does not answer", m->id, KAP_STR_ARG(m->rpc_address), status,
-                      time.p ? time.p : "");
+                      "member %s (%.*s) %s %s%s: it does not answer", m->id, KAP_STR_ARG(m->rpc_address), verb,
+                      is_down ? "down" : status, time.p ? time.p : "");
 }
 
 /* Raises a problem and returns true if the member has no version of the protocol in common with this one. */
@@ -305,11 +307,10 @@ static void check_member(struct status_query *l, const struct kap_member_info *m
     const bool lags = linked && kap_catalog_lag_ns(c->catalog, kap_str(m->id)) > LAG_TO_REPORT_NS;
     const struct kap_cluster_link *link = kap_cluster_find_link(c, kap_str(m->id));
     struct kap_rpc_version version;
-    /* Scripts may take the command from this text, so it keeps the name `kapacitor-ctl` of earlier releases. */
     if (link && kap_rpc_net_is_address_taken(c->rpc, kap_str(m->id)))
         raise_problem(l, KAP_PROBLEM_MEMBER_DOWN, m, false,
                       "there is no RPC connection to member %s (%.*s): %s; if its machine was installed again, run "
-                      "'kapacitor-ctl member add %.*s'",
+                      "'kapacitor member add %.*s'",
                       m->id, KAP_STR_ARG(m->rpc_address),
                       link->refusal[0] ? link->refusal : "another server responds there", KAP_STR_ARG(m->rpc_address));
     else if (!linked && link && link->refusal[0])

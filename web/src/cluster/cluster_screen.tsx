@@ -124,7 +124,7 @@ function mergeProblems(members: Member[]) {
   const problems = new Map<string, { text: string; advice: string | undefined; reporters: string[] }>()
   for (const member of members)
     for (const problem of [...(member.problems ?? []), ...(member.warnings ?? [])]) {
-      const text = replaceMemberIds(shortenIds(problem), members).replace(/^member (\S+) ?\(.*?\) is failed/, '$1 has been down')
+      const text = replaceMemberIds(shortenIds(problem), members)
       const key = text.replace(/\b\d[\d.hm]*[hms]\b/g, '')
       problems.set(key, {
         text,
