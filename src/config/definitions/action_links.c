@@ -28,7 +28,7 @@ static struct entry *new_entry(char *id, int64_t until_s)
 {
     struct entry *e = KAP_NEW(struct entry);
     e->name = id;
-    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
+    e->db = kap_strdup(""); /* The empty "db" marks an entry that is not a user. */
     e->until_s = until_s;
     return e;
 }

@@ -113,7 +113,7 @@ static struct entry *allocate_session(struct kap_str token, struct kap_str name,
 {
     struct entry *e = KAP_NEW(struct entry);
     e->name = make_session_id(token);
-    e->db = kap_strdup(""); /* Earlier releases then read the entry as a subscription token that may write nowhere. */
+    e->db = kap_strdup(""); /* The empty "db" marks an entry that is not a user. */
     e->user = kap_strndup(name.p, name.n);
     e->password_digest = kap_strdup(password_digest);
     e->until_s = terms.until_s;

@@ -1,6 +1,6 @@
 /* Implements the named API tokens of config/definitions/tokens.h. Each token is an entry in the map of struct kap_users
  * (config/definitions/users_impl.h). Its ID is "_tok:" and the SHA-256 of its secret, and it is stored as {"db": "",
- * "token": {..}}. The empty "db" makes release 0.3.0 keep the entry, without accepting a login by it. */
+ * "token": {..}}. The empty "db" marks an entry that is not a user. */
 #include "config/definitions/tokens.h"
 
 #include "base/encoding/json_member.h"

@@ -146,12 +146,12 @@ static enum kap_status parse_entry(void *ctx, struct kap_str id, struct kap_str 
     e->admin = json_is_true(json_object_get(json, "admin"));
     e->permissions = kap_permissions_reduce((unsigned)kap_json_get_int(json, "permissions") &
                                             (KAP_PERMIT_ALL | KAP_PERMIT_READ | KAP_PERMIT_RESPOND | KAP_PERMIT_POST));
-    /* Entries of earlier releases lack "exec". In those releases, `api` included this permission. */
+    /* In a stored entry without "exec", `api` includes this permission. */
     const json_t *exec = json_object_get(json, "exec");
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
         e->permissions |= KAP_PERMIT_EXEC;
-    /* Up to release 0.2.0, `api` and `config_api` allowed paths of files that the server reads, so entries without
-     * "files" keep that right. Users with `exec_api` do not need the bit, because that permission includes it. */
+    /* In a stored entry without "files", `api` and `config_api` allow paths of files that the server reads. Users with
+     * `exec_api` do not need the bit, because that permission includes it. */
     const json_t *files = json_object_get(json, "files");
     if (files ? json_is_true(files)
               : (e->permissions & (KAP_PERMIT_API | KAP_PERMIT_CONFIG)) && !(e->permissions & KAP_PERMIT_EXEC))
@@ -172,9 +172,7 @@ static void encode_entry(const struct entry *e, struct kap_buf *out)
     kap_json_init(&j, out, false);
     kap_json_object(&j);
     kap_json_member_bool(&j, "admin", e->admin);
-    /* Release 0.3.0 ignores `respond_api`. Storing `read_api` with it lets such a user still read there. */
-    const unsigned bits = e->permissions & KAP_PERMIT_RESPOND ? e->permissions | KAP_PERMIT_READ : e->permissions;
-    kap_json_member_i64(&j, "permissions", bits & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
+    kap_json_member_i64(&j, "permissions", e->permissions & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
     kap_json_member_bool(&j, "exec", (e->permissions & KAP_PERMIT_EXEC) != 0);
     if (e->hash) {
         kap_json_member_bool(&j, "files", (e->permissions & KAP_PERMIT_FILES) != 0);

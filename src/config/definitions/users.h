@@ -6,9 +6,8 @@
  * memory as a salted SHA-256.
  *
  * An admin may do everything, and only admins may see and change users. Others have the permissions of enum
- * kap_permissions, of which `api`, `config_api` and `write_points` are those of Kapacitor 1.5.7. Users stored by an
- * earlier release keep what they were allowed to do in it. A subscription token may only ping, and write to one
- * database.
+ * kap_permissions, of which `api`, `config_api` and `write_points` are those of Kapacitor 1.5.7. A subscription token
+ * may only ping, and write to one database.
  *
  * Results are copied into the caller's arena. All functions are thread-safe, and changes block until they are
  * stored. */

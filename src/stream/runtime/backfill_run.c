@@ -169,7 +169,6 @@ static void disable_node(struct kap_node *n, struct disabled_node *ret)
                                       .progress = stops ? kap_stop_progress : NULL,
                                       .count_emitted = ignore_count,
                                       .lost_past = original->lost_past,
-                                      .omits_empty_state = original->omits_empty_state,
                                       .save = original->save ? write_encoded_state : NULL,
                                       .load = original->load ? store_encoded_state : NULL };
     n->run = &ret->run;

@@ -347,9 +347,6 @@ struct kap_node_run {
     /* Reports, before the first live message, that nodes of the task have started without state. It is for nodes that
      * depend on the state of those above them, as an alert node does on a full window. */
     void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
-    /* Snapshots list the node only if it has saved node-wide state, because release 0.3.0 would otherwise refuse
-     * them. */
-    bool omits_empty_state;
     /* The node changes the times of the messages that it passes on, as shift() does. */
     bool moves_times;
     /* The node's timers emit messages for groups that get no data. These do not count as data (group_lifecycle.h). */

@@ -28,14 +28,13 @@
  * Groups appear in the order in which they were saved. All numbers are little-endian, and a string is preceded by its
  * length. Groups are identified by measurement, dimensions and tags, so that another process can read the snapshot.
  *
- * The root node has no state, so release 0.4.0 skips G records with its number. They are used for three other things:
+ * The root node has no state, so G records with its number are used for three other things:
  * - The groups of the group tracker (group_tracker.h).
  * - The *annex* of a node, which precedes its groups. In place of an index it has ANNEX_BIT and the node's number. Its
  *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
  *   of groups the time at which data last arrived.
  * - The supplement of a group (supplements.h), which directly follows the group's record. In place of an index it has
- *   SUPPLEMENT_BITS and the node's number. Release 0.5.0 skips it as the annex of an unknown node. With LATER_BIT,
- *   release 0.6.0 skips it too, as the supplement of an unknown node. */
+ *   SUPPLEMENT_BITS and the node's number. The second supplement also has LATER_BIT. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
 enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29, LATER_BIT = 1 << 28 };
@@ -188,15 +187,15 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
     for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
         kap_buf_reset(&sv->supplements[i]);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
-    if (sv->blob.n == 0 && sv->supplements[KAP_SUPPLEMENT_SINCE_0_6].n == 0 &&
-        sv->supplements[KAP_SUPPLEMENT_SINCE_0_7].n == 0)
+    if (sv->blob.n == 0 && sv->supplements[KAP_SUPPLEMENT_FIRST].n == 0 &&
+        sv->supplements[KAP_SUPPLEMENT_SECOND].n == 0)
         return;
     const uint32_t number = (uint32_t)n->gn->index;
     put_group_record(&sv->out, number, gs->order_index, gs->group, kap_buf_str(&sv->blob));
     for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
         if (sv->supplements[i].n)
             put_group_record(&sv->out, ROOT_NUMBER,
-                             SUPPLEMENT_BITS | (i == KAP_SUPPLEMENT_SINCE_0_7 ? LATER_BIT : 0) | number, gs->group,
+                             SUPPLEMENT_BITS | (i == KAP_SUPPLEMENT_SECOND ? LATER_BIT : 0) | number, gs->group,
                              kap_buf_str(&sv->supplements[i]));
 }
 
@@ -225,8 +224,6 @@ static void save_nodes(struct kap_instance *s)
             kap_buf_adds(&sv->node_records, "KS3");
         kap_buf_reset(&sv->blob);
         n->run->save(n, n->state, NULL, NULL, &sv->blob);
-        if (n->run->omits_empty_state && sv->blob.n == 0)
-            continue;
         sv->has_node_state = sv->has_node_state || sv->blob.n;
         kap_buf_addc(&sv->node_records, RECORD_NODE);
         kap_add_le32(&sv->node_records, (uint32_t)i);

@@ -241,7 +241,7 @@ void alert_switch_to_id(struct kap_node *n, struct state *s, struct group *g, co
                         struct kap_str id, int64_t time_ns)
 {
     const uint64_t hash = kap_str_hash(id);
-    /* A state without an ID, such as one from a snapshot in the plain format, is used for the first ID that arrives. */
+    /* A state without an ID, as a snapshot may have it, is used for the first ID that arrives. */
     const bool has_id = g->subject_hash || g->id;
     bool is_new = !g->subject_hash;
     if (has_id && !has_id_hash(g, hash)) {

@@ -9,7 +9,7 @@
  * - The *node-wide state*: the states of stateful expressions, and the *warm-up*, which is the time in which the
  *   windows above the node are not full yet (alert_warmup.c).
  *
- * The second and third are supplements (stream/runtime/supplements.h), which earlier releases skip. The three records
+ * The second and third are supplements (stream/runtime/supplements.h). The three records
  * of a group all reach alert_load(), which distinguishes them by their version. */
 #include "stream/nodes/alert/alert_impl.h"
 
@@ -20,8 +20,8 @@
 #include "stream/runtime/snapshot.h"
 #include "stream/runtime/supplements.h"
 
-/* The levels and the node-wide state have one of two versions. The plain one is older and has fewer fields. It is
- * written whenever these suffice, so that members with earlier releases can read it. */
+/* The levels and the node-wide state have one of two versions. The plain one has fewer fields. For the levels it is
+ * only read. For the node-wide state it means that there is no warm-up. */
 #define PLAIN_VERSION 1
 #define SNAPSHOT_VERSION 2
 /* The versions that mark a held message and usable data. */
@@ -31,7 +31,7 @@
 /* --- The levels of a group --- */
 
 /* Writes the state of one event ID. A state that is not ALERTED is written as an equivalent one that is. */
-static void save_state(struct kap_snap *w, const struct state *s, const struct group *g)
+static void save_state(struct kap_snap *w, const struct state *s, const struct group *g, bool with_id)
 {
     KAP_AUTO_FREE struct alerted *temporary = g->kind == ALERTED ? NULL : alert_new_alerted(s, g);
     const struct alerted *a = temporary ? temporary : g->alerted;
@@ -41,9 +41,7 @@ static void save_state(struct kap_snap *w, const struct state *s, const struct g
     kap_snap_u64(w, a->is_flapping);
     kap_snap_i64(w, a->first_ns);
     kap_snap_i64(w, a->last_ns);
-    if (w->version == PLAIN_VERSION)
-        return;
-    kap_snap_u64(w, a->id ? a->id : g->id);
+    kap_snap_u64(w, !with_id ? 0 : a->id ? a->id : g->id);
     kap_snap_bytes(w, kap_str(a->id_text ? a->id_text : ""));
     kap_snap_i64(w, a->seen_ns);
     kap_snap_byte(w, g->event_level);
@@ -67,22 +65,19 @@ static void count_other(void *ctx, const struct group *state)
 static void save_other(void *ctx, const struct group *state)
 {
     const struct save_context *to = ctx;
-    save_state(to->w, to->s, state);
+    save_state(to->w, to->s, state, true);
 }
 
-/* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. The plain version
- * suffices for a group that always has the same event ID, and whose latest event has the present level. */
+/* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. The state of a group
+ * with only one event ID is written without it, so that it continues if that ID changes, as it does on another member
+ * if it contains the host name. */
 static void save_levels(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
     if (g->kind == ALWAYS_OK && !g->has_other_ids)
         return;
-    const enum kap_level level = alert_current_level(g);
-    const bool is_plain = !s->id_has_tags && !g->has_other_ids && g->event_level == level;
-    struct kap_snap w = kap_snap_writer(out, is_plain ? PLAIN_VERSION : SNAPSHOT_VERSION);
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     struct save_context to = { .w = &w, .s = s };
-    save_state(&w, s, g);
-    if (is_plain)
-        return;
+    save_state(&w, s, g, s->id_has_tags || g->has_other_ids);
     alert_ids_each(s, g, kg, count_other, &to);
     kap_snap_byte(&w, g->has_other_ids);
     if (!g->has_other_ids)
@@ -122,7 +117,7 @@ static enum kap_status load_state(struct kap_node *n, const struct state *s, str
         a->id_text = id.n ? kap_strndup(id.p, id.n) : NULL;
         a->seen_ns = kap_snap_get_i64(r);
         g->id = a->id & ID_BITS;
-        /* The first level is not used. It differs from the second if release 0.2.0 has inhibited the event. */
+        /* The first level is not used. In old snapshots it may differ from the second. */
         (void)kap_snap_get_byte(r);
         g->event_level = kap_snap_get_byte(r) & 3U;
     }
@@ -164,12 +159,12 @@ static enum kap_status load_levels(struct kap_node *n, struct state *s, struct g
 
 /* --- The held message of a group --- */
 
-/* Writes the message and its level. Release 0.5.0 skips them, and decides by the group's next message. */
+/* Writes the message and its level. */
 static void save_held(struct kap_node *n, const struct held_message *held)
 {
     if (!held)
         return;
-    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SINCE_0_6), HELD_VERSION);
+    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_FIRST), HELD_VERSION);
     kap_snap_batch(&w, &held->batch);
     kap_snap_byte(&w, (uint8_t)held->level);
 }
@@ -208,7 +203,7 @@ static void save_data(struct kap_node *n, struct state *s, struct group *g, stru
 {
     if (!n->instance->tracker || !alert_has_open(s, g, kg))
         return;
-    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SINCE_0_7), DATA_VERSION);
+    struct kap_snap w = kap_snap_writer(kap_saving_get_supplement(n, KAP_SUPPLEMENT_SECOND), DATA_VERSION);
     save_data_of_id(&w, g);
     alert_ids_each(s, g, kg, save_data_of_id, &w);
 }

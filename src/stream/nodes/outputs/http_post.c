@@ -445,7 +445,7 @@ static struct kap_str get_response_field(const struct kap_graph_node *node)
 
 /* The callbacks and flags that the node has both with and without codeField(). */
 #define COMMON_RUN \
-    .response_field = get_response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, .omits_empty_state = true, \
+    .response_field = get_response_field, .on_past = KAP_PAST_PASSES, .may_repeat = true, \
     .state_size = sizeof(struct state), .group_size = sizeof(struct group), .open = open_post, .close = close_post, \
     .group_close = group_close, .point = on_point, .begin = on_batch_begin, .batch_point = on_batch_point, \
     .end = on_batch_end, .wake = kap_delayed_wake, .drain = kap_delayed_drain, .prepare_save = kap_delayed_prepare, \

@@ -5,17 +5,16 @@
 #include "base/memory/mem.h"
 #include "base/system/files.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <unistd.h>
 #include <zip.h>
 #include <zlib.h>
 
-/* An archive within these limits does not need ZIP64, which release 0.2.0 cannot read. */
+/* Each member of an open archive takes memory, so their number is limited. */
 #define MEMBERS_MAX 65535
-#define SIZE_LIMIT UINT64_C(0xfffffffe)
-/* Upper bound for the local header and the directory entry of a member, not counting the name that both contain. */
-#define HEADER_BYTES 128
 
 static enum kap_status io_error(const char *what, const char *path, struct kap_error *err)
 {
@@ -42,8 +41,8 @@ struct kap_zip_writer {
     /* The file at `path`, which collects the deflated data. */
     FILE *f;
     char *path;
-    /* Number of bytes in the file, and an upper bound for those that the archive's headers will add. */
-    uint64_t file_bytes, header_bytes;
+    /* Number of bytes in the file. */
+    uint64_t file_bytes;
     struct member *members;
     size_t n, cap;
     /* The compressor of the current member, and its output buffer. */
@@ -70,6 +69,7 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
 /* Compresses `data` for the current member and appends the output to the file. `flush` is passed to deflate(). */
 static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str data, int flush, struct kap_error *err)
 {
+    assert(data.n <= UINT_MAX);
     z->deflater.next_in = (unsigned char *)(uintptr_t)data.p;
     z->deflater.avail_in = (uInt)data.n;
     do {
@@ -77,8 +77,6 @@ static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str da
         z->deflater.avail_out = sizeof z->out;
         (void)deflate(&z->deflater, flush);
         const size_t n = sizeof z->out - z->deflater.avail_out;
-        if (z->file_bytes + z->header_bytes + n > SIZE_LIMIT)
-            return kap_fail(err, KAP_ELIMIT, "%s would have more than 4 GiB", z->path);
         if (fwrite(z->out, 1, n, z->f) != n)
             return io_error("cannot write", z->path, err);
         z->file_bytes += n;
@@ -100,15 +98,12 @@ enum kap_status kap_zip_begin_member(struct kap_zip_writer *z, const char *name,
     (void)deflateReset(&z->deflater);
     KAP_GROW(z->members, z->cap, z->n + 1);
     z->members[z->n++] = (struct member){ .name = kap_strdup(name), .offset = z->file_bytes };
-    z->header_bytes += HEADER_BYTES + 2 * strlen(name);
     return KAP_OK;
 }
 
 enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, struct kap_error *err)
 {
     struct member *m = &z->members[z->n - 1];
-    if (m->size + data.n > SIZE_LIMIT)
-        return kap_fail(err, KAP_ELIMIT, "%s would have a member of more than 4 GiB", z->path);
     m->size += data.n;
     m->crc = (uint32_t)crc32_z(m->crc, (const unsigned char *)data.p, data.n);
     return deflate_piece(z, data, Z_NO_FLUSH, err);

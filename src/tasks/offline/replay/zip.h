@@ -1,6 +1,5 @@
 /* A thin wrapper around libzip that writes and reads ZIP archives in pieces. brpl.c uses it for batch recordings. An
- * archive has at most 65,535 members (files in it), which are stored or deflated. A written archive and each of its
- * members stay below 4 GiB. Errors say what is damaged.
+ * archive has at most 65,535 members (files in it), which are stored or deflated. Errors say what is damaged.
  *
  * Ownership: the caller owns all handles. Threads: one at a time for an archive and its streams. */
 #ifndef KAP_TASKS_OFFLINE_REPLAY_ZIP_H
@@ -14,7 +13,7 @@ struct kap_zip_writer;
 enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, struct kap_error *err);
 /* Ends the current member, if any, and begins a new one. */
 enum kap_status kap_zip_begin_member(struct kap_zip_writer *z, const char *name, struct kap_error *err);
-/* Appends data to the current member, which must exist. */
+/* Appends data, less than 4 GiB at a time, to the current member, which must exist. */
 enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, struct kap_error *err);
 /* Turns the file into an archive, which briefly needs twice its size on disk. Frees `z` even on failure. Accepts
  * NULL. */

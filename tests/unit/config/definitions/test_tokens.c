@@ -69,7 +69,7 @@ TEST_WITH(a_token_loses_the_permissions_that_its_user_loses, start, stop)
 TEST_WITH(a_new_user_does_not_get_the_tokens_of_a_removed_one, start, stop)
 {
     struct kap_token *all;
-    OK(kap_definitions_drop(definitions, KAP_DEFINITION_USER, bob.name, &err), &err); /* as release 0.3.0 does */
+    OK(kap_definitions_drop(definitions, KAP_DEFINITION_USER, bob.name, &err), &err); /* This leaves the tokens. */
     assert_false(is_valid(150));
     OK(kap_users_create(users, &bob, KAP_STR("pw"), &err), &err);
     assert_false(is_valid(150));

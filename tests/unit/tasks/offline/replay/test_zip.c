@@ -151,17 +151,6 @@ TEST_WITH(wrong_data_checksums_and_sizes_are_refused, set_up, drop_test_dir)
     assert_non_null(strstr(err.msg, "a member is packed by the unknown method 12"));
 }
 
-TEST_WITH(the_size_of_a_member_is_limited, set_up, drop_test_dir)
-{
-    struct kap_zip_writer *z;
-    struct kap_error err;
-    OK(kap_zip_create(path, &z, &err), &err);
-    OK(kap_zip_begin_member(z, "0", &err), &err);
-    OK(kap_zip_write(z, KAP_STR("ab"), &err), &err);
-    assert_int_equal(kap_zip_write(z, kap_strn("", UINT32_MAX - 2), &err), KAP_ELIMIT); /* it is refused unread */
-    OK(kap_zip_finish(z, &err), &err);
-}
-
 TEST_WITH(the_number_of_members_is_limited, set_up, drop_test_dir)
 {
     struct kap_zip_writer *w;
