@@ -6,9 +6,8 @@
  * validates a new one and adds what the user has omitted, and oncall_list_overrides() returns the duties of a
  * schedule's overrides, oldest first.
  *
- * Members of the cluster that run an earlier release reject an override with an unknown key. Therefore the creation
- * time is encoded in a generated ID, which is a UUID of version 7 (RFC 9562). If the user has chosen the ID, the time
- * is stored under the key "made", but only if the override overlaps another. */
+ * The creation time of an override is encoded in a generated ID, which is a UUID of version 7 (RFC 9562). If the user
+ * has chosen the ID, the time is stored under the key "made", but only if the override overlaps another. */
 #include "oncall/impl.h"
 
 #include "base/time/printed_time.h"
@@ -99,9 +98,8 @@ enum kap_status oncall_override_read(const json_t *json, struct override **ret, 
 
 /* --- Ordering --- */
 
-/* Orders overrides by creation time. Those of earlier releases have none, nor have those with an ID chosen by the user
- * that overlapped no other when created. Overrides without one come first, and are ordered by their start, because most
- * of them began when they were created. */
+/* Orders overrides by creation time. An override has none if its ID does not encode it and it lacks the key "made".
+ * Overrides without one come first, and are ordered by their start, because most began when they were created. */
 static int compare_by_creation(const void *left, const void *right)
 {
     const struct override *a = left, *b = right;

@@ -381,7 +381,7 @@ static const struct event_kind *find_event_kind(struct kap_str text)
     return NULL;
 }
 
-/* Adds "kind" to the merged entries, so that those from members of an earlier release get it too. */
+/* Adds "kind" to the merged entries. */
 static void add_event_kinds(const json_t *entries)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {

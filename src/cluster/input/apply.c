@@ -188,9 +188,7 @@ static size_t remove_copies(struct kap_cluster_input *input, struct kap_str byte
     KAP_AUTO_FREE struct kap_dedup_marker *markers = is_missed
                                                          ? kap_dedup_window_keep_missing(&input->merge.exchange, b)
                                                          : kap_dedup_markers_read(trailer.markers, n);
-    const struct kap_dedup_window_entry e = { position, markers,
-
-                                              .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
+    const struct kap_dedup_window_entry e = { position, markers, .is_resent = bytes.p[0] & CLUSTER_INPUT_RESENT };
     cluster_input_check_dated_lines(input, b, &e, trailer.sender);
     if (input->window)
         kap_dedup_window_add(input->window, b, &e);

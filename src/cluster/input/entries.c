@@ -1,8 +1,7 @@
 /* Encodes and decodes the entries of the cluster input. entries.h and internal/entries.h document the functions and
  * the head with which every entry begins.
  *
- * Members of release 0.4.0 share the log during a rolling upgrade, so the kinds keep the encoding of that release,
- * which only this file knows:
+ * An entry without points uses the fields of the head in ways that only this file knows:
  *
  *   kind              flags          database   policy                time
  *   task change       CHANGE_FLAG                                     the next run

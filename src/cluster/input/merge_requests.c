@@ -9,7 +9,7 @@
  *   response  position and time of the latest applied entry, last common position, has_all,
  *             position after which the points are complete, dedup window, (position, entry)...
  *
- * `kind`, `needs_all` and `has_all` are constant. They are sent because release 0.4.0 expects them. */
+ * `kind`, `needs_all` and `has_all` are constant. They are padding, which release 0.7.0 expects. */
 #include "cluster/input/cluster_input_impl.h"
 
 #include "base/memory/mem.h"

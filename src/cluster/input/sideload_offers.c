@@ -1,5 +1,5 @@
-/* Implements sideload_offers.h with the call SIDELOAD_OFFER of net/rpc/rpc.proto. Members that do not respond, such as
- * those with protocol 6, have no say. */
+/* Implements sideload_offers.h with the call SIDELOAD_OFFER of net/rpc/rpc.proto. Members that do not respond have no
+ * say. */
 #include "cluster/input/sideload_offers.h"
 
 #include "base/encoding/pb.h"

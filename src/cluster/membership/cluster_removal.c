@@ -61,7 +61,7 @@ void kap_cluster_begin_removal(struct kap_cluster *c)
     set_removal(c, KAP_REMOVAL_REMOVED);
 }
 
-/* Releases up to 0.6.0 have not stored their removal. */
+/* The data directory of a removed server may lack the file that records the removal. */
 void kap_cluster_adopt_reported_removal(struct kap_cluster *c)
 {
     if (c->removal == KAP_REMOVAL_NONE && kap_members_is_reported_removed(c->members))

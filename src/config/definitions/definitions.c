@@ -249,7 +249,7 @@ static enum kap_status change_definition(struct kap_definitions *d, enum kap_def
             d->observer(d->observer_ctx, kind, id, kap_buf_str(&before), json ? *json : KAP_STR(""));
     }
     kap_unlock(&d->kinds[kind].change_lock);
-    /* A new definition may find the source of an earlier one, which a member of an earlier release has deleted. */
+    /* A new definition may find the source of a deleted one, because the two are not deleted atomically. */
     if (st == KAP_OK && exists == (json == NULL))
         kap_source_forget(d, kind, id);
     return st;

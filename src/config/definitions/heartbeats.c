@@ -44,7 +44,7 @@ static enum kap_status read_interval(struct kap_heartbeat_rule *rule, json_t *va
 }
 
 /* Reads the name of a team or a person. Its spaces become hyphens, which finds the same recipient
- * (alerts/state/topics/recipients.h). The name is then a valid topic, which members of 0.6.0 require. */
+ * (alerts/state/topics/recipients.h). The name is then a valid topic. */
 static enum kap_status read_topic(struct kap_heartbeat_rule *rule, json_t *value, struct kap_error *err)
 {
     KAP_TRY(read_text(rule, value, &rule->topic, err));

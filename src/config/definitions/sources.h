@@ -5,9 +5,8 @@
  * Users know a definition by its folder and its ID, such as "people" and "ann". `kap_tracked_folders` lists the folders
  * whose definitions have a source, and whose version the API shows (versions.h).
  *
- * A source is not part of its definition, because members that run an earlier release would refuse a handler or a
- * schedule with an unknown key, and then notify nobody. It is one of the internal entries among the users
- * (users_impl.h), which those members accept, and which the audit and the comparison of joining servers leave out.
+ * A source is not part of its definition. It is one of the internal entries among the users (users_impl.h), which the
+ * audit and the comparison of joining servers leave out.
  *
  * All functions are thread-safe. They wait for the store, so the control loop must not call them. */
 #ifndef KAP_CONFIG_DEFINITIONS_SOURCES_H

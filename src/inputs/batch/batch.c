@@ -135,7 +135,7 @@ static enum kap_status add_scheduled_query(struct kap_batches *b, const struct k
 static int64_t find_start_time(const struct kap_batches *b, struct kap_str id, struct kap_batch_past past,
                                int64_t anchor_ns, int64_t now_ns)
 {
-    /* Release 0.2.0 saved no progress reports, and its checkpoints do not contain the time of a query. */
+    /* Without stored progress reports, the time of the last query before the restart is unknown. */
     if (past.is_restart && !b->opt.done_ns)
         return now_ns;
     const int64_t done_ns = KAP_MAX(past.queried_ns, past.is_restart ? batch_find_previous_progress(b, id) : 0);

@@ -37,8 +37,7 @@ struct range {
 /* A missed tick is skipped if it is older than both LATE_TICKS ticks and LATE_NS. */
 enum { LATE_TICKS = 10, DAY_S = 86400 };
 #define LATE_NS INT64_C(60000000000)
-/* What the other replicas get in place of the response for a tick in an outage. Release 0.4.0 reads it as a response
- * without series, which changes no alert after an outage. */
+/* What the other replicas get in place of the response for a tick in an outage. */
 #define OUTAGE_RESPONSE "{\"status\":\"success\",\"outage\":true,\"data\":{\"resultType\":\"vector\",\"result\":[]}}"
 
 /* Returns whether a batch takes its time from its rows instead of from the tick. */

@@ -309,8 +309,8 @@ static char *make_commit_prefix(const struct kap_consumer *c)
 }
 
 /* Returns the time of the last messages that another cell has read in the partition, or 0 if no other cell has
- * committed its offset. Release 0.5.0 commits no metadata. Such an offset may be the cell's own if the cell has a
- * bookmark of the partition. So it may for cell 0, which is never new, after the loss of its input log. */
+ * committed its offset. An offset that was committed without metadata may be the cell's own if the cell has a bookmark
+ * of the partition. So it may for cell 0, which is never new, after the loss of its input log. */
 static int64_t find_handover_time(const struct kap_consumer *c, const rd_kafka_topic_partition_t *committed,
                                   bool has_offsets, bool has_bookmark)
 {

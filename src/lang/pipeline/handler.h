@@ -192,8 +192,7 @@ enum kap_deliver {
     KAP_DELIVER_INCIDENT,
 };
 
-/* The value of kap_event.nth in a notification that the alert has been acknowledged. A member that runs release 0.3.0
- * sends such an event as a repetition. */
+/* The value of kap_event.nth in a notification that the alert has been acknowledged. */
 #define KAP_NTH_ACKNOWLEDGEMENT UINT32_MAX
 
 /* Describes one kind of handler. */

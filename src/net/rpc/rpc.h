@@ -74,8 +74,8 @@ enum kap_rpc_channel {
     KAP_RPC_MEMBER,
     /* Messages that replicate definitions such as tasks and handlers (CatalogMessage). */
     KAP_RPC_CATALOG,
-    /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 is unused.
-     */
+    /* All other calls between members, for example for the status and state of tasks (PeerCall). Channel 3 is not
+     * used. */
     KAP_RPC_DAEMON = 4,
     /* Messages of the replicated log, the sequence of writes and alert events that all members apply in the same order.
      * protocol/replicated_log/replog.h has their format. */

@@ -177,7 +177,7 @@ bool kap_catalog_is_provisional(const struct kap_catalog_entry *e);
 enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, uint64_t token,
                                  struct kap_error *err);
 /* Replaces the entry of a listed member by a tombstone that keeps its blob, so that the member can be listed again.
- * kap_catalog_drop() makes the deletion final. Release 0.5.0 does not keep the blob. */
+ * kap_catalog_drop() makes the deletion final. */
 void kap_catalog_suspend_member(struct kap_catalog *c, struct kap_str id);
 /* Replaces the tombstone of a suspended member by an entry. That gets the stamp right after the tombstone's, so it
  * loses against what the member itself or an operator has written since, even if that has not arrived here yet. */

@@ -233,7 +233,7 @@ static void choose_server_to_join(struct kap_members *m)
     struct join_seed *best = NULL;
     for (size_t i = 0; i < j->n; i++) {
         struct join_seed *p = &j->seeds[i];
-        if (!join_is_outsider(m, p) || p->is_old_release)
+        if (!join_is_outsider(m, p))
             continue;
         if (p->has_removed_us)
             return;

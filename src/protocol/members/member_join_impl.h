@@ -26,8 +26,6 @@ struct join_seed {
     char *refusal;
     /* A server responded in the latest round, so the fields below are current. */
     bool has_responded;
-    /* The server runs a release that cannot join by configuration. */
-    bool is_old_release;
     /* The server is another process with our ID. */
     bool is_copy;
     /* Whether the server has definitions, is about to form a new cluster, and has removed us from its cluster. */

@@ -127,7 +127,7 @@ static enum kap_status check_may_form_cluster(const struct kap_members *m, struc
         nresponding += p->has_responded;
         if (p->has_responded && p->has_removed_us)
             return kap_fail(err, KAP_ESTATE, "%s was removed from the cluster of %s", self, p->address);
-        if (!join_is_outsider(m, p) || p->is_old_release)
+        if (!join_is_outsider(m, p))
             continue;
         if (join_is_preferred(p, &own))
             return kap_fail(err, KAP_ESTATE, "%s is about to join %s", self, p->address);

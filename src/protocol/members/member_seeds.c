@@ -130,10 +130,10 @@ void join_begin_round(struct kap_members *m)
 static bool record_response(struct join_seed *p, const Kap__Rpc__MemberAnswer *response, struct kap_str key)
 {
     struct kap_member_info info;
-    if (!response || !members_info_decode(response->member, &info))
+    if (!response || !response->standing || !members_info_decode(response->member, &info))
         return false;
     const Kap__Rpc__Standing *s = response->standing;
-    const struct kap_str cluster_id = s ? kap_pb_str(s->cluster_id) : KAP_STR("");
+    const struct kap_str cluster_id = kap_pb_str(s->cluster_id);
     if (strcmp(p->id, info.id) != 0)
         join_set_text(&p->refusal, NULL);
     memcpy(p->id, info.id, sizeof p->id);
@@ -141,11 +141,10 @@ static bool record_response(struct join_seed *p, const Kap__Rpc__MemberAnswer *r
     memcpy(p->cluster_id, cluster_id.p, KAP_MIN(cluster_id.n, (size_t)KAP_UUID_LEN));
     kap_buf_reset(&p->key);
     kap_buf_add(&p->key, key);
-    p->is_old_release = !s;
-    p->nmembers = s ? s->members : 1;
-    p->has_definitions = s && s->defines;
-    p->is_forming = s && s->forms;
-    p->has_removed_us = s && s->removed;
+    p->nmembers = s->members;
+    p->has_definitions = s->defines;
+    p->is_forming = s->forms;
+    p->has_removed_us = s->removed;
     return true;
 }
 
@@ -193,10 +192,7 @@ bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns)
 static void describe_outsider(const struct kap_members *m, const struct join_seed *p, struct kap_buf *out)
 {
     kap_buf_addf(out, "%s is in [cluster] join, but not in this cluster: ", p->address);
-    if (p->is_old_release)
-        kap_buf_addf(out, "its version cannot join by itself; upgrade it, or use 'kapacitor member add %s'",
-                     p->address);
-    else if (p->has_removed_us)
+    if (p->has_removed_us)
         kap_buf_addf(out,
                      "this server was removed from its cluster; 'kapacitor member add %.*s' there adds it "
                      "again",

@@ -316,7 +316,7 @@ bool join_is_receiving(const struct kap_replog *replog)
 }
 
 /* Returns whether an accepted event that is not pending at the peer must have been delivered. That does not hold after
- * every restart: the disk of Kapacitor 0.1.0, for example, may lack undelivered events. */
+ * every restart: the disk may lack undelivered events. */
 static bool knows_deliveries(const struct peer *p)
 {
     return p->join.has_kept_running || p->join.has_stored_all;
@@ -527,7 +527,7 @@ static void merge_state(struct kap_replog *replog, struct peer *from, struct rea
 static void restore_retracted(struct kap_replog *replog, const struct peer *from, struct reader *r)
 {
     const struct kap_str topic = get_text(r), id = get_text(r);
-    const bool only_if_deleted = r->in.n && get_number(r);
+    const bool only_if_deleted = get_number(r);
     struct alert_queue *aq = r->bad ? NULL : alert_queue_get(replog, topic, id);
     if (aq && aq->index <= (only_if_deleted ? 0 : from->join.common_index))
         lead_log_state(replog, aq, alert_queue_latest(aq));

@@ -18,8 +18,7 @@
 #include "protocol/replicated_log/impl.h"
 
 enum {
-    /* The flags of a header, which mirror fields of struct status in internal/link.h. The lowest bit is reserved, as
-     * Kapacitor 0.5.0 takes it for a request to send packets again. */
+    /* The flags of a header, which mirror fields of struct status in internal/link.h. The lowest bit is unused. */
     IS_READY_TO_LEAVE = 2,
     IS_INCOMPLETE = 4,
     AWAITS_COMMIT = 8,
@@ -28,11 +27,10 @@ enum {
     HAS_WEIGHT = 64,
     WEIGHT_IS_LONG = 128,
     HAS_HEALTH = 256,
-    /* The positions of the two sets of struct health_report in the flags. Kapacitor 0.4.0 ignores these bits. */
+    /* The positions of the two sets of struct health_report in the flags. */
     IMPAIRMENTS_SHIFT = 9,
     RISKS_SHIFT = 12,
     IMPAIRMENTS_MASK = 7,
-    /* Kapacitor 0.5.0 ignores this flag. */
     FINDS_LINK_UNUSABLE = 1 << 15,
     /* The bits of the flags from this one up contain the points of the view's weight. */
     WEIGHT_SHIFT = 16,

@@ -206,8 +206,7 @@ void log_append(struct kap_replog *replog, enum log_kind kind, struct kap_str bo
 /* --- Encoding and applying entries --- */
 
 enum {
-    /* The flags of an encoded event, which mirror fields of struct kap_replog_event and struct event_report. Kapacitor
-     * 0.3.0 also sets the value 64. */
+    /* The flags of an encoded event, which mirror fields of struct kap_replog_event and struct event_report. */
     REPORTS_CHANGES = 1,
     IS_REPETITION = 2,
     IS_OF_BATCH = 4,

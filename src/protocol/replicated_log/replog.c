@@ -566,7 +566,7 @@ void kap_replog_load_position(struct kap_replog *replog, struct kap_str blob)
     const size_t n = get_terms(&r, terms);
     if (r.bad)
         return;
-    /* Kapacitor 0.1.0 stored neither this flag nor the time that follows it. */
+    /* The oldest stored form has neither this flag nor the time that follows it. */
     const bool incomplete = r.in.n > 0 && get_number(&r) > 0;
     log_note_stop(replog, r.in.n > 0 ? get_signed(&r) : 0);
     log_restart_at(replog, last);

@@ -22,8 +22,7 @@ enum { FAILURES_MAX = 4 };
 enum { QUEUED_MAX = 1024 };
 /* Number of attempts that a follower makes at an event that the leader cannot retry, because it was refused there. */
 enum { ATTEMPTS_AFTER_REFUSAL = 8 };
-/* Flags at the end of PART_DELIVER and PART_DELIVERY_FAILED. Members with protocol 6 neither send nor read them, and
- * give up at their first refusal. */
+/* Flags at the end of PART_DELIVER and PART_DELIVERY_FAILED. A follower that has made no attempt omits them. */
 enum {
     WAS_REFUSED = 1,   /* The endpoint has refused the event from the sender of the message. */
     RETURN_REFUSAL = 2 /* The follower is not the last member to try. */

@@ -115,9 +115,9 @@ static void update_beacon(struct kap_replog *replog)
     s->updated_at = replog->now;
     put_number(&s->beacon, (uint64_t)(replog->now / KAP_MS));
     put_number(&s->beacon, count_majority(replog));
-    /* Only Kapacitor 0.5.0 reads the next two numbers: the age of the view, and its seconds with points. */
+    /* The next two numbers are padding, which Kapacitor 0.7.0 expects. */
     put_signed(&s->beacon, 0);
-    put_number(&s->beacon, replog->input.data_seconds);
+    put_number(&s->beacon, 0);
     put_number(&s->beacon, s->is_active);
     for (size_t i = 0; i < s->nrefused; i++)
         put_number(&s->beacon, s->refused[i].series);
@@ -137,7 +137,7 @@ static bool decode_beacon(struct kap_str bytes, struct beacon *ret)
     struct reader r = { .in = bytes };
     *ret = (struct beacon){ .serial = get_number(&r) };
     ret->size = get_number(&r);
-    get_signed(&r); /* Skip the two numbers for Kapacitor 0.5.0. */
+    get_signed(&r); /* Skip the two numbers of padding. */
     get_number(&r);
     ret->stands_back = get_number(&r) != 0;
     while (r.in.n && !r.bad && ret->nseries < BEACON_SERIES_MAX)

@@ -62,8 +62,8 @@ uint64_t sync_partition_index(const struct kap_replog *replog, uint64_t common_i
     return UINT64_MAX;
 }
 
-/* Makes the leader send its own state of an alert, or the deletion if it has none. With `only_if_deleted`, a leader
- * with protocol 7 or later sends only the deletion. */
+/* Makes the leader send its own state of an alert, or the deletion if it has none. With `only_if_deleted`, it sends
+ * only the deletion. */
 static void send_retraction(struct peer *to, const struct alert_queue *aq, bool only_if_deleted)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };

@@ -200,8 +200,7 @@ struct sending {
 static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *response)
 {
     KAP_AUTO_FREE struct sending *s = ctx;
-    /* KAP_EINVAL comes from a member of an earlier release that does not know the call, so a repeat would not help. */
-    if (status != KAP_OK && status != KAP_EINVAL)
+    if (status != KAP_OK)
         json_object_del(s->c->informed, s->member);
 }
 

@@ -4,7 +4,7 @@
  * A list is a JSON array that the caller owns, with the oldest crash first. As text it has one record on each line. A
  * record is a JSON object, and is identified by the member's ID and the time in nanoseconds:
  *
- *    {"member": ID, "time": 1800000000000000000, "host": "kap1", "version": "0.2.0", "cause": "SIGSEGV",
+ *    {"member": ID, "time": 1800000000000000000, "host": "kap1", "version": "0.7.0", "cause": "SIGSEGV",
  *     "work": ["delivery/ops/mail/web1@17f0a3", "handler/ops/mail"], "restarted": 1800000001000000000, "retried": true}
  *
  * "work" names what the crashed thread was processing (base/threads/activity.h), from the innermost to the outermost.

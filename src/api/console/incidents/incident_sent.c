@@ -239,9 +239,7 @@ void kap_incident_add_sent(json_t *totals, const json_t *entry)
         return;
     if (kap_str_is(receiver, "people"))
         add_number(totals, "messages", kap_json_get_int(entry, "messages"));
-    /* A member of release 0.6.0 reports no "pages", and regards each message to a paging service as one. */
-    const bool counts_messages = !json_object_get(entry, "pages") && kap_str_is(receiver, "on-call");
-    const json_int_t pages = kap_json_get_int(entry, counts_messages ? "messages" : "pages");
+    const json_int_t pages = kap_json_get_int(entry, "pages");
     if (pages || kap_str_is(receiver, "on-call"))
         add_number(totals, "pages", pages);
     add_number(totals, "failed", kap_json_get_int(entry, "failed"));

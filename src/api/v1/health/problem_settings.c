@@ -107,8 +107,8 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     add_key(digests, "[alert]", "mentions-in-data", kap_overrides_get_mentions_in_data(api->overrides));
     const struct kap_config_alert *alert = kap_config_section(api->config, "alert");
     add_number(digests, "[alert]", "single-messages", alert->single_messages);
-    /* Each member may have its own URL, so only its presence counts. It is listed under [alert] because members of
-     * earlier releases would report an unknown section as missing. */
+    /* Each member may have its own URL, so only its presence counts. It is listed under [alert] because all members
+     * must use the same section, and release 0.7.0 uses that one. */
     add_number(digests, "[alert]", KAP_LINKS_SETTING, kap_config_gives_action_links(api->config));
     add_list(digests, "[alert]", "subject-tags", kap_identity_get_subject_tags());
     add_rule_settings(digests, api->config);
@@ -260,7 +260,7 @@ void kap_problems_check_settings(const struct kap_api *api, const struct kap_mem
     struct comparison c = { .members = { { kap_json_get_cstr(addresses, self), own, own } }, .n = 1 };
     for (size_t i = 0; i < responses->n && c.n < KAP_COUNT(c.members); i++) {
         json_t *theirs = json_object_get(responses->v[i].json, "settings");
-        if (!json_is_object(theirs)) /* The member is not ready, or has release 0.4.0. */
+        if (!json_is_object(theirs)) /* The member is not ready. */
             continue;
         c.members[c.n++] = (struct compared_member){ kap_json_get_cstr(addresses, responses->v[i].member), theirs,
                                                      make_digests(api, kap_json_get_cstr(theirs, "key")) };

@@ -18,7 +18,7 @@ enum { BEACON_SERIES_MAX = 12 };
 
 /* How fit a member is to lead (health.c). */
 struct health_report {
-    /* The member reports its health, which Kapacitor 0.4.0 does not. */
+    /* The member has reported its health. */
     bool is_known;
     /* Bits of enum kap_impairment. `impairments` are its present faults. `risks` adds those that could appear if it
      * led: the faults for which it has recently handed over, and slowness if it is already a little late. */

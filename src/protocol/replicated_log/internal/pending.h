@@ -23,8 +23,8 @@ enum {
     /* Most pending events that stay decoded, which means that the driver's object is kept besides the bytes. The others
      * are decoded when they are sent. */
     DECODED_MAX = 16384,
-    /* First byte of the metadata of a stored event. Earlier releases stored a protobuf message there, which never
-     * begins with this byte. */
+    /* First byte of the metadata of a stored event. Old metadata are a protobuf message, which never begins with this
+       byte. */
     META_VERSION = 0xd1 - 256
 };
 

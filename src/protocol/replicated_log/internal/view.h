@@ -202,7 +202,7 @@ void presence_count(struct kap_replog *replog);
 /* Notes that a peer has been listed. It counts as absent from now on, until it responds. */
 void presence_note_listed(const struct kap_replog *replog, struct peer *p);
 /* On the leader: appends to PART_WELCOME for how long each peer has been absent. One that does not count as recently
- * absent gets KAP_CUT_OFF_NS. Kapacitor 0.6.0 neither sends nor reads this list. */
+ * absent gets KAP_CUT_OFF_NS. */
 void presence_put_absences(const struct kap_replog *replog, struct kap_buf *b);
 /* On a joining member: reads that list, and applies it to the peers that this process has never heard. */
 void presence_take_absences(struct kap_replog *replog, struct reader *r);

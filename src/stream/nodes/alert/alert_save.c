@@ -9,8 +9,8 @@
  * - The *node-wide state*: the states of stateful expressions, and the *warm-up*, which is the time in which the
  *   windows above the node are not full yet (alert_warmup.c).
  *
- * The second and third are supplements (stream/runtime/supplements.h). The three records
- * of a group all reach alert_load(), which distinguishes them by their version. */
+ * The second and third are supplements (stream/runtime/supplements.h). The three records of a group all reach
+ * alert_load(), which distinguishes them by their version. */
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"

@@ -202,7 +202,7 @@ static bool prepare_save(struct kap_node *n, void *state)
  * and the third that the last group was retired. */
 enum { VERSION = 2, PLACEHOLDER_VERSION = 3, VACANT_VERSION = 4 };
 /* Is saved in place of the status CURRENT for a group that is being replaced. An edit may end its succession, and must
- * not leave it behind as a dead host. Release 0.5.0 reads the number as CURRENT. */
+ * not leave it behind as a dead host. */
 enum { SAVED_AS_REPLACED = KAP_STATS_EXCLUDED + 1 };
 
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)

@@ -34,7 +34,8 @@ enum kap_stats_status kap_stats_classify_group(struct kap_node *n, const struct 
     }
     if (selection == KAP_EXCLUDED)
         return KAP_STATS_EXCLUDED;
-    /* A snapshot of release 0.4.0 does not say what was counted, and may have groups from earlier edits. */
+    /* A snapshot without annexes (stream/runtime/save.c) does not say what was counted, and may have groups from
+     * earlier edits. */
     if (!was.source)
         return grouping && !grouping->has_star ? KAP_STATS_FORMER : KAP_STATS_CURRENT;
     const bool is_selected = selection == KAP_SELECTED && node->nparents == 0 && was.measurements == is.measurements &&

@@ -312,7 +312,7 @@ static void on_batch_end(struct kap_node *n, void *state, void *gs, const struct
 }
 
 /* A snapshot holds one flat point. Points that wait with a tolerance may still go into different flat points, so they
- * are also encoded in this tag of it. Releases that do not know the tag continue with the flat point. */
+ * are also encoded in this tag of it. */
 #define POINTS_TAG "\1points"
 
 /* Returns a new tag set with only POINTS_TAG, whose value is the encoded waiting points. */

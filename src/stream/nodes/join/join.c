@@ -319,8 +319,8 @@ static void on_finish(struct kap_node *n, void *state, int in)
 /* --- Snapshots --- */
 
 /* Returns the amount that is subtracted from the latest time of a parent in snapshots. That time is saved without
- * rounding, so that a restored join decides in the same way. Earlier releases compare the saved time with rounded times
- * R, and treat all times in (R - tolerance, R] alike. The shift moves all times that round to R into that range. */
+ * rounding, so that a restored join decides in the same way. The format stores all times that round to R in the range
+ * (R - tolerance, R], and the shift moves them there. */
 static int64_t get_snapshot_shift(const struct state *s)
 {
     return s->cfg->tolerance_ns ? (s->cfg->tolerance_ns + 1) / 2 - 1 : 0;

@@ -161,11 +161,10 @@ void join_columns_add(struct kap_node *n, struct join_columns *c, size_t parent,
 
 /* --- Snapshots --- */
 
-/* For compatibility, the lists are saved in the form of a group of on() with this measurement. Each list is a point
- * that waits there, with one field for each column. Releases that do not know this keep the group like any other, and
- * no real point ever matches it. The last field of the point, USERS_FIELD, has the groups that use the list. Earlier
- * releases wrote no such field, but put the numbers of the lists into the upper bits of each group's bytes of enum
- * kap_group_status. */
+/* The lists are saved in the form of a group of on() with this measurement. Each list is a point that waits there, with
+ * one field for each column. No real point ever matches the group. The last field of the point, USERS_FIELD, has the
+ * groups that use the list. Old snapshots lack that field, and have the numbers of the lists in the upper bits of each
+ * group's bytes of enum kap_group_status. */
 #define COLUMNS_GROUP "\1columns"
 #define USERS_FIELD "\1groups"
 

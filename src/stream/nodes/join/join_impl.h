@@ -242,8 +242,8 @@ void join_columns_save(struct kap_node *n, const struct join_columns *c, struct 
 /* Restores the lists if `o` is the group that join_columns_save() wrote. Returns false if it is a real group of
  * on(). */
 bool join_columns_load(struct kap_node *n, struct join_columns *c, const struct on_group *o);
-/* The number of bits that enum kap_group_status takes in a saved byte. Earlier releases saved the number of a list in
- * the bits above. */
+/* The number of bits that enum kap_group_status takes in a saved byte. Old snapshots have the number of a list in the
+ * bits above. */
 enum { JOIN_STAY_BITS = 2 };
 
 /* Gives a group that is being loaded the lists that it used in the snapshot. `stays` has its saved bytes of enum

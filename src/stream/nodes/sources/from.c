@@ -436,7 +436,7 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
 }
 
 /* Saves the node-wide state. The newest times of the series are saved only if the node has no other state, because only
- * then do earlier releases, and a node without a maximum age, skip the data. */
+ * then does a node without a maximum age skip the data. */
 static void save_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;

@@ -299,8 +299,8 @@ void kap_tracker_note_substitute(struct kap_instance *s, const struct kap_group 
 
 /* --- Snapshots --- */
 
-/* A record of release 0.5.0 has OUTER_VERSION and the lineage of its source. Later ones have a lineage of 0 there, and
- * then their own version. That release skips a record with an unknown lineage, so it can still load the snapshot. */
+/* A record of version 1 has OUTER_VERSION and the lineage of its source. Later ones have a lineage of 0 there, and then
+ * their own version. */
 enum { OUTER_VERSION = 1, RECORD_VERSION = 2 };
 /* The byte of flags has the streak in its lower half. */
 enum { IS_SILENT = 0x10, IS_CONFIRMED = 0x20, IS_AFTER_OUTAGE = 0x40, IS_AFTER_LONG_WAIT = 0x80 };

@@ -23,8 +23,8 @@ static const char *const migrations[] = {
     "CREATE TABLE meta (kind INTEGER NOT NULL, id TEXT NOT NULL, json TEXT NOT NULL, PRIMARY KEY (kind, id))"
     " WITHOUT ROWID;",
 };
-/* Selects the rows that are not valid JSON or whose checksum is wrong. The checksum is a member of the JSON object and
- * not a column, so that release 0.3.0 can still open the file. Rows written by that release have no checksum. */
+/* Selects the rows that are not valid JSON or whose checksum is wrong. The checksum is a member of the JSON object, and
+ * old rows lack it. */
 static const char *const damaged_rows[] = {
     ("meta WHERE CASE WHEN json_valid(json) THEN json ->> 'sum' <> kap_sum(kind, id, json_remove(json, '$.sum'))"
      " ELSE TRUE END"),
