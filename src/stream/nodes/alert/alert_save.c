@@ -69,8 +69,8 @@ static void save_other(void *ctx, const struct group *state)
 }
 
 /* Writes the states of all event IDs of a group. A group that has always been OK writes nothing. The state of a group
- * with only one event ID is written without it, so that it continues if that ID changes, as it does on another member
- * if it contains the host name. */
+ * with only one event ID is written without it. That ID may differ on another member, as it may contain the host name,
+ * and the group must not then count as having two. */
 static void save_levels(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
     if (g->kind == ALWAYS_OK && !g->has_other_ids)

@@ -442,6 +442,40 @@ TEST(a_stored_window_of_format_1_opens)
     kap_dedup_window_free(k);
 }
 
+/* Members exchange their windows, so neither the hashes nor the encoding may change. */
+TEST(the_stored_points_of_format_2_are_recognised)
+{
+    static const uint64_t stored[] = { 0xa32206e776f6e6b,
+                                       0x3,
+                                       0,
+                                       0x17fb16d83be00000,
+                                       0x401,
+                                       0x3,
+                                       0,
+                                       0x8000000000000000,
+                                       0x1,
+                                       0x2,
+                                       0x3,
+                                       0x1,
+                                       0x17fb16d83be00000,
+                                       0x17fb16d8777aca00,
+                                       0x17fb16d8b3159400,
+                                       0x2,
+                                       0x550f20687c74209c,
+                                       0xec8fac30d50af973,
+                                       0,
+                                       0x17e5d8149,
+                                       0x17fb16d8777aca00,
+                                       0x21be619e3,
+                                       0x17fb16d8b3159400 }; /* by release 0.7.0 */
+    static const char lines[] = "cpu,host=a v=1,w=2i 1\nlog text=\"x\" 2\n";
+    struct kap_dedup_window *k = kap_dedup_window_read(kap_strn((const char *)stored, sizeof stored));
+    assert_non_null(k);
+    NONE_STAYS(k, NOW_NS, lines);
+    ALL_STAY(k, NOW_NS, "cpu,host=a v=1,w=3i 1\n");
+    kap_dedup_window_free(k);
+}
+
 /* ---- random input ---- */
 
 enum { HOSTS = 20, VALUES = 2, ROUNDS = 60, SECONDS = 40 * ROUNDS, BATCH_MAX = 700 };
