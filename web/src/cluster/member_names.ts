@@ -20,5 +20,4 @@ export const replaceMemberAddresses = (text = ''): string =>
   })
 
 /* Leaves out the ID and the address with which the text of a member's problem begins, and the labels of alerts that it mentions. */
-export const shortenProblem = (text: string): string =>
-  text.replace(/^member [\da-f-]{36} \(.*?\)/, 'It').replace(/\{\w+=".*?"\}/g, '')
+export const shortenProblem = (text: string): string => text.replace(/^member [\da-f-]{36} \(.*?\)/, 'It').replace(/\{\w+=".*?"\}/g, '')
