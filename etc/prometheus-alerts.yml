@@ -1,6 +1,4 @@
-# Alerts on the server itself, for Prometheus. Scrape it with the names that these rules use:
-#   metrics_path: /metrics
-#   params: {names: ['2']}
+# Alerts on the server itself, for a Prometheus that scrapes its /metrics.
 groups:
 - name: kapacitor
   rules:

@@ -53,10 +53,10 @@ class Cost(unittest.TestCase):
         self.member.write('\n'.join(f'm,host=h{i} v={i}.25 {at}' for at in times for i in range(hosts)), 'db', 'rp', 's')
 
     def metrics(self, task):
-        """The task's figures and those of its nodes, by name of the metric."""
+        """The task's figures and those of its nodes, as bytes and as nanoseconds of processor time."""
         text = self.member.request('GET', '/metrics')[1]
-        found = re.findall(r'(?m)^kapacitor_(?:nodes|tasks)_(bytes|cpu_ns)\{(.*)\} (\d+)$', text)
-        return {(name, (re.search('node="([^"]*)"', tags) or ['', 'all'])[1]): int(value)
+        found = re.findall(r'(?m)^kapacitor_(?:nodes|tasks)_(bytes|cpu)(?:_seconds_total)?\{(.*)\} (\S+)$', text)
+        return {(name, (re.search('node="([^"]*)"', tags) or ['', 'all'])[1]): round(float(value) * (1e9 if name == 'cpu' else 1))
                 for name, tags, value in found if f'task="{task}"' in tags}
 
     def client(self, *args):
@@ -66,12 +66,12 @@ class Cost(unittest.TestCase):
         self.feed(200)
         dear = wait_for('all points to be in the window', lambda: [
             m for m in [self.metrics('dear')] if m['bytes', 'window2'] > 200 * 50 * 8])[0]
-        for name in ('bytes', 'cpu_ns'):
+        for name in ('bytes', 'cpu'):
             nodes = [v for (n, node), v in dear.items() if n == name and node != 'all']
             self.assertEqual(len(nodes), 5)
             self.assertEqual(dear[name, 'all'], sum(nodes))
         self.assertGreater(dear['bytes', 'all'], 10 * self.metrics('cheap')['bytes', 'all'])
-        self.assertGreater(dear['cpu_ns', 'window2'], 0)
+        self.assertGreater(dear['cpu', 'window2'], 0)
         shown = self.client('show', 'dear')
         self.assertRegex(shown, r'Cost:\nNode +Memory +Processor *\n\(all\) +[\d.]+ k?B +[\d.]+ s *\n')
         self.assertRegex(shown, r'\nwindow2 +[\d.]+ kB +[\d.]+ s *\n')

@@ -375,11 +375,12 @@ class Services(WithServer):
             if not names or names[-1] != name:
                 names.append(name)
         self.assertEqual(len(names), len(set(names)))
-        for name in ('kapacitor_httpd_req', 'kapacitor_tasks', 'kapacitor_cluster_members', 'kapacitor_alerts_delivered',
+        for name in ('kapacitor_httpd_req_total', 'kapacitor_tasks', 'kapacitor_cluster_members', 'kapacitor_alerts_delivered_total',
                      'process_resident_memory_bytes', 'process_open_fds', 'process_start_time_seconds'):
             self.assertIn(name, names)
         self.assertFalse([n for n in names if n.startswith('kapacitor_kapacitor')])
-        request = urllib.request.Request(self.server.url + '/metrics', headers={'Accept-Encoding': 'gzip'})
+        # Scrapers may still send the parameter "names", which changes nothing.
+        request = urllib.request.Request(self.server.url + '/metrics?names=2', headers={'Accept-Encoding': 'gzip'})
 
         def packed():
             with urllib.request.urlopen(request) as answer:

@@ -197,13 +197,13 @@ class Rules(unittest.TestCase):
             self.assertGreater(len(wanted), 15)
 
             def types():
-                text = member.request('GET', '/metrics?names=2')[1]
+                text = member.request('GET', '/metrics')[1]
                 return dict(line.split()[2:] for line in text.splitlines() if line.startswith('# TYPE'))
             wait_for('all metrics', lambda: not wanted - types().keys())
             kinds = types()
             for name in ('cluster_members_alive', 'cluster_members_linked', 'cluster_observers', 'cluster_gossip_health', 'alerts_event_ids',
                          'alerts_held', 'alerts_leads', 'alerts_view', 'batch_queries_scheduled', 'handover_leaving', 'handover_seeking'):
-                self.assertEqual((kinds[f'kapacitor_{name}'], kinds[f'kapacitor_{name}_total']), ('gauge', 'gauge'))  # and its former name
+                self.assertEqual((kinds[f'kapacitor_{name}'], kinds.get(f'kapacitor_{name}_total')), ('gauge', None))
             self.assertEqual(kinds['kapacitor_httpd_write_req_bytes_total'], 'counter')
             self.assertEqual(kinds['kapacitor_disk_free_bytes'], 'gauge')
         if shutil.which('promtool'):

@@ -396,10 +396,9 @@ class Running(unittest.TestCase):
         pages = [p for p, methods in routes.items() if 'GET' in methods and not p.endswith(('/logs', '/trace/', '/profile', '/changes'))]  # not those without an end
         pages += [p + name for name in ('slack', 'httppost') for p in pages if p.endswith(('/config/', '/service-tests/'))] + ['/kapacitor/v1/tasks/t']
         self.assertGreater(len(pages), 30)
-        types = dict(line.split()[2:] for line in ask('GET', '/metrics?names=2', lesser)[1].splitlines() if line.startswith('# TYPE'))
-        self.assertEqual([n for n, kind in types.items() if n.endswith('_ns') or (  # some gauges also have a former name
-            (n.endswith('_total') and types.get(n.removesuffix('_total')) != 'gauge') != (kind == 'counter'))], [])
-        self.assertIn('kapacitor_uptime', ask('GET', '/metrics', lesser)[1], 'names stay without it')
+        types = dict(line.split()[2:] for line in ask('GET', '/metrics', lesser)[1].splitlines() if line.startswith('# TYPE'))
+        self.assertEqual([n for n, kind in types.items() if n.endswith('_ns') or n.endswith('_total') != (kind == 'counter')], [])
+        self.assertIn('kapacitor_uptime_seconds', types)
         proc = pathlib.Path(f'/proc/{member.process.pid}')
         places = {p: ask('GET', p, lesser)[1] for p in pages}
         places.update({'log': member.log.read_text(), 'stderr': (member.folder / 'stderr.log').read_text(),

@@ -104,8 +104,6 @@ struct odd_sample {
 enum { SERVER_LABELS = 3, LAST_LABELS = 2, PART_BYTES = 65536 };
 
 struct kap_exposition {
-    /* Metrics follow the conventions of Prometheus: seconds, and counters that end in _total. */
-    bool renamed;
     /* The formatted labels of the server, which end the labels of every statistic and are the larger part of the
      * output. kap_exposition_end() replaces their final comma with the closing brace. */
     struct kap_buf server_labels;
@@ -148,10 +146,9 @@ struct kap_exposition {
 
 /* --- Collecting statistics --- */
 
-struct kap_exposition *kap_exposition_new(bool renamed)
+struct kap_exposition *kap_exposition_new(void)
 {
     struct kap_exposition *x = KAP_NEW(struct kap_exposition);
-    x->renamed = renamed;
     x->by_name = kap_map_new();
     x->by_text = kap_map_new();
     KAP_GROW(x->columns, x->cap_columns, 1);
@@ -306,10 +303,10 @@ static uint32_t get_or_add_family(struct kap_exposition *x, const char *statisti
     KAP_GROW(x->families, x->cap_families, x->nfamilies + 1);
     x->families[x->nfamilies] = (struct family){
         .name = kap_strndup(key.p, key.n),
-        .output_name = kap_metric_name(key, plain, is_counter, x->renamed),
+        .output_name = kap_metric_name(key, plain, is_counter),
         .is_counter = is_counter,
         .is_plain = plain,
-        .converts_to_seconds = x->renamed && !plain && kap_str_has_suffix(key, KAP_STR("_ns")),
+        .converts_to_seconds = !plain && kap_str_has_suffix(key, KAP_STR("_ns")),
     };
     kap_map_put(x->by_name, key, (void *)(uintptr_t)(x->nfamilies + 1));
     return x->nfamilies++;
@@ -502,22 +499,6 @@ static void find_sample_sources(struct kap_exposition *x)
     }
 }
 
-/* Duplicates each family that an earlier version exported under another name, so that its samples appear under both
- * names. */
-static void add_former_names(struct kap_exposition *x)
-{
-    for (uint32_t i = 0, n = x->nfamilies; x->renamed && i < n; i++) {
-        char *former = kap_metric_former_name(x->families[i].output_name);
-        if (!former)
-            continue;
-        KAP_GROW(x->families, x->cap_families, x->nfamilies + 1);
-        struct family *f = &x->families[x->nfamilies++];
-        *f = x->families[i];
-        f->name = kap_strdup(f->name);
-        f->output_name = former;
-    }
-}
-
 static int compare_output_names(const void *a, const void *b)
 {
     const struct family *f = a, *g = b;
@@ -551,7 +532,6 @@ size_t kap_exposition_end(struct kap_exposition *x)
     find_sample_sources(x);
     if (x->server_labels.n)
         x->server_labels.p[x->server_labels.n - 1] = '}';
-    add_former_names(x);
     qsort(x->families, x->nfamilies, sizeof *x->families, compare_output_names);
     for (uint32_t i = 0; i < x->nfamilies; i++) {
         const struct family *f = &x->families[i];

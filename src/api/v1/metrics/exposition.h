@@ -1,9 +1,9 @@
 /* Builds the text of GET /metrics in the exposition format of Prometheus.
  *
  * The server reports *statistics*: a name, labels and several named values, such as all counters of one task. Each
- * value becomes a sample of the metric kapacitor_STATISTIC_NAME. Prometheus needs the samples grouped by metric
- * instead, each group after its HELP and TYPE lines. So this module first collects all values, and then writes them
- * metric by metric.
+ * value becomes a sample of the metric kapacitor_STATISTIC_NAME (metric_names.h). Prometheus needs the samples grouped
+ * by metric instead, each group after its HELP and TYPE lines. So this module first collects all values, and then
+ * writes them metric by metric.
  *
  * Call kap_exposition_begin() and add the values for each statistic, call kap_exposition_end(), and read the text with
  * kap_exposition_next(). All arguments are copied. Only one thread at a time may use an exposition. */
@@ -14,9 +14,8 @@
 
 struct kap_exposition;
 
-/* Returns an empty exposition, which the caller frees. With `renamed`, metrics follow the conventions of Prometheus:
- * times are in seconds, and the names of counters end in _total. */
-struct kap_exposition *kap_exposition_new(bool renamed);
+/* Returns an empty exposition, which the caller frees. */
+struct kap_exposition *kap_exposition_new(void);
 void kap_exposition_free(struct kap_exposition *x);
 
 /* Begins a statistic, to which the following values belong. `labels` has names and values in turn, and ends with NULL.

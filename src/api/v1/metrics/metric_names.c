@@ -4,28 +4,6 @@
 #include "base/containers/buf.h"
 #include "base/memory/mem.h"
 
-char *kap_metric_former_name(const char *name)
-{
-    /* Earlier versions exported these gauges as counters, so that their names ended with _total. */
-    static const char *const names[] = {
-        "kapacitor_alerts_event_ids",
-        "kapacitor_alerts_held",
-        "kapacitor_alerts_leads",
-        "kapacitor_alerts_view",
-        "kapacitor_batch_queries_scheduled",
-        "kapacitor_cluster_gossip_health",
-        "kapacitor_cluster_members_alive",
-        "kapacitor_cluster_members_linked",
-        "kapacitor_cluster_observers",
-        "kapacitor_handover_leaving",
-        "kapacitor_handover_seeking",
-    };
-    for (size_t i = 0; i < KAP_COUNT(names); i++)
-        if (strcmp(name, names[i]) == 0)
-            return kap_asprintf("%s_total", name);
-    return NULL;
-}
-
 const char *kap_metric_help(const char *name)
 {
     static const struct {
@@ -56,14 +34,14 @@ const char *kap_metric_help(const char *name)
     return "";
 }
 
-char *kap_metric_name(struct kap_str name, bool plain, bool is_counter, bool renamed)
+char *kap_metric_name(struct kap_str name, bool plain, bool is_counter)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const bool is_ns = kap_str_has_suffix(name, KAP_STR("_ns")), is_time = kap_str_has_suffix(name, KAP_STR("_uptime"));
     if (!plain)
         kap_buf_adds(&b, "kapacitor_");
     kap_buf_add(&b, name);
-    if (renamed && strncmp(b.p, "process_", 8) != 0) {
+    if (strncmp(b.p, "process_", 8) != 0) {
         b.n -= is_ns ? 3 : 0;
         kap_buf_adds(&b, is_ns || is_time ? "_seconds" : "");
         kap_buf_adds(&b, is_counter && !kap_str_has_suffix(name, KAP_STR("_total")) ? "_total" : "");

@@ -6,12 +6,9 @@
 #include "base/text/str.h"
 
 /* Returns the name of a metric, which the caller frees. `name` has the form STATISTIC_VALUE and gets the prefix
- * "kapacitor_", unless `plain` says that it is complete. With `renamed`, the result follows the conventions of
- * Prometheus: times end in _seconds, and counters end in _total. */
-char *kap_metric_name(struct kap_str name, bool plain, bool is_counter, bool renamed);
-/* Returns the name that an earlier version gave to this metric, or NULL if the name has not changed. This applies only
- * to names that were made with `renamed`. The caller frees the result. */
-char *kap_metric_former_name(const char *name);
+ * "kapacitor_", unless `plain` says that it is complete. The result follows the conventions of Prometheus:
+ * times end in _seconds, and counters end in _total. */
+char *kap_metric_name(struct kap_str name, bool plain, bool is_counter);
 /* Returns the static sentence for a metric's HELP line. It is chosen by the prefix of the name. */
 const char *kap_metric_help(const char *name);
 

@@ -1,5 +1,5 @@
-/* GET /metrics: the server's statistics in the text format of Prometheus, which exposition.h builds. With ?names=2, the
- * metrics follow the naming conventions of Prometheus. */
+/* GET /metrics: the server's statistics in the text format of Prometheus, which exposition.h builds. The parameter
+ * "names" is accepted and has no effect. */
 #include "api/v1/metrics/exposition.h"
 #include "api/v1/metrics/process.h"
 #include "api/v1/metrics/stats.h"
@@ -109,7 +109,7 @@ static void show_metrics(void *ctx, struct kap_request *rq)
                                                 on_stat_real,  NULL,          on_stat_counter };
     const struct kap_api *api = ctx;
     const char *accepted = kap_request_header(rq, "Accept-Encoding");
-    struct kap_exposition *x = kap_exposition_new(kap_str_is(kap_request_query(rq, "names"), "2"));
+    struct kap_exposition *x = kap_exposition_new();
     kap_api_each_stat(api, kap_request_server(rq), &form, x);
     add_process_metrics(x);
     add_server_metrics(x, api);

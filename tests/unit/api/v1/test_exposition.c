@@ -40,19 +40,18 @@ TEST(test_length_is_known_before)
     for (int round = 0; round < 4; round++) {
         for (int i = 0; i < TASKS; i += 2)
             v[i] = (int64_t)(kap_random_u64(&random) >> kap_random_below(&random, 63));
-        struct kap_exposition *x = kap_exposition_new(round % 2 == 1);
+        struct kap_exposition *x = kap_exposition_new();
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         add_figures(x, v, "t\xff");
         read_all(x, &text);
-        assert_non_null(strstr(text.p, round % 2 ? "\nkapacitor_tasks_cpu_seconds_total{task=\"t14999\","
-                                                 : "\nkapacitor_tasks_cpu_ns{task=\"t14999\","));
+        assert_non_null(strstr(text.p, "\nkapacitor_tasks_cpu_seconds_total{task=\"t14999\","));
     }
 }
 
 TEST(test_one_sample_for_each_set_of_labels)
 {
     static int64_t v[TASKS] = { [7] = 2, [8] = 3 };
-    struct kap_exposition *x = kap_exposition_new(false);
+    struct kap_exposition *x = kap_exposition_new();
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     add_figures(x, v, "t\xff");
     const char *const labels[] = { "task", "t\xfe", "cluster_id", "c", "host", "h", "server_id", "s", NULL };
