@@ -8,9 +8,8 @@
 
 #include "lang/pipeline/graph.h"
 
-/* A zeroed struct has the settings of a configuration without any key. It owns nothing. */
+/* The settings that change the results of rules. The struct owns nothing. */
 struct site_config {
-    bool has_edition;
     struct kap_node_defaults defaults;
     unsigned single_messages;
 };
@@ -18,8 +17,9 @@ struct site_config {
 /* Reads the settings of the configuration file at `path`. */
 enum kap_status site_config_read(const char *path, struct site_config *ret, struct kap_error *err);
 
-/* Reads the settings for the file or folder at `path` from the nearest kapacitor.conf, in that folder or above it. They
- * are zero unless that file or KAPACITOR_EDITION selects an edition, so the tests of older sites keep their results. */
+/* Reads the settings for the file or folder at `path` from the nearest kapacitor.conf, in that folder or above it. The
+ * defaults apply if there is none, and with a warning if it cannot be read or is not valid TOML. Fails if it has an
+ * invalid setting. */
 enum kap_status site_config_find(const char *path, struct site_config *ret, struct kap_error *err);
 
 #endif

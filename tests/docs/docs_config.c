@@ -41,8 +41,8 @@ static const char editions_start[] =
     "overrides it. A released edition never changes, and an upgrade never selects another one for you. "
     "The output of `kapacitord config` sets every key, so delete these keys if your file began as that output.\n\n"
     "`kapacitor test`, `check` and `backtest -data` look for a `kapacitor.conf` in the folder of each rule and above "
-    "it. If the nearest one "
-    "has an edition, they use that edition and the file's `[task]` and `[alert]`. `-config` names another file.\n\n";
+    "it. They use the edition, `[task]` and `[alert]` of the nearest one, or warn if it is not valid TOML. `-config` "
+    "names another file.\n\n";
 
 static const char sample_start[] =
     "# Configuration of kapacitord, in TOML\n"
