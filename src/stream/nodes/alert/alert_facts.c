@@ -18,6 +18,7 @@
 #include "stream/runtime/columns.h"
 
 #include <assert.h>
+#include <math.h>
 
 /* Returns the alert node with this name, or NULL. If the graph has only one alert node, the name is ignored, because an
  * edit of the script since the event may have changed the number in it. */
@@ -48,7 +49,7 @@ static void write_fields(const struct kap_expr *condition, const struct kap_even
             continue;
         kap_buf_addf(out, "%s%s is ", out->n ? ", " : "", ev->fields[i].key->s);
         if (v->type == KAP_FLOAT)
-            kap_measure_write_number(v->f, v->f, out);
+            kap_measure_write_number(v->f, NAN, out);
         else if (v->type == KAP_INT)
             kap_buf_addf(out, "%lld", (long long)v->i);
         else

@@ -6,7 +6,9 @@
 #include "base/time/duration.h"
 #include "stream/nodes/transforms/state_tracking.h"
 
+#include <float.h>
 #include <math.h>
+#include <stdio.h>
 
 /* Caps the limit of a timer, in nanoseconds or points, so that it fits into an int64_t. */
 #define TIMER_MAX 1e18
@@ -164,14 +166,46 @@ void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *o
         kap_expr_format(out, c->measured);
 }
 
-void kap_measure_write_number(double value, double other, struct kap_buf *out)
+/* The significant digits of a number in a description. A limit with more than LIMIT_DIGITS_MAX was computed, and is
+ * rounded like a value. */
+enum { USUAL_DIGITS = 4, LIMIT_DIGITS_MAX = 9 };
+
+struct number_text {
+    char s[32];
+};
+
+/* Rounds to `digits` significant digits, but keeps all digits before the decimal point. */
+static struct number_text round_number(double value, int digits)
 {
-    if (value != other && fabs(value - other) < fabs(value) * 1e-5)
-        kap_buf_addf(out, "%.15g", value);
-    else if (fabs(value) >= 1e5 && fabs(value) < 1e18)
-        kap_buf_addf(out, "%.0f", value);
+    struct number_text text;
+    if (fabs(value) >= pow(10, digits - 1) && fabs(value) < 1e18)
+        snprintf(text.s, sizeof text.s, "%.0f", value);
     else
-        kap_buf_addf(out, "%.6g", value);
+        snprintf(text.s, sizeof text.s, "%.*g", KAP_MIN(digits, DBL_DECIMAL_DIG), value);
+    return text;
+}
+
+static double round_to_digits(double value, int digits)
+{
+    return strtod(round_number(value, digits).s, NULL);
+}
+
+/* Returns the digits with which the limit appears as its author has written it, and differs from an unequal value. */
+static int choose_digits(double value, double limit)
+{
+    int digits = USUAL_DIGITS;
+    if (round_to_digits(limit, LIMIT_DIGITS_MAX) == limit)
+        while (round_to_digits(limit, digits) != limit)
+            digits++;
+    while (digits < DBL_DECIMAL_DIG && value != limit &&
+           round_to_digits(value, digits) == round_to_digits(limit, digits))
+        digits++;
+    return digits;
+}
+
+void kap_measure_write_number(double value, double limit, struct kap_buf *out)
+{
+    kap_buf_adds(out, round_number(value, choose_digits(value, limit)).s);
 }
 
 void kap_comparison_write_limit(const struct kap_comparison *c, struct kap_buf *out)
@@ -180,7 +214,7 @@ void kap_comparison_write_limit(const struct kap_comparison *c, struct kap_buf *
         [KAP_OP_LT] = "less than ", [KAP_OP_LE] = "at most ", [KAP_OP_GT] = "more than ", [KAP_OP_GE] = "at least "
     };
     kap_buf_adds(out, words[c->op]);
-    kap_measure_write_number(c->limit, c->value, out);
+    kap_buf_adds(out, round_number(c->limit, choose_digits(c->value, c->limit)).s);
 }
 
 void kap_measure_write_timer(const struct kap_measure *m, struct kap_buf *out)

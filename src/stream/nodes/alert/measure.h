@@ -52,7 +52,8 @@ const struct kap_expr *kap_measure_find_timer_condition(const struct kap_graph_n
 void kap_comparison_write_name(const struct kap_comparison *c, struct kap_buf *out);
 void kap_comparison_write_limit(const struct kap_comparison *c, struct kap_buf *out);
 void kap_measure_write_timer(const struct kap_measure *m, struct kap_buf *out);
-/* Appends a rounded value. More digits are written if it would otherwise look equal to `other`. */
-void kap_measure_write_number(double value, double other, struct kap_buf *out);
+/* Appends a value with four significant digits, or with all that precede the decimal point. It gets more if `limit` has
+ * more, or if the two would otherwise look equal. `limit` is NAN if the value is not compared with a number. */
+void kap_measure_write_number(double value, double limit, struct kap_buf *out);
 
 #endif
