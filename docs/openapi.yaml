@@ -4201,7 +4201,7 @@ paths:
       tags: [server]
       summary: Show all statistics of the server for Prometheus.
       parameters:
-        - {name: names, in: query, description: '2: names and units by the conventions of Prometheus.', schema: {type: string, enum: ['2']}}
+        - {name: names, in: query, deprecated: true, description: Has no effect., schema: {type: string}}
       responses:
         '200':
           description: The text format, version 0.0.4.
@@ -4216,7 +4216,7 @@ paths:
       tags: [server]
       summary: Show all statistics of the server for Prometheus.
       parameters:
-        - {name: names, in: query, description: '2: names and units by the conventions of Prometheus.', schema: {type: string, enum: ['2']}}
+        - {name: names, in: query, deprecated: true, description: Has no effect., schema: {type: string}}
       responses:
         '200':
           description: The text format, version 0.0.4.
@@ -6118,6 +6118,7 @@ components:
         expires: {type: string, format: date-time}
         hits: {type: integer, description: 'With the parameter hits: open alerts that it is about.'}
         state: {type: string, enum: [holds, pending, ended], description: With the parameter hits.}
+        terms: {type: array, items: {type: string}, description: 'With the parameter limit: its patterns and matchers as people type them, such as host=db-*.'}
         alert-names: {type: array, items: {type: string}, description: 'With the parameter limit: the names of up to three open alerts that it selects by their IDs.'}
         author: {type: string}
         matchers:

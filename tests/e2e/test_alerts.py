@@ -86,7 +86,7 @@ class Silences(Alerts):
         self.assertNotIn('web1', {host for host, _ in seen(sink)})
         shown = self.cluster.members[1].client('kapacitor', 'silence', 'list')[1]
         self.assertIn(name, shown)
-        self.assertIn('tag=host=web*', shown)
+        self.assertIn(' host=web*', shown)
         self.cluster.members[1].client('kapacitor', 'silence', 'remove', name)
         wait_for('it is gone everywhere', lambda: not self.member.get('/alerts/silences')['silences'], 1)
         for member in self.cluster.members:

@@ -220,7 +220,7 @@ class Alerts(WithServer):
     def test_silences_and_dead_letters(self):
         name = self.remarks(r'From \S+ until \S+\nIt matches 0 of .*',
                             'silence', 'add', '-topic', 'cpu', '-tag', 'host=web*', '-comment', 'deploy', '2h').strip()
-        self.assertRegex(self.ok('silence', 'list'), f'(?m)^{name} +.*topic=cpu tag=host=web\\* deploy')
+        self.assertRegex(self.ok('silence', 'list'), f'(?m)^{name} +.*topic=cpu host=web\\* deploy')
         self.assertEqual(self.parsed('silence', 'list', '-json')[0]['tags'], {'host': 'web*'})
         self.silent('silence', 'remove', name)
         self.assertEqual(self.parsed('dead-letters', 'list', '-json'), [])

@@ -45,6 +45,17 @@ class Checks(Page):
         self.click('Undo')
         self.b.sees('Nothing is silenced')
 
+    def test_a_listed_silence_can_be_extended_and_brought_back(self):
+        alert = self.member.post('/alerts/raise', {'topic': 'db', 'message': 'Orders are slow'})
+        created = self.member.post('/alerts/silences', {'topic': alert['topic'], 'event': alert['id'], 'duration': '1h'})
+        self.open('/silences', 'Orders are slow')
+        self.click('Extend by 2 h')
+        wait_for('it lasts longer', lambda: self.member.get('/alerts/silences')['silences'][0]['expires'] > created['expires'])
+        self.click('End it')
+        self.b.sees('Nothing is silenced')
+        self.click('Undo')
+        wait_for('it holds again', lambda: self.member.get('/alerts/silences?limit=1')['total'] == 1)
+
 
 class BacktestCauses(Page):
     def test_the_pane_tells_missing_data_from_a_rule_that_fails(self):

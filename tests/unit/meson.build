@@ -30,6 +30,7 @@ unit_tests = {
     'alerts/silences': [
         'mistakes',
         'silence',
+        'terms',
         'time_window',
     ],
     'alerts/state': [
@@ -315,6 +316,7 @@ unit_tests = {
         'max_age',
         'follow_hosts',
         'group_lifecycle',
+        'measure',
         'odd_times',
         'odd_values',
         'out',

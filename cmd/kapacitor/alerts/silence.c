@@ -1,12 +1,13 @@
 /* The command `kapacitor silence`, which adds, lists and removes silences. A silence mutes the notifications of the
  * alerts that it matches, on all members of a cluster.
  *
- * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alerts list`, or by both. A "window"
+ * A new silence selects alerts by flags, by a "filter" in the syntax of `kapacitor alert list`, or by both. A "window"
  * is a recurring range of hours in which it applies. After adding a silence, the command shows its "hits", which are
  * the open alerts that it matches, and warns about flags that probably do not mean what the user intended. */
 #include "alerts/alert_names.h"
 #include "alerts/notify/match_terms.h"
 #include "alerts/silences/mistakes.h"
+#include "alerts/silences/terms.h"
 #include "alerts/silences/time_window.h"
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"
@@ -203,7 +204,7 @@ static void warn_about_flag(const char *flag, const char *text, bool is_tag)
     else if (!is_tag && !is_regex && strpbrk(m.value.p, "*?"))
         why = "takes * and ? literally";
     if (why)
-        fprintf(stderr, "warning: %s '%s' %s; without %s it is a filter as in `alerts list`\n", flag, text, why, flag);
+        fprintf(stderr, "warning: %s '%s' %s; without %s it is a filter as in `alert list`\n", flag, text, why, flag);
 }
 
 /* Asks the server which open alerts the silence matches. Returns the response, which the caller owns, or NULL if the
@@ -416,48 +417,46 @@ static int add_silence(struct kap_client *c, char **args, size_t n)
     return code;
 }
 
-/* Appends "KEY=VALUE" if the silence has a string under `key`. */
-static void add_text(struct kap_buf *b, const json_t *silence, const char *key)
+/* Appends a space unless the buffer is empty, and returns the buffer. */
+static struct kap_buf *begin_term(struct kap_buf *b)
 {
-    const char *text = json_string_value(json_object_get(silence, key));
-    if (text)
-        kap_buf_addf(b, "%s%s=%s", b->n ? " " : "", key, text);
+    kap_buf_adds(b, b->n ? " " : "");
+    return b;
 }
 
-/* Appends a summary of what the silence matches, such as "topic=cpu tag=host=web* level=CRITICAL". `names` is from
+/* Appends a summary of what the silence matches, such as "topic=cpu host=web* level=CRITICAL". `names` is from
  * kap_alerts_fetch_names(). */
 static void describe_matching(struct kap_buf *b, json_t *silence, const json_t *names)
 {
+    static const char *const pattern_keys[] = { "topic", "event" };
     const char *key;
     json_t *value;
     size_t i;
-    add_text(b, silence, "topic");
-    add_text(b, silence, "event");
-    json_t *patterns = json_object_get(silence, "tags");
-    for (void *it = json_object_iter(patterns); it; it = json_object_iter_next(patterns, it)) {
-        key = json_object_iter_key(it);
-        kap_buf_addf(b, "%stag=%s=%s", b->n ? " " : "", key, json_string_value(json_object_iter_value(it)));
+    for (i = 0; i < KAP_COUNT(pattern_keys); i++)
+        if (json_object_get(silence, pattern_keys[i]))
+            kap_term_write_pattern(pattern_keys[i], kap_json_get_str(silence, pattern_keys[i]), begin_term(b));
+    json_object_foreach(json_object_get(silence, "tags"), key, value)
+    {
+        kap_term_write_tag(kap_str(key), kap_json_text(value), begin_term(b));
     }
     json_array_foreach(json_object_get(silence, "levels"), i, value)
     {
-        kap_buf_addf(b, "%slevel=%s", b->n ? " " : "", json_string_value(value));
+        kap_buf_addf(begin_term(b), "level=%s", json_string_value(value));
     }
     json_array_foreach(json_object_get(silence, "matchers"), i, value)
     {
-        kap_buf_addf(b, "%s%s%s%s%s", b->n ? " " : "", json_string_value(json_object_get(value, "name")),
-                     json_is_false(json_object_get(value, "isEqual")) ? "!" : "=",
-                     json_is_true(json_object_get(value, "isRegex"))    ? "~"
-                     : json_is_false(json_object_get(value, "isEqual")) ? "="
-                                                                        : "",
-                     json_string_value(json_object_get(value, "value")));
+        const struct kap_matcher m = { .name = kap_json_get_str(value, "name"),
+                                       .value = kap_json_get_str(value, "value"),
+                                       .is_equal = !json_is_false(json_object_get(value, "isEqual")) };
+        kap_term_write_matcher(&m, json_is_true(json_object_get(value, "isRegex")), begin_term(b));
     }
     const json_t *alerts = json_object_get(silence, "alerts"), *first = json_array_get(alerts, 0);
     const char *first_topic = kap_json_get_cstr(first, "topic"), *first_id = kap_json_get_cstr(first, "event");
     const char *name = kap_alerts_get_name(names, first_topic, first_id, first_id);
     if (strcmp(name, first_id) != 0)
-        kap_buf_addf(b, "%s%s", b->n ? " " : "", name);
+        kap_buf_adds(begin_term(b), name);
     else if (first)
-        kap_buf_addf(b, "%s%s/%s", b->n ? " " : "", first_topic, first_id);
+        kap_buf_addf(begin_term(b), "%s/%s", first_topic, first_id);
     if (json_array_size(alerts) > 1)
         kap_buf_addf(b, " and %zu more", json_array_size(alerts) - 1);
     if (json_object_get(first, "handed-by"))

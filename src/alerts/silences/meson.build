@@ -6,5 +6,6 @@ sources += files(
     'silence_create.c',
     'silence_index.c',
     'silences.c',
+    'terms.c',
     'time_window.c',
 )

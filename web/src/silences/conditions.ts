@@ -63,15 +63,6 @@ const MAX_NAMES = 3
 
 const unescapePattern = (text: string): string => text.replace(/\\(.)/g, '$1')
 
-/* The server stores the term host=db-* of a filter as the regular expression (?i)db-.*, which users have never typed. */
-function formatMatcher({ name, value, isRegex, isEqual }: Matcher): string {
-  const key = name === 'kapacitor_level' ? 'level' : (Object.keys(MATCHER_LABELS).find((term) => MATCHER_LABELS[term] === name) ?? name)
-  const glob = isRegex ? /^\(\?i\)((?:\\[.+^$|()[\]{}]|\.\*?|[^\\.*+?^$|()[\]{}])+)$/.exec(value)?.[1] : undefined
-  if (glob)
-    return `${key}${isEqual === false ? '!=' : '='}${glob.replace(/\\(.)|\.\*|\./g, (sign, escaped) => escaped ?? (sign === '.' ? '?' : '*'))}`
-  return key + (isEqual === false ? '!' : '=') + (isRegex ? '~' : isEqual === false ? '=' : '') + value
-}
-
 /* Returns the IDs of the alerts if the silence names single alerts and has no other condition but their topic. Otherwise it returns []. */
 function listSelectedIds({ event, tags = {}, matchers = [], alerts = [], topic }: Silence): string[] {
   const [matcher] = matchers
@@ -95,13 +86,7 @@ export function describeSilence(silence: Silence): string {
     const names = silence['alert-names']?.length === shownIds.length ? silence['alert-names'] : shownIds.map(formatAlertId)
     return [...names, ...(ids.length > MAX_NAMES ? [`${ids.length - MAX_NAMES} more`] : [])].join(', ')
   }
-  const terms = [
-    silence.topic && `topic=${silence.topic}`,
-    silence.event && `event=${silence.event}`,
-    ...Object.entries(silence.tags ?? {}).map(([k, v]) => `${escapeTagName(k)}=${v}`),
-    ...(silence.matchers ?? []).map(formatMatcher)
-  ]
-  return terms.filter(Boolean).join(', ') || 'everything'
+  return silence.terms?.length === 0 ? 'everything' : (silence.terms ?? []).join(', ')
 }
 
 /* Reads the terms of a link that was made for Alertmanager, such as #/silences/new?filter={alertname="Down", job=~"db.*"}. */

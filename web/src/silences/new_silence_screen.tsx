@@ -101,7 +101,7 @@ export function NewSilenceScreen() {
         shouldSilenceHosts && missed?.silence ? [await create({ ...missed.silence, ...periodAndReason }, `${silenceId}-hosts`)] : []
       saveDraftInUrl()
       navigate('/silences')
-      showMessage(`${describeSilence(created)} is silenced.`, () =>
+      showMessage(`${describeSilence({ ...created, terms: terms.map(formatTerm) })} is silenced.`, () =>
         Promise.all([created, ...hostSilences].map(({ id }) => deleteResource(`/alerts/silences/${id}`)))
       )
     })

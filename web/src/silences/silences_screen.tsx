@@ -18,6 +18,9 @@ import { navigate, route } from '../lib/router'
 import { describeSilence } from './conditions'
 import { describePeriod } from './period'
 
+/* Returns a listed silence without what the list adds to it, which the server refuses in a definition. */
+const getDefinition = ({ hits, state, terms, 'alert-names': names, ...definition }: Silence): Silence => definition
+
 export function SilencesScreen() {
   const filter = route.use().query.get('filter') ?? ''
   const [limit, setLimit] = useState(100)
@@ -28,14 +31,12 @@ export function SilencesScreen() {
   const { silences: listedSilences = [], total = 0, hits = 0, 'acknowledged-hits': acknowledged = 0 } = lastList.current ?? {}
   useTitle('Silences')
   const extendSilence = (silence: Silence) => {
-    const { hits: _, state: __, ...definition } = silence
     const from = Math.max(now(), Date.parse(silence.expires ?? ''))
-    return request('POST', '/alerts/silences', { ...definition, expires: new Date(from + 2 * HOUR).toISOString() })
+    return request('POST', '/alerts/silences', { ...getDefinition(silence), expires: new Date(from + 2 * HOUR).toISOString() })
   }
   const endSilence = async (silence: Silence) => {
     await deleteResource(`/alerts/silences/${silence.id}`)
-    const { hits: _, state: __, ...definition } = silence
-    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', definition))
+    showMessage(`The silence for ${describeSilence(silence)} has ended.`, () => request('POST', '/alerts/silences', getDefinition(silence)))
   }
   return (
     <main>

@@ -7,6 +7,7 @@
 #include "api/console/silences/silence_preview.h"
 
 #include "alerts/silences/silences.h"
+#include "alerts/silences/terms.h"
 #include "api/console/alerts/alert_texts.h"
 #include "api/v1/resource.h"
 #include "base/containers/map.h"
@@ -45,29 +46,24 @@ struct page {
     struct kap_map *shown;
 };
 
-/* Appends the prefix, the value and a space, unless the value is empty. */
-static void add_term(struct kap_buf *b, const char *prefix, struct kap_str value)
+/* Appends the text and a space to the buffer `ctx`. */
+static void add_searched_text(void *ctx, struct kap_str text)
 {
-    if (value.n)
-        kap_buf_addf(b, "%s%.*s ", prefix, KAP_STR_ARG(value));
+    kap_buf_add(ctx, text);
+    kap_buf_addc(ctx, ' ');
 }
 
 /* Returns whether the text of a silence contains `filter`, ignoring case. The text has what users see of it: its
- * conditions as NAME=VALUE, its event IDs, its comment and its author. */
+ * terms, its event IDs, its comment and its author. */
 static bool contains_text(const struct kap_silence *s, const char *filter)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    add_term(&b, "topic=", s->topic);
-    add_term(&b, "event=", s->event);
-    for (size_t i = 0; i < s->ntags; i++)
-        kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->tags[i].key), KAP_STR_ARG(s->tags[i].value));
-    for (size_t i = 0; i < s->nmatchers; i++)
-        kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->matchers[i].name), KAP_STR_ARG(s->matchers[i].value));
+    kap_silence_each_term(s, add_searched_text, &b);
     for (size_t i = 0; i < s->nalerts; i++)
-        add_term(&b, "", s->alerts[i].event);
-    add_term(&b, "", s->comment);
-    add_term(&b, "", s->author);
-    return b.n && strcasestr(b.p, filter);
+        add_searched_text(&b, s->alerts[i].event);
+    add_searched_text(&b, s->comment);
+    add_searched_text(&b, s->author);
+    return strcasestr(b.p, filter) != NULL;
 }
 
 /* First pass: adds an entry for a silence that belongs in the list. */
@@ -118,6 +114,12 @@ static void name_alerts(struct kap_silences *all, const struct alert_selection *
     }
 }
 
+/* Adds a term to the array that the struct kap_json `ctx` is writing. */
+static void write_term(void *ctx, struct kap_str term)
+{
+    kap_json_str(ctx, term);
+}
+
 /* Second pass: writes the JSON of a silence that is on the page. */
 static void render_silence(void *ctx, const struct kap_silence *s)
 {
@@ -129,6 +131,9 @@ static void render_silence(void *ctx, const struct kap_silence *s)
     kap_json_init(&j, &e->json, false);
     kap_json_object(&j);
     kap_silence_members_json(s, &j);
+    kap_json_member_array(&j, "terms");
+    kap_silence_each_term(s, write_term, &j);
+    kap_json_array_end(&j);
     kap_json_member_cstr(&j, "state", kap_silence_is_active_at(s, p->now_ns) ? "holds" : "pending");
     kap_json_member_u64(&j, "hits", silence_get_hits(p->hits, s));
     if (e->nnames) {
