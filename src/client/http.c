@@ -14,13 +14,16 @@
 #include <unistd.h>
 
 #define MAX_RESPONSE_BYTES ((size_t)256 << 20)
+/* The oldest release of this project whose servers the client talks to. */
+#define OLDEST_RELEASE "0.7.0"
 
 struct kap_client {
     CURL *curl;
     char *base, *query; /* The server's URL up to its query, and the query including the '?', or "" if there is none. */
     char *public_url;   /* The base URL without credentials, for error messages. */
     long timeout_ms;    /* Time limit of a request, or 0 for none. */
-    char release[16];   /* The server's release, such as "0.5.0", if a response has named one of ours. */
+    char release[16];   /* The server's release, such as "0.7.0", if a response has named one of ours. */
+    bool has_response;  /* The server has responded to a request that is not streamed. */
 };
 
 /* Returns an allocated copy of the URL without trailing slashes and without a trailing /kapacitor/v1. Each request adds
@@ -306,8 +309,19 @@ static enum kap_status report_timeout(const struct kap_client *c, const char *me
                     strcmp(method, "GET") == 0 ? "" : " (it may still carry out the request)");
 }
 
-enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
-                                struct kap_buf *out, struct kap_error *err)
+static enum kap_status check_release(const struct kap_client *c, struct kap_error *err)
+{
+    if (c->release[0] && strverscmp(c->release, OLDEST_RELEASE) < 0)
+        return kap_fail(err, KAP_EIO,
+                        "the server runs %s, and this client needs " OLDEST_RELEASE
+                        " or later: use the client of that release, or upgrade the server",
+                        c->release);
+    return KAP_OK;
+}
+
+/* Does the work of kap_client_call(). */
+static enum kap_status send_request(struct kap_client *c, const char *method, const char *path,
+                                    const struct kap_str *body, struct kap_buf *out, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf url = { 0 };
     KAP_AUTO_BUF struct kap_buf response = { .max = MAX_RESPONSE_BYTES };
@@ -336,6 +350,8 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
         return report_timeout(c, method, err);
     if (code != CURLE_OK)
         return report_unreachable(c, code, curl_error, err);
+    c->has_response = true;
+    KAP_TRY(check_release(c, err));
     long status = 0;
     curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
     if (status < 200 || status > 299)
@@ -343,6 +359,29 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     if (out)
         kap_buf_add(out, kap_buf_str(&response));
     return KAP_OK;
+}
+
+/* A server that is too old would ignore unknown members of a request's body, and so carry out a dry run. Unless the
+ * release is known, a ping asks for it. Any response names it, even one with an error status. */
+static enum kap_status check_release_before_change(struct kap_client *c, struct kap_error *err)
+{
+    if (!c->has_response) {
+        const enum kap_status st = send_request(c, "GET", "/ping", NULL, NULL, err);
+        long status = 0;
+        curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
+        /* A wrong password is not sent again, because the server counts the failed logins. */
+        if (st == KAP_ETIMEOUT || status == 401)
+            return st;
+    }
+    return check_release(c, err);
+}
+
+enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
+                                struct kap_buf *out, struct kap_error *err)
+{
+    if (strcmp(method, "GET") != 0)
+        KAP_TRY(check_release_before_change(c, err));
+    return send_request(c, method, path, body, out, err);
 }
 
 enum kap_status kap_client_call_json(struct kap_client *c, const char *method, const char *path, const json_t *body,

@@ -216,7 +216,7 @@ class Apply(unittest.TestCase):
         server = self.server
 
         class OldServer(http.server.BaseHTTPRequestHandler):
-            """Ignores the member "replace", as release 0.4.0 does."""
+            """Ignores the member "replace", as Kapacitor 1.x does."""
             def forward(self):
                 body = json.loads(self.rfile.read(int(self.headers.get('Content-Length', 0))) or '{}')
                 body.pop('replace', None)
@@ -299,7 +299,7 @@ class Apply(unittest.TestCase):
             self.server.post('/oncall/people', {'id': name, 'contacts': [LOG]})
         self.server.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
         self.assertRegex(self.run_client('oncall', 'remove', 'person', 'ann', code=3).stderr,
-                         '(?s)ann cannot be removed while named by schedule db.*oncall remove person -force ann')
+                         '(?s)ann cannot be removed while named by schedule db.*oncall delete person -force ann')
         self.assertEqual(self.list_ids(), ['ann', 'ben', 'db'])
         self.assertIn('nobody is notified in place of ann, who is still named by schedule db',
                       self.run_client('oncall', 'remove', 'person', '-force', 'ann').stderr)

@@ -20,7 +20,7 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
 }
 
 /* The server goes through all alerts for each page. So a long list is read in LARGE_PAGES pages after the first one,
- * and not in ever more. Releases up to 0.5.0 refuse pages with more than SMALL_PAGE_ROWS. */
+ * and not in ever more. */
 enum { SMALL_PAGE_ROWS = 1000, LARGE_PAGE_ROWS = 25000, LARGE_PAGES = 4 };
 
 /* Warns if the list comes from a removed server. It does so once, although a command may read several lists. */
@@ -61,7 +61,7 @@ enum kap_status kap_alerts_fetch(struct kap_client *c, struct kap_alert_search s
         const size_t limit = KAP_MIN(KAP_MAX(*ret_total / LARGE_PAGES, (size_t)SMALL_PAGE_ROWS), most_rows);
         before = json_array_size(all);
         enum kap_status st = fetch_page(c, search, limit, all, ret_total, err);
-        if (st != KAP_OK && limit > SMALL_PAGE_ROWS) { /* The server is older, or the response is too large or slow. */
+        if (st != KAP_OK && limit > SMALL_PAGE_ROWS) { /* The response may be too large or too slow. */
             most_rows = SMALL_PAGE_ROWS;
             st = fetch_page(c, search, most_rows, all, ret_total, err);
         }

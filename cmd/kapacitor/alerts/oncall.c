@@ -231,7 +231,7 @@ static int check_schedules(struct kap_client *c)
     return has_problems ? KAP_EXIT_FAILED : 0;
 }
 
-/* Stores the override of the flags. With -tell it is sent as a change of shifts, which servers up to 0.5.0 lack. The
+/* Stores the override of the flags. With -tell it is sent as a change of shifts, which can notify people. The
  * response has the ID under "id" in both cases. */
 static enum kap_status send_override(struct kap_client *c, const char *schedule, const char *person, json_t **ret,
                                      struct kap_error *err)
@@ -282,7 +282,7 @@ static int put_override(struct kap_client *c, const char *schedule, const char *
         return kap_command_print_json(response);
     kap_buf_addf(&out, "%s is on call for %s", person, schedule);
     add_stored_range(c, schedule, kap_json_get_cstr(response, "id"), &out);
-    kap_buf_addf(&out, "; to end this early: kapacitor oncall remove override %s\n", kap_json_get_cstr(response, "id"));
+    kap_buf_addf(&out, "; to end this early: kapacitor oncall delete override %s\n", kap_json_get_cstr(response, "id"));
     json_array_foreach(json_object_get(response, "told"), i, told)
     {
         if (kap_json_get_str(told, "contact").n)
@@ -315,7 +315,7 @@ static int remove_definition(struct kap_client *c, const char *kind, const char 
             return 0;
         const int code = kap_program_report_error(&err);
         if (!is_forced && strstr(err.msg, "cannot be removed while named by"))
-            fprintf(stderr, "`kapacitor oncall remove person -force %s` removes the person anyway.\n", id);
+            fprintf(stderr, "`kapacitor oncall delete person -force %s` removes the person anyway.\n", id);
         return code;
     }
     return kap_command_usage_error("Must specify 'person', 'schedule' or 'override'");

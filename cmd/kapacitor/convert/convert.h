@@ -51,7 +51,7 @@ struct remark {
 struct earlier_file {
     /* Its content, in which references are replaced by their secrets. It is NULL if the file cannot be parsed. */
     json_t *tree;
-    /* The `route_key` of a handler, or NULL if the file has none, as those of release 0.4.0. */
+    /* The `route_key` of a handler, or NULL if the file has none. convert_ids.c then infers it. */
     const char *route_key;
 };
 

@@ -120,8 +120,8 @@ static json_t *make_request_body(const struct definition *d)
     return body;
 }
 
-/* Returns true if the task that the server has responded with is what the file `d` defines. Servers up to 0.4.0 ignore
- * the request's "replace", and keep the template, vars and databases that it omits. */
+/* Returns true if the task that the server has responded with is what the file `d` defines. Kapacitor 1.x ignores
+ * the request's "replace", and keeps the template, vars and databases that it omits. */
 static bool is_replaced(const struct definition *d, json_t *response)
 {
     KAP_AUTO_BUF struct kap_buf ignored = { 0 };
@@ -176,18 +176,16 @@ static enum kap_status delete_definition(struct kap_client *c, const struct defi
 
 /* --- The source file of each task, which the server stores and the web console shows --- */
 
-/* Returns a new object that maps task IDs to their source files, or NULL if the server does not store them. An older
- * server rejects a request for the field "file" only if it has a task, so it is recognized by the lack of "login" in
- * /me instead. */
+/* Returns a new object that maps task IDs to their source files, or NULL if the server does not store them.
+ * Kapacitor 1.x rejects a request for the field "file" only if it has a task, so it is recognized by its lack of /me
+ * instead. */
 static json_t *fetch_task_files(struct kap_client *c)
 {
-    json_t *me = NULL, *list, *task;
+    json_t *list, *task;
     struct kap_error err;
     size_t i;
-    const bool has_files = kap_client_call_json(c, "GET", "/me", NULL, &me, &err) == KAP_OK &&
-                           json_object_get(me, "login");
-    json_decref(me);
-    if (!has_files || kap_command_list(c, "/tasks", "tasks", NULL, 0, "&fields=file", &list, &err) != KAP_OK)
+    if (kap_client_call(c, "GET", "/me", NULL, NULL, &err) != KAP_OK ||
+        kap_command_list(c, "/tasks", "tasks", NULL, 0, "&fields=file", &list, &err) != KAP_OK)
         return NULL;
     json_t *files = json_object();
     json_array_foreach(list, i, task)
@@ -784,7 +782,7 @@ static void explain_refused_removal(const struct apply_run *r)
         was_refused |= strstr(kap_json_get_cstr(json_array_get(r->errors, i), "error"),
                               "cannot be removed while named by") != NULL;
     if (was_refused && !options.prune_all)
-        fprintf(stderr, "`kapacitor apply -prune-all` and `kapacitor oncall remove person -force ID` remove a person "
+        fprintf(stderr, "`kapacitor apply -prune-all` and `kapacitor oncall delete person -force ID` remove a person "
                         "who is still named.\n");
 }
 
@@ -944,7 +942,7 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &options.plan, "Show what would change and change nothing." },
     { KAP_FLAG_BOOL, "fail-on-lost-pages", &options.fail_on_lost_pages,
       "With -plan, fail if an open or recent alert would no longer page or notify anybody." },
-    { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor versions` shows it." },
+    { KAP_FLAG_STRING, "note", &options.note, "The reason for the changes; `kapacitor task versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &options.prune,
       "Remove the definitions that their folder lacks, if it exists. Users and the configuration stay." },
     { KAP_FLAG_BOOL, "prune-all", &options.prune_all,

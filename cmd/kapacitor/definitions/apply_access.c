@@ -211,7 +211,7 @@ static bool has_option(const struct definition_source *f, const char *option)
 
 /* Finds the options that have an override in the server's `element` but are not in the file. With -prune-all they are
  * appended to `removed` and described in `diff`. Otherwise they only cause a warning, because they may have been set
- * through the API or the console. Servers up to 0.4.0 do not list their overrides, so none are found there. */
+ * through the API or the console. Kapacitor 1.x does not list its overrides, so none are found there. */
 static enum kap_status find_leftover_options(const struct definition_source *f, const json_t *element,
                                              struct apply_run *r, json_t *removed, struct kap_buf *diff,
                                              struct kap_error *err)
@@ -250,7 +250,6 @@ static enum kap_status apply_config(struct kap_client *c, const struct definitio
     kap_client_escape(&section, section_name);
     kap_buf_addf(&path, "%s/", section.p);
     kap_client_escape(&path, name);
-    /* The parameter has no value, so that a server which does not know it gives no warning. */
     KAP_AUTO_FREE char *query = kap_asprintf("%s?overridden", path.p);
     enum kap_status st = kap_client_call_json(c, "GET", query, NULL, &element, err);
     if (st == KAP_ENOTFOUND && *name) {
@@ -432,8 +431,8 @@ static void add_shift_change(const json_t *preview, const char *key, const char 
     kap_buf_addc(out, '\n');
 }
 
-/* Appends who is on call before and after a schedule is replaced. A failure appends nothing: servers up to 0.4.0 have
- * no preview, and an invalid schedule is reported when it is validated or stored. */
+/* Appends who is on call before and after a schedule is replaced. A failure appends nothing, because an invalid
+ * schedule is reported when it is validated or stored. */
 static void add_preview(struct kap_client *c, const json_t *schedule, struct kap_buf *out)
 {
     json_t *preview = NULL;

@@ -23,7 +23,7 @@ static void send_files(struct kap_client *c, json_t *files)
 void apply_record_sources(struct kap_client *c, const struct definitions *wanted, const struct apply_run *r)
 {
     json_auto_t *known = NULL, *changed = json_object();
-    struct kap_error ignored; /* Servers up to 0.5.0 keep only the files of tasks. */
+    struct kap_error ignored; /* Kapacitor 1.x lacks this route. */
     size_t n = 0;
     if (r->is_plan || kap_client_call_json(c, "GET", "/definitions/files", NULL, &known, &ignored) != KAP_OK)
         return;

@@ -439,7 +439,7 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
     return st;
 }
 
-/* Fetches the inhibitions or the heartbeats, with their members in `keys`. Kapacitor 1.x and earlier releases lack
+/* Fetches the inhibitions or the heartbeats, with their members in `keys`. Kapacitor 1.x lacks
  * these routes, which is not an error. */
 static enum kap_status fetch_optional_kind(struct kap_client *c, enum definition_kind kind, const char *const *keys,
                                            struct definitions *all, struct kap_error *err)

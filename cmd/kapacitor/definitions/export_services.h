@@ -23,7 +23,7 @@ struct services {
 };
 
 /* Adds the server's services to `all`, with their existing files in the directory `dir`. The caller releases `all` with
- * services_done(), also after a failure. Servers up to 0.4.0 do not say which options were set, and yield none. */
+ * services_done(), also after a failure. Kapacitor 1.x does not say which options were set, and yields none. */
 enum kap_status services_fetch(struct kap_client *c, const char *dir, struct services *all, struct kap_error *err);
 /* Warns of the services that have no file in `dir`. Says nothing if the user may not read the configuration. */
 void services_warn_of_missing(struct kap_client *c, const char *dir);

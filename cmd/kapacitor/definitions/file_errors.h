@@ -1,5 +1,5 @@
-/* Words the error of a definition for the person who has written its YAML or JSON file. The API's messages must stay as
- * they were released: they name Go types as Kapacitor 1.5.7 does, and have no line, because the server sees no file. */
+/* Words the error of a definition for the person who has written its YAML or JSON file. The API's messages
+ * name Go types as Kapacitor 1.5.7 does, and have no line, because the server sees no file. */
 #ifndef KAP_CMD_KAPACITOR_FILE_ERRORS_H
 #define KAP_CMD_KAPACITOR_FILE_ERRORS_H
 

@@ -28,9 +28,6 @@ json_t *findings_make_proposal(const struct definitions *all, bool is_complete)
     }
     /* Silences are left out, because they depend on no other definition. */
     json_object_del(proposal, definition_names[DEFINITION_SILENCE].folder);
-    /* A server of release 0.5.0 would warn of a member that it does not know. */
-    if (json_object_size(json_object_get(proposal, definition_names[DEFINITION_HEARTBEAT].folder)) == 0)
-        json_object_del(proposal, definition_names[DEFINITION_HEARTBEAT].folder);
     json_object_set_new(proposal, "complete", complete);
     return proposal;
 }

@@ -86,18 +86,6 @@ static enum kap_status member_list(struct kap_client *c, const char *argument, s
     return get_and_show(c, "/cluster", kap_format_members, err);
 }
 
-/* Warns if the removed member's release keeps accepting writes. A server of such a release does not report that. */
-static void warn_of_discarded_writes(const json_t *removed, const char *name)
-{
-    const json_t *discards = json_object_get(removed, "discards-writes");
-    if (json_is_true(discards))
-        fprintf(stderr, "warning: stop %s now: its release keeps accepting writes after a removal, and discards them\n",
-                name);
-    else if (!discards)
-        fprintf(stderr,
-                "warning: stop %s now if it runs 0.6.0 or older: it keeps accepting writes, and discards them\n", name);
-}
-
 static enum kap_status member_remove(struct kap_client *c, const char *name, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 }, id = { 0 };
@@ -113,9 +101,7 @@ static enum kap_status member_remove(struct kap_client *c, const char *name, str
     kap_client_escape(&path, id.n ? id.p : name);
     kap_buf_adds(&path, "?report=true");
     KAP_TRY(kap_client_call_json(c, "DELETE", path.p, NULL, &removed, err));
-    warn_of_discarded_writes(removed, name);
-    /* An older server responds without a body. */
-    return removed ? kap_ctl_show(removed, kap_format_removed_member, err) : kap_ctl_print_success(err);
+    return kap_ctl_show(removed, kap_format_removed_member, err);
 }
 
 /* Prints the hints about the stored definitions to standard error. They are only advice, so a server that cannot give

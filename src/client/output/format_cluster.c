@@ -90,8 +90,7 @@ void kap_format_removed_member(const json_t *member, struct kap_buf *out)
 }
 
 /* Appends a line with `label` for each text in the array `key`, which is "problems" or "warnings". A text is followed
- * by the name under which the manual lists the problem, taken from "problem-list". Servers of release 0.3.0 send no
- * names. */
+ * by the name under which the manual lists the problem, taken from "problem-list". */
 static void print_problems(const json_t *status, const char *key, const char *label, struct kap_buf *out)
 {
     const json_t *texts = get_array(status, key), *named = get_array(status, "problem-list");
@@ -105,8 +104,7 @@ static void print_problems(const json_t *status, const char *key, const char *la
     }
 }
 
-/* Appends what to do, once for each kind of warning in the status, or for each kind of the more severe problems.
- * Servers of release 0.4.0 send no advice. */
+/* Appends what to do, once for each kind of warning in the status, or for each kind of the more severe problems. */
 static void print_advice(const json_t *status, bool is_for_warnings, struct kap_buf *out)
 {
     const json_t *problems = get_array(status, "problem-list");

@@ -2,6 +2,7 @@
 
 #include "api/http/httpd.h"
 #include "base/logging/log.h"
+#include "base/memory/mem.h"
 #include "client/http.h"
 
 #include <stdio.h>
@@ -152,6 +153,43 @@ TEST(an_answer_is_followed_piece_by_piece)
     STR_EQ(kap_buf_str(&got), "<html>");
     FAILS(kap_client_follow(c, "/none", 0, keep, &got, &err), &err, "Not Found");
     kap_client_free(c);
+}
+
+static _Atomic int calls;
+
+static void count_call(void *ctx, struct kap_request *rq)
+{
+    calls++;
+    kap_reply(rq, 204);
+}
+
+TEST(no_change_is_sent_to_a_release_that_is_too_old)
+{
+    static const struct kap_route changes[] = { { "POST", "/change", count_call, 0, 0 }, { 0 } };
+    static const struct {
+        const char *version;
+        bool is_accepted;
+    } cases[] = { { "1.5.7-c0.6.0", false }, { "1.5.7-c0.7.0", true }, { "1.5.7-c0.10.0", true }, { "1.5.7", true } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err;
+        calls = 0;
+        struct kap_httpd *other = kap_httpd_new(
+            &(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0"), .version = cases[i].version });
+        kap_httpd_add(other, changes, NULL);
+        OK(kap_httpd_start(other, &err), &err);
+        char address[64];
+        snprintf(address, sizeof address, "http://127.0.0.1:%d", kap_httpd_port(other));
+        struct kap_client *c = client(address);
+        if (cases[i].is_accepted)
+            check(c, "POST", "/change", "{}", "");
+        else
+            FAILS(kap_client_call(c, "POST", "/change", &KAP_STR("{}"), NULL, &err), &err,
+                  "the server runs 0.6.0, and this client needs 0.7.0 or later: use the client of that release, or "
+                  "upgrade the server");
+        assert_int_equal(calls, cases[i].is_accepted);
+        kap_client_free(c);
+        kap_httpd_free(other);
+    }
 }
 
 TEST(what_is_special_is_escaped)
