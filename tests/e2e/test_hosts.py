@@ -255,7 +255,7 @@ class Retiring(Site):
         self.write('disk,host=scaled,path=mnt', 99)
         self.wait_levels('scaled:mnt', 'CRITICAL')
         wait_settled(self.members)
-        self.assertRegex(self.run_client('alerts', 'retire', '-by', 'ann', 'scaled', 'typo'), r'\A[^\n]*"typo"[^\n]*\n?\Z')
+        self.assertRegex(self.run_client('alerts', 'retire', '-by', 'ann', 'scaled', 'typo'), r'\ARetired host=scaled: [^\n]*\n[^\n]*"typo"[^\n]*\n?\Z')
         self.wait_why('scaled:mnt', 'retired by ann')
         wait_for('all members have it', lambda: len({m.get('/cluster/status')['definitions'] for m in self.members}) == 1)
         self.write('system,host=scaled')

@@ -128,7 +128,7 @@ class Review(History):
             with unittest.mock.patch.dict(os.environ, TZ='Asia/Tokyo'):
                 text = self.server.client('kapacitor', 'alert', 'report', '-last', '30d', *flags)[1]
                 for name in 'db-1: disk', 'db-2: disk', 'db-9: cpu':
-                    printed = re.search(rf'{name} +(.*?\d\d:\d\d{"-0[23]:30" if flags else "[+]09:00"})', text)[1]
+                    printed = re.search(rf'{name} +(.*?\d\d:\d\d{" -0[23]30" if flags else " [+]0900"})', text)[1]
                     self.assertEqual(self.get_report('-from', printed)['from'][:16], begun[name], printed)
                 self.assertEqual(self.server.client('kapacitor', 'alert', 'why', '-at', printed, 'cpu/web-1')[0], 0)
 

@@ -1,6 +1,5 @@
-/* The subcommands `kapacitor incident list` and `alerts incidents` (see incidents.h), which list the open incidents of
- * the whole cluster, and with -last also those that have ended. An "incident" is a group of alerts that belong
- * together. */
+/* The command `kapacitor incident list` (see incidents.h), which lists the open incidents of the whole cluster, and
+ * with -last also those that have ended. An "incident" is a group of alerts that belong together. */
 #include "alerts/incidents.h"
 
 #include "base/encoding/json_member.h"
@@ -32,7 +31,7 @@ static const char *get_current_level(const json_t *incident)
     return *level && kap_json_get_int(incident, "open") ? level : kap_json_get_cstr(incident, "level");
 }
 
-int kap_alerts_list_incidents(struct kap_client *c, const char *last, bool has_api_states)
+int kap_alerts_list_incidents(struct kap_client *c, const char *last)
 {
     static const struct kap_text_column columns[] = {
         { "ID", 0, false, false },    { "Level", 0, false, false }, { "Since", 0, false, false },
@@ -58,10 +57,9 @@ int kap_alerts_list_incidents(struct kap_client *c, const char *last, bool has_a
         const char *begun = kap_json_get_cstr(incident, "begun");
         add_state(&state, incident);
         const char *const cells[] = { kap_json_get_cstr(incident, "id"),
-                                      has_api_states ? kap_json_get_cstr(incident, "level")
-                                                     : get_current_level(incident),
-                                      has_api_states ? begun : kap_command_shorten_time(begun, &since),
-                                      has_api_states ? kap_json_get_cstr(incident, "state") : kap_buf_str(&state).p,
+                                      get_current_level(incident),
+                                      kap_command_shorten_time(begun, &since),
+                                      kap_buf_str(&state).p,
                                       open,
                                       kap_json_get_cstr(incident, "name") };
         kap_text_table_add_row(t, cells);

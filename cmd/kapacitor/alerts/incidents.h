@@ -8,8 +8,7 @@
 /* Returns how many open alerts of an incident in a response are not silenced. */
 json_int_t kap_incident_count_unsilenced(const json_t *incident);
 /* Lists the open incidents and, if `last` is not NULL, those that ended within that time. At most 1000 are listed.
- * With `has_api_states` the table says "free" and "taken", which scripts expect of `alerts incidents`. Prints JSON if
- * -json is given, and returns the exit code. */
-int kap_alerts_list_incidents(struct kap_client *c, const char *last, bool has_api_states);
+ * Prints JSON if -json is given, and returns the exit code. */
+int kap_alerts_list_incidents(struct kap_client *c, const char *last);
 
 #endif

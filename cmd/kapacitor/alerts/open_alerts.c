@@ -1,4 +1,4 @@
-/* The command `kapacitor alerts`, which acts on the alerts of the whole cluster through the member that -url names.
+/* The command `kapacitor alert`, which acts on the alerts of the whole cluster through the member that -url names.
  * `list` lists open alerts. `ack` acknowledges alerts, `unack` withdraws that, `escalate` escalates them, and `end`
  * ends them. `retire` is in retire.c, and `raise` and `route` are in routes.c. `why` explains who was notified of an
  * alert. `end-links` revokes all links in notifications that acknowledge or silence an alert without a login.
@@ -518,7 +518,7 @@ static int run_alerts(struct kap_client *c, const struct kap_command *self, char
     if (n > 0 && strcmp(args[0], "report") == 0)
         return print_report(c, args + 1, n - 1);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
-        return kap_alerts_list_incidents(c, last, true);
+        return kap_alerts_list_incidents(c, last);
     return kap_command_report_mismatch();
 }
 
@@ -536,7 +536,7 @@ static int run_incident(struct kap_client *c, const struct kap_command *self, ch
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
         return kap_command_usage_error(err.msg);
     if (n == 1 && strcmp(args[0], "list") == 0)
-        return kap_alerts_list_incidents(c, last, false);
+        return kap_alerts_list_incidents(c, last);
     if (n == 2 && strcmp(args[0], "show") == 0)
         return show_incident(c, args[1]);
     if (n > 1 && strcmp(args[0], "ack") == 0)

@@ -12,8 +12,6 @@
 #include "base/time/printed_time.h"
 #include "client/output/table.h"
 
-#include <unistd.h>
-
 /* The seconds of a day, and the length of the longest bar in the chart of days. */
 enum { DAY_S = 86400, BAR_CHARS = 40 };
 
@@ -38,15 +36,15 @@ static int64_t get_day(const struct report_clock *clock, int64_t time_ns)
 }
 
 /* Appends a time as "03:02" for today, as "Mon 03:02" within the last six days, and otherwise with its date. Outside
- * UTC it ends with its offset. So `alert why -at` reads each of these forms as the same time. Scripts get the offset
- * as in "23:51-05:00". A person could take that for a range, so a terminal gets "23:51 -0500". */
+ * UTC it ends with its offset. So `alert why -at` reads each of these forms as the same time. The offset is written
+ * as in "23:51 -0500", because "23:51-05:00" reads like a range. */
 static void add_time(struct kap_buf *out, int64_t time_ns, const struct report_clock *clock)
 {
     const int64_t days = get_day(clock, clock->now_ns) - get_day(clock, time_ns);
     const char *layout = time_ns > clock->now_ns || days > 6 ? "2006-01-02 15:04" : days ? "Mon 15:04" : "15:04";
     kap_format_zoned_time(out, time_ns, clock->zone, kap_str(layout));
     if (kap_tz_ahead_s(clock->zone, time_ns))
-        kap_format_zoned_time(out, time_ns, clock->zone, kap_str(isatty(STDOUT_FILENO) ? " -0700" : "-07:00"));
+        kap_format_zoned_time(out, time_ns, clock->zone, KAP_STR(" -0700"));
 }
 
 /* Appends a count such as "1 page" or "2 pages" to a comma-separated list. */
@@ -85,9 +83,9 @@ static void add_acknowledger(struct kap_buf *out, const json_t *incident)
         return;
     }
     kap_buf_adds(out, kap_json_get_cstr(first, "name"));
-    const json_t *count = json_object_get(first, "count"); /* Servers up to 0.4.0 do not send it. */
-    if (count && json_integer_value(count) < kap_incident_count_unsilenced(incident))
-        kap_buf_addf(out, " (%lld of %lld)", json_integer_value(count), kap_incident_count_unsilenced(incident));
+    const json_int_t count = kap_json_get_int(first, "count");
+    if (count < kap_incident_count_unsilenced(incident))
+        kap_buf_addf(out, " (%lld of %lld)", count, kap_incident_count_unsilenced(incident));
     if (*kap_json_get_cstr(first, "note")) {
         kap_buf_addf(out, ": %s", kap_json_get_cstr(first, "note"));
         return;
@@ -240,8 +238,7 @@ static void format_report(const json_t *response, const struct kap_report_flags 
 {
     const char *last = flags->last ? flags->last : "12h";
     const bool ends_now = !flags->from && !flags->to;
-    /* Servers up to 0.5.0 send no "time", and their range always ends now. */
-    const struct report_clock clock = { zone, KAP_MAX(get_time(response, "time"), get_time(response, "to")) };
+    const struct report_clock clock = { zone, get_time(response, "time") };
     const json_t *open = json_object_get(response, "open"), *ended = json_object_get(response, "ended");
     if (!ends_now)
         add_range(out, response, zone);

@@ -145,24 +145,17 @@ int kap_alerts_retire(struct kap_client *c, char **names, size_t n, struct kap_r
         return kap_command_usage_error(
             "Each argument would be retired by itself. Join the tags of one thing by commas, "
             "as in host=a,path=/mnt, or use one command for each kind of thing.");
-    /* A server of 0.5.0 would ignore "dry-run", and really retire the hosts. It also lacks this route. */
-    if (flags.is_dry_run &&
-        kap_client_call_json(c, "GET", "/alerts/retire?from=2200-01-01T00:00:00Z", NULL, NULL, &err) != KAP_OK)
-        return kap_program_report_error(&err);
     const json_t *retired = json_object_get(all, "retired"), *unknown = json_object_get(all, "unknown");
-    const enum kap_status status = post_in_parts(c, "hosts", hosts, flags, all, &err);
-    const size_t nhosts = json_array_size(retired);
-    if (status != KAP_OK || post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {
+    if (post_in_parts(c, "hosts", hosts, flags, all, &err) != KAP_OK ||
+        post_in_parts(c, "tags", tags, flags, all, &err) != KAP_OK) {
         if (json_array_size(retired) && !flags.is_dry_run)
             (void)kap_wrap(&err, "only %zu of %zu were retired", json_array_size(retired), n);
         return kap_program_report_error(&err);
     }
     if (kap_command_json)
         return kap_command_print_json(json_incref(all));
-    /* Scripts may rely on it that retiring hosts by their names prints nothing. */
     for (size_t i = 0; i < json_array_size(retired); i++)
-        if (flags.is_dry_run || i >= nhosts || is_matched(json_array_get(retired, i)))
-            describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
+        describe_retirement(json_array_get(retired, i), flags.is_dry_run, &out);
     for (size_t i = 0, k = 0; i < json_array_size(retired); i++) /* Both lists have the order of the request. */
         if (json_integer_value(json_object_get(json_array_get(retired, i), "groups")) == 0 &&
             !is_matched(json_array_get(retired, i)))
