@@ -42,8 +42,7 @@ static const struct kap_syntax responding[] = {
       "-last 14d -zone Europe/Berlin team=db", "alerts report", "last from to zone json" },
     { "alert end-links", "Revoke the links in all past notifications.", "", "", "alerts end-links", "" },
     { "incident", "List and acknowledge groups of related alerts." },
-    { "incident list", "List the incidents.", "", "-last 24h", NULL, "last json",
-      .details = "'kapacitor alerts incidents' prints this table with the states of the API." },
+    { "incident list", "List the incidents.", "", "-last 24h", NULL, "last json" },
     { "incident show", "List the alerts of an incident.", "ID", "5f0c2a9e41d7b386", NULL, "json", "<incidents>" },
     { "incident ack", "Acknowledge incidents with all their alerts.", "ID...", "-by ann 5f0c2a9e41d7b386", NULL,
       "by to for note", "<incidents>" },
@@ -236,6 +235,8 @@ const struct kap_cli kap_command_line = {
                 "  5  status found a problem.\n"
                 "  6  The server cannot be reached, or does not respond in time.\n\n"
                 "For verbs, options and examples, run 'kapacitor help COMMAND [VERB]'.\n"
-                "'rule' and 'schedule' are second names of 'task' and 'oncall'.\n"
                 "The commands of Kapacitor 1.x, such as 'list tasks', work too.",
+    .classic_commands =
+        "backup define define-template define-topic-handler delete disable enable level list logs record reload replay "
+        "replay-live service-tests show show-template show-topic show-topic-handler stats vars watch",
 };

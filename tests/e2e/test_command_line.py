@@ -17,6 +17,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+# The commands of InfluxData's client that have another name here.
+CLASSIC_COMMANDS = set('backup define define-template define-topic-handler delete disable enable level list logs record reload replay '
+                       'replay-live service-tests show show-template show-topic show-topic-handler stats vars watch'.split())
 LOG = {'kind': 'log', 'options': {'path': '/dev/null'}}
 
 
@@ -42,10 +45,18 @@ class Help(unittest.TestCase):
         for page in overview, *(run_program(f'{name} help').stdout for name in ('kapacitor-ctl', 'kapacitord', 'tickfmt')), *pages.values():
             self.assertEqual([line for line in page.splitlines() if len(line) > 80], [])
         self.assertNotIn('-state', pages['alert ack'])
+        self.assertEqual({name for page in pages.values() for name in re.findall(r'Also written as: kapacitor (\S+)', page)}, CLASSIC_COMMANDS)
         self.assertEqual(run_program('kapacitor-ctl --version').stdout, run_program('kapacitor-ctl version').stdout)
 
+    def test_a_command_is_shown_by_one_name_however_it_was_typed(self):
+        for typed, name in (('alerts', 'alert'), ('alerts ack', 'alert ack'), ('top', 'task top'), ('token revoke', 'token delete'),
+                            ('dead-letters', 'dead-letter'), ('rule', 'task')):
+            self.assertEqual(run_program(f'kapacitor help {typed}').stdout, run_program(f'kapacitor help {name}').stdout)
+        self.assertIn('Usage: kapacitor task explain TASK-ID', run_program('kapacitor explain').stderr)
+        self.assertIn('did you mean task versions?', run_program('kapacitor versoins').stderr)
+
     def test_a_mistake_takes_two_lines(self):
-        for line, code, said in (('kapacitor alrts list', 1, 'did you mean alerts?'), ('kapacitor ack x', 1, 'did you mean alert ack?'),
+        for line, code, said in (('kapacitor alrts list', 1, 'did you mean alert?'), ('kapacitor ack x', 1, 'did you mean alert ack?'),
                                  ('kapacitor task lst', 1, 'did you mean task list?'), ('kapacitor silence ad', 2, 'silence add?'),
                                  ('kapacitor alert ack', 2, 'Usage: kapacitor alert ack ALERT...'), ('kapacitor', 1, 'kapacitor help'),
                                  ('kapacitor apply -plna x', 2, 'did you mean -plan?'), ('kapacitor backup', 3, 'backup FILE'),
@@ -154,6 +165,16 @@ class Alerts(WithServer):
         wait_for('both are open', lambda: {'one/db2:/mem', 'two/db2:/mem'} <= set(self.list_alerts('unacknowledged')))
         self.assertRegex(self.run_client('alert', 'end', 'db2:/mem', code=2), r'write \w+/db2:/mem or \w+/db2:/mem')
 
+    def test_what_is_printed_reads_as_people_write_it(self):
+        self.a.write('disk,host=db-06 v=93.45031\ndisk,host=web7 v=1')
+        wait_for('the alert is open', lambda: self.list_alerts('unacknowledged'))
+        self.assertRegex(self.run_client('alert', 'list'), r'v is 93\.45\b')
+        wait_for('the report has a time', lambda: re.search(r'\d\d:\d\d -0500', self.run_client('alert', 'report', '-zone', 'America/Bogota')))
+        self.run_client('silence', 'add', 'host=db-0?', 'team!=shop', '1h')
+        self.assertIn(' host=db-0? team!=shop ', self.run_client('silence', 'list'))
+        self.assertEqual([s['terms'] for s in self.a.get('/alerts/silences?limit=9&filter=host%3Ddb-0')['silences']], [['host=db-0?', 'team!=shop']])
+        self.assertIn('Retired host=web7: 0 open alerts, 1 series in disk_full', self.run_client('alert', 'retire', 'web7'))
+
     def test_a_partly_acknowledged_incident_says_so(self):
         self.run_client('apply', self.write_files({
             'people/ann.json': {'contacts': [LOG]}, 'schedules/ops.json': {'rotations': [{'people': ['ann']}]},
@@ -161,7 +182,7 @@ class Alerts(WithServer):
         self.a.request('POST', '/api/v2/alerts', [{'labels': {'alertname': name, 'host': 'db1'}} for name in ('Load', 'Swap', 'Ping')])
         incident = wait_for('one incident', lambda: [i['id'] for i in self.a.get('/alerts/incidents')['incidents'] if i['open'] == 3])[0]
         self.assertRegex(self.run_client('incident', 'list'), f'{incident} .* unacknowledged ')
-        self.assertRegex(self.run_client('alerts', 'incidents'), f'{incident} .* free ')
+        self.assertEqual(self.run_client('alerts', 'incidents'), self.run_client('incident', 'list'))
         self.assertEqual(len(self.run_client('incident', 'show', incident).splitlines()), 4)
         self.assertIn('mean "alertmanager/Load{host=', self.run_client('alert', 'why', 'alertmanager/Load', code=3))
         self.run_client('alert', 'ack', '-by', 'ann', 'Load{host="db1"}')

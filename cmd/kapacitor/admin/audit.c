@@ -1,4 +1,4 @@
-/* The command `kapacitor audit`, which lists the server's audit log: who changed which definition, when, and how.
+/* The command `kapacitor audit list`, which lists the server's audit log: who changed which definition, when, and how.
  * Members copy each other's records, so the log covers the whole cluster. The flags become parameters of GET /audit. */
 #include "base/encoding/json_member.h"
 #include "base/memory/mem.h"

@@ -1,5 +1,5 @@
-/* The command `kapacitor compare`, which lists the alerts in which two servers differ. It is for testing a new server
- * beside the one in production.
+/* The command `kapacitor server compare`, which lists the alerts in which two servers differ. It is for testing a new
+ * server beside the one in production.
  *
  * Each of the two "sides" is a server's URL or a file, and yields a list of "changes": the moments at which an alert
  * changed its level (level_changes.h). The changes of each alert are paired across the sides by time and level. A pair
@@ -99,10 +99,11 @@ static enum kap_status open_side(struct side *s, int64_t from_ns, int64_t to_ns,
     KAP_TRY(kap_program_connect(s->name, false, &s->client, err));
     const enum kap_status st = changes_fetch(s->client, from_ns, to_ns, &s->changes, err);
     return st == KAP_ENOTFOUND
-               ? kap_fail(err, st,
-                          "%s keeps no history of alerts: let kapacitor compare -collect FILE URL run for a day, and "
-                          "compare FILE then",
-                          s->display_name)
+               ? kap_fail(
+                     err, st,
+                     "%s keeps no history of alerts: let kapacitor server compare -collect FILE URL run for a day, and "
+                     "compare FILE then",
+                     s->display_name)
                : st;
 }
 

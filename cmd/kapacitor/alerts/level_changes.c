@@ -1,5 +1,5 @@
-/* Loads the changes of alerts' levels for `kapacitor compare` from a server's history or from a file, and writes such a
- * file by polling a server that has no history. level_changes.h explains the module and the file's format. */
+/* Loads the changes of alerts' levels for `kapacitor server compare` from a server's history or from a file, and writes
+ * such a file by polling a server that has no history. level_changes.h explains the module and the file's format. */
 #include "alerts/level_changes.h"
 
 #include "base/containers/map.h"

@@ -1,5 +1,5 @@
-/* Loads the changes of alerts' levels, which `kapacitor compare` compares between two servers. The program has one
- * thread.
+/* Loads the changes of alerts' levels, which `kapacitor server compare` compares between two servers. The program has
+ * one thread.
  *
  * The changes come from a server's alert history, or from a file with one JSON object on each line. The `log` handler
  * writes such a file, also in Kapacitor 1.5.7, with "id", "level" and "time". changes_collect() writes one by polling a

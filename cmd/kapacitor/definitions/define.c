@@ -319,7 +319,7 @@ static const struct kap_flag task_flags[] = {
     { KAP_FLAG_STRING, "template", &options.template_id, "Template to make the task from." },
     { KAP_FLAG_STRING, "vars", &options.vars, "File with values for the script's variables, JSON or YAML." },
     { KAP_FLAG_STRING, "file", &options.file, "File with the whole definition, JSON or YAML." },
-    { KAP_FLAG_STRING, "note", &options.note, "The reason for the change; `kapacitor versions` shows it." },
+    { KAP_FLAG_STRING, "note", &options.note, "The reason for the change; `kapacitor task versions` shows it." },
     { KAP_FLAG_BOOL, "no-reload", &options.no_reload, "Leave a running task as it is." },
     { 0 },
 };

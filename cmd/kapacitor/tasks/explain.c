@@ -1,5 +1,5 @@
-/* The commands `kapacitor trace` and `explain`, which show what a running task does with its points, and why it drops
- * them. They show the task on the member that -url names, or on another member if it does not run there.
+/* The commands `kapacitor task trace` and `task explain`, which show what a running task does with its points, and why
+ * it drops them. They show the task on the member that -url names, or on another member if it does not run there.
  *
  * A "trace" is the path of one point or batch through the task's nodes, which the server streams as one line of JSON.
  * Its "steps" are the outputs of nodes, its "ends" say where and why it went no further, and its "errors" what failed.

@@ -1,5 +1,5 @@
-/* The command `kapacitor top`, which shows the processor time and memory that tasks use on the one member that -url
- * names. It fetches the tasks' cost counters before and after an interval, and kap_format_top() prints the usage
+/* The command `kapacitor task top`, which shows the processor time and memory that tasks use on the one member that
+ * -url names. It fetches the tasks' cost counters before and after an interval, and kap_format_top() prints the usage
  * between the two samples. */
 #include "base/time/clock.h"
 #include "base/time/duration.h"

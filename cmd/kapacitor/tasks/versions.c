@@ -1,4 +1,4 @@
-/* The command `kapacitor versions`, which lists the stored versions of a task: who changed it, when and why. With
+/* The command `kapacitor task versions`, which lists the stored versions of a task: who changed it, when and why. With
  * -script it prints the script of one version, and with -restore it makes an earlier version the current one, on all
  * members of a cluster. */
 #include "base/encoding/json_member.h"

@@ -125,24 +125,25 @@ static void offer_flags(struct candidates *all, const struct kap_invocation *in)
         offer_flag(all, f);
 }
 
-/* Offers the next word of each form that begins with the words so far. Other spellings, such as `show-topic`, are
+/* Offers the next word of each form that begins with the words so far. Classic spellings, such as `show-topic`, are
  * offered only if nothing else fits. */
 static void offer_commands(struct candidates *all, const struct kap_invocation *in)
 {
     const struct kap_syntax *form;
     for (size_t i = 0; in->nwords < 2 && (form = kap_cli_get_form(in->cli, i)); i++)
-        offer_name(
-            all,
-            kap_syntax_get_word(in->nwords ? kap_syntax_find_spelling(form, in->words[0]) : form->name, in->nwords),
-            form->summary);
+        offer_name(all,
+                   kap_syntax_get_word(in->nwords ? kap_syntax_find_spelling(in->cli, form, in->words[0]) : form->name,
+                                       in->nwords),
+                   form->summary);
     if (json_object_size(all->found))
         return;
     for (size_t i = 0; (form = kap_cli_get_form(in->cli, i)); i++) {
+        const char *classic = kap_syntax_get_classic_spelling(in->cli, form);
         size_t n = 0;
-        while (n < in->nwords && kap_str_is(kap_syntax_get_word(form->runs, n), in->words[n]))
+        while (n < in->nwords && kap_str_is(kap_syntax_get_word(classic, n), in->words[n]))
             n++;
         if (n == in->nwords)
-            offer_name(all, kap_syntax_get_word(form->runs, n), "");
+            offer_name(all, kap_syntax_get_word(classic, n), "");
     }
 }
 

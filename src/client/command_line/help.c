@@ -59,7 +59,7 @@ static void add_form_help(const struct kap_invocation *in, struct kap_buf *out)
     }
     kap_buf_adds(out, "\nExample:\n");
     add_example(out, in->cli, form);
-    if (form->runs)
+    if (kap_syntax_get_classic_spelling(in->cli, form))
         kap_buf_addf(out, "\nAlso written as: %s %s\n", in->cli->program,
                      in->spelling == form->runs ? form->name : form->runs);
 }
@@ -83,7 +83,7 @@ static void add_noun_help(const struct kap_cli *cli, const char *noun, struct ka
     struct kap_invocation last = { cli };
     size_t n = 0;
     for (size_t i = 0; (form = kap_cli_get_form(cli, i)); i++) {
-        const char *spelling = kap_syntax_find_spelling(form, noun);
+        const char *spelling = kap_syntax_find_spelling(cli, form, noun);
         if (!spelling)
             continue;
         add_row(&rows, spelling, form->summary, VERB_COLUMN);
@@ -96,10 +96,11 @@ static void add_noun_help(const struct kap_cli *cli, const char *noun, struct ka
         add_form_help(&last, out);
     if (n <= 1)
         return;
-    kap_buf_addf(out, "Usage: %s %s COMMAND [arguments]\n\nCommands:\n%s", cli->program, noun, rows.p);
+    const struct kap_str shown = kap_syntax_get_word(last.spelling, 0);
+    kap_buf_addf(out, "Usage: %s %.*s COMMAND [arguments]\n\nCommands:\n%s", cli->program, KAP_STR_ARG(shown), rows.p);
     add_paragraph(out, heading ? heading->details : NULL);
-    kap_buf_addf(out, "\nExamples:\n%s\nFor arguments and options, run '%s help %s COMMAND'.\n", examples.p,
-                 cli->program, noun);
+    kap_buf_addf(out, "\nExamples:\n%s\nFor arguments and options, run '%s help %.*s COMMAND'.\n", examples.p,
+                 cli->program, KAP_STR_ARG(shown));
 }
 
 bool kap_help_print(const struct kap_invocation *in)
@@ -130,7 +131,7 @@ static json_t *list_verbs(const struct kap_invocation *in)
     json_t *verbs = json_object();
     const struct kap_syntax *form;
     for (size_t i = 0; in->nwords && (form = kap_cli_get_form(in->cli, i)); i++)
-        add_word(verbs, kap_syntax_find_spelling(form, in->words[0]), 1);
+        add_word(verbs, kap_syntax_find_spelling(in->cli, form, in->words[0]), 1);
     return verbs;
 }
 
@@ -164,19 +165,35 @@ void kap_help_report_mistake(const struct kap_invocation *in, const char *what)
     json_decref(verbs);
 }
 
+/* Returns a new object that maps each accepted first word to what is suggested for a word that resembles it. */
+static json_t *list_first_words(const struct kap_cli *cli)
+{
+    json_t *words = json_object();
+    const struct kap_syntax *form;
+    for (size_t i = 0; (form = kap_cli_get_form(cli, i)); i++) {
+        const struct kap_str noun = kap_syntax_get_word(form->name, 0), command = kap_syntax_get_word(form->runs, 0);
+        json_object_setn_new(words, noun.p, noun.n, json_stringn(noun.p, noun.n));
+        if (!form->runs || json_object_getn(words, command.p, command.n))
+            continue;
+        const struct kap_str shown = kap_syntax_get_classic_spelling(cli, form) ? command
+                                     : strchr(form->runs, ' ')                  ? noun
+                                                                                : kap_str(form->name);
+        json_object_setn_new(words, command.p, command.n, json_stringn(shown.p, shown.n));
+    }
+    return words;
+}
+
 /* Appends the complaint about an unknown first word. A verb without its noun, such as "ack", suggests its form. */
 static void describe_unknown_noun(const struct kap_invocation *in, struct kap_buf *out)
 {
-    json_t *nouns = json_object();
+    json_t *nouns = list_first_words(in->cli);
     const struct kap_syntax *form;
-    const char *meant = NULL;
-    for (size_t i = 0; (form = kap_cli_get_form(in->cli, i)); i++) {
-        add_word(nouns, form->name, 0);
-        add_word(nouns, form->runs, 0);
-        if (!meant && *in->words[0] && kap_str_is(kap_syntax_get_word(form->name, 1), in->words[0]))
+    const char *closest = kap_names_find_closest(nouns, in->words[0]), *meant = NULL;
+    for (size_t i = 0; !meant && *in->words[0] && (form = kap_cli_get_form(in->cli, i)); i++)
+        if (kap_str_is(kap_syntax_get_word(form->name, 1), in->words[0]))
             meant = form->name;
-    }
-    meant = meant ? meant : kap_names_find_closest(nouns, in->words[0]);
+    if (!meant && closest)
+        meant = json_string_value(json_object_get(nouns, closest));
     kap_buf_addf(out, "Unknown command %s", in->words[0]);
     if (meant)
         kap_buf_addf(out, ", did you mean %s?", meant);

@@ -22,10 +22,10 @@ static size_t count_words(const char *text)
     return n;
 }
 
-static bool has_word(const char *text, const char *word)
+static bool has_word(const char *text, struct kap_str word)
 {
     for (size_t i = 0; kap_syntax_get_word(text, i).n; i++)
-        if (kap_str_is(kap_syntax_get_word(text, i), word))
+        if (kap_str_eq(kap_syntax_get_word(text, i), word))
             return true;
     return false;
 }
@@ -57,7 +57,7 @@ const struct kap_flag *kap_syntax_get_flag(const struct kap_cli *cli, const stru
 {
     const struct kap_command *command = kap_cli_find_command(cli, kap_syntax_get_target(form));
     for (const struct kap_flag *f = command ? command->flags : NULL; f && f->kind != KAP_FLAG_END; f++)
-        if ((!form->flags || has_word(form->flags, f->name)) && index-- == 0)
+        if ((!form->flags || has_word(form->flags, kap_str(f->name))) && index-- == 0)
             return f;
     return NULL;
 }
@@ -95,14 +95,19 @@ static bool is_verb_of(const struct kap_syntax *form, const char *word)
            (verb.n && kap_str_is(find_second_name("delete remove remove delete why show", verb), word));
 }
 
-const char *kap_syntax_find_spelling(const struct kap_syntax *form, const char *word)
+const char *kap_syntax_get_classic_spelling(const struct kap_cli *cli, const struct kap_syntax *form)
+{
+    return has_word(cli->classic_commands, kap_syntax_get_word(form->runs, 0)) ? form->runs : NULL;
+}
+
+const char *kap_syntax_find_spelling(const struct kap_cli *cli, const struct kap_syntax *form, const char *word)
 {
     if (!form->arguments)
         return NULL;
     if (kap_str_is(kap_syntax_get_word(form->name, 0), word))
         return form->name;
     if (form->runs && kap_str_is(kap_syntax_get_word(form->runs, 0), word))
-        return form->runs;
+        return kap_syntax_get_classic_spelling(cli, form) ? form->runs : form->name;
     return is_noun_of(form, word) ? form->name : NULL;
 }
 
@@ -112,7 +117,7 @@ static const struct kap_flag *find_flag(const struct kap_invocation *in, const c
     const struct kap_flag *f = kap_flags_find(kap_program_flags, name, strlen(name));
     const struct kap_syntax *form;
     for (size_t i = 0; !f && (form = kap_cli_get_form(in->cli, i)); i++) {
-        if (in->nwords && !kap_syntax_find_spelling(form, in->words[0]) && !is_verb_of(form, in->words[0]))
+        if (in->nwords && !kap_syntax_find_spelling(in->cli, form, in->words[0]) && !is_verb_of(form, in->words[0]))
             continue;
         const struct kap_command *command = kap_cli_find_command(in->cli, kap_syntax_get_target(form));
         f = command && command->flags ? kap_flags_find(command->flags, name, strlen(name)) : NULL;
@@ -144,7 +149,7 @@ static void select_form(struct kap_invocation *in, const struct kap_syntax *form
     if (!form->arguments || count_words(spelling) <= in->nspelled)
         return;
     in->form = form;
-    in->spelling = spelling;
+    in->spelling = kap_syntax_get_classic_spelling(in->cli, form) ? spelling : form->name;
     in->nspelled = count_words(spelling);
 }
 

@@ -2,7 +2,8 @@
  *
  * Users type `kapacitor NOUN VERB`, as in `kapacitor task list`. Each such form is a `struct kap_syntax`, from which
  * the help (help.h), the completion (completion.h) and the suggestions for mistyped names are made. It names the
- * `struct kap_command` that does the work, whose own spelling, such as `kapacitor list tasks`, is accepted too.
+ * `struct kap_command` that does the work, whose own spelling is accepted too. That spelling is shown to users only if
+ * it is "classic", which means that the client of Kapacitor 1.x has it, such as `kapacitor list tasks`.
  *
  * A "word" is an argument that is neither a flag nor the value of one. All strings are borrowed. */
 #ifndef KAP_CLIENT_SYNTAX_H
@@ -55,6 +56,8 @@ struct kap_cli {
     bool lists_verbs;
     /* The text that ends the overview. */
     const char *epilogue;
+    /* The names of the commands whose spelling is classic, separated by spaces, or NULL. */
+    const char *classic_commands;
 };
 
 /* A command line that has been matched with the forms. Release it with kap_invocation_done(). */
@@ -65,8 +68,9 @@ struct kap_invocation {
     size_t nargs, nwords;
     /* The form that the first words select, or NULL if there is none. */
     const struct kap_syntax *form;
-    /* The form's `name` or `runs`, whichever the user has chosen, and the number of its words. */
+    /* The form's classic spelling if the user has chosen that, or else its `name`. */
     const char *spelling;
+    /* The number of words that have selected the form. */
     size_t nspelled;
     /* The last argument if it is a flag that lacks its value, or else NULL. */
     const struct kap_flag *open_flag;
@@ -86,8 +90,11 @@ const struct kap_syntax *kap_cli_get_form(const struct kap_cli *cli, size_t inde
 const struct kap_command *kap_cli_find_command(const struct kap_cli *cli, const char *spelling);
 /* Returns the name and the first arguments of the form's command. */
 const char *kap_syntax_get_target(const struct kap_syntax *form);
-/* Returns the form's `name` or `runs`, whichever begins with `word`. Returns NULL if neither does, or for a heading. */
-const char *kap_syntax_find_spelling(const struct kap_syntax *form, const char *word);
+/* Returns the form's `runs` if that spelling is classic, or else NULL. */
+const char *kap_syntax_get_classic_spelling(const struct kap_cli *cli, const struct kap_syntax *form);
+/* Returns the spelling of the form to show to a user whose first word is `word`. Returns NULL if no spelling of the
+ * form begins with that word, or for a heading. */
+const char *kap_syntax_find_spelling(const struct kap_cli *cli, const struct kap_syntax *form, const char *word);
 /* Returns the flag with this index among those that apply to the form, or NULL after the last. */
 const struct kap_flag *kap_syntax_get_flag(const struct kap_cli *cli, const struct kap_syntax *form, size_t index);
 /* Returns the item with this index of a text that is separated by spaces, or "" after the last. `text` may be NULL. */
