@@ -46,6 +46,7 @@ class Checks(Page):
         self.b.sees('Nothing is silenced')
 
     def test_a_listed_silence_can_be_extended_and_brought_back(self):
+        self.member.post('/alerts/topics/db/handlers', {'id': 'file', 'kind': 'log', 'options': {'path': '/dev/null'}})
         alert = self.member.post('/alerts/raise', {'topic': 'db', 'message': 'Orders are slow'})
         created = self.member.post('/alerts/silences', {'topic': alert['topic'], 'event': alert['id'], 'duration': '1h'})
         self.open('/silences', 'Orders are slow')

@@ -71,7 +71,7 @@ class Hosts(Site):
         self.member.write(points)
         self.wait_open(*(host + '/' for host in hosts))
         names = [f'host=db{number}' for number in range(1, 6)]
-        self.assertEqual(re.findall(r'host=\w+', self.run_client('alert', 'retire', 'db*', 'web')), names)
+        self.assertEqual(re.findall(r'host=\w+', self.run_client('alert', 'retire', 'db*', 'web')), names + ['host=web'])
         self.wait_open()
         self.assertEqual(self.run_client('alert', 'retire', '-for', '0s', 'db*').splitlines(),
                          [f'{name} is watched again when it writes' for name in names])
