@@ -362,17 +362,12 @@ static enum kap_status send_request(struct kap_client *c, const char *method, co
 }
 
 /* A server that is too old would ignore unknown members of a request's body, and so carry out a dry run. Unless the
- * release is known, a ping asks for it. Any response names it, even one with an error status. */
+ * release is known, a ping asks for it. Any response names it. An error status is ignored, because a
+ * server without users refuses the ping, and yet lets its first admin be created. */
 static enum kap_status check_release_before_change(struct kap_client *c, struct kap_error *err)
 {
-    if (!c->has_response) {
-        const enum kap_status st = send_request(c, "GET", "/ping", NULL, NULL, err);
-        long status = 0;
-        curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-        /* A wrong password is not sent again, because the server counts the failed logins. */
-        if (st == KAP_ETIMEOUT || status == 401)
-            return st;
-    }
+    if (!c->has_response && send_request(c, "GET", "/ping", NULL, NULL, err) == KAP_ETIMEOUT)
+        return KAP_ETIMEOUT;
     return check_release(c, err);
 }
 
