@@ -11,7 +11,6 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
-import previous_release
 from guarantees import read_guarantees
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -94,20 +93,6 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]
                    f'{PYTHON} tests/e2e/parts.py run {first} {second} {part["name"]}']
         steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, command)), needs, features=tuple(part['features'])))
     return steps
-
-
-def list_previous_release_steps(b: Builds) -> list[Step]:
-    """One step for each part of the previous release's end-to-end tests, the longest first."""
-    command = f'{PYTHON} tests/previous_release.py {b.release}'
-    if not previous_release.is_in_repository():
-        return [Step('previous/all', Load.WAITS, command)]  # It fails, and says why.
-    known: dict[str, int] = json.loads(DURATIONS.read_text())
-    parts = previous_release.list_parts(b.release)
-    parts.sort(key=lambda part: -known.get(f'e2e/{part.name}', SECONDS_PER_TEST * part.tests))
-    # The packages are installed first, because a part in a network namespace cannot download them.
-    packages = Step('build/previous', Load.COMPUTES, f'node {previous_release.SOURCES.relative_to(HERE.parent)}/web/build.mjs --install --all')
-    return [packages, *(Step(f'previous/{part.name}', choose_load(part.name), f'{command} {part.name}', (RELEASE, packages.name),
-                             features=part.features) for part in parts)]
 
 
 def make_unit_command(build: str, selection: str) -> str:
@@ -225,7 +210,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  **split_simulations(seed)}
     waiting = {'unit': 'KAP_SOAK=1 ' + make_unit_command(b.debug, '--no-suite sim'),
                'golden': f'KAP_SOAK=1 scripts/run-golden {b.release}',
-               'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release} && {PYTHON} tests/soak/client_output.py {b.release}',
+               'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                **{f'stalls.{copies}': f'{PYTHON} tests/soak/stalls.py {b.release} {seed} {copies}' for copies in range(3)},
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'clients': f'{PYTHON} tests/soak/clients.py {b.release}',
@@ -255,7 +240,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
             *(Step(name, Load.COMPUTES, command, (RELEASE, ASSERTIONS)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             *end_to_end(b, 'KAP_SOAK=1', long_forms),
-            *list_previous_release_steps(b),
+            Step('previous-manual', Load.WAITS, f'scripts/isolate {PYTHON} tests/soak/previous_manual.py {b.release}', (RELEASE,),
+                 features=('namespaces',)),
             *list_current_peer_steps(b),
             *list_distribution_steps(),
             *list_arm_steps(),

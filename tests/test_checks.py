@@ -9,8 +9,6 @@ import sys
 import tempfile
 import unittest
 
-from previous_release import apply_edits, has_passed
-
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 # Runs scripts/run-tests with two steps: a command, and one that requires a missing feature.
 RUNNER = '''
@@ -78,35 +76,6 @@ class Checks(unittest.TestCase):
             self.assertEqual(output.read(), '')
         self.assertEqual(runner.wait(), 130)
         self.assertEqual(list((self.folder / 'tmp').iterdir()), [])
-
-
-class PreviousRelease(unittest.TestCase):
-    """The edits of previous_release.py, and its verdicts on the real output of unittest."""
-    ENTRY = '[[correction]]\nreason = "The task does not exist."\nfile = "test.py"\nreplace = [["200", "404"]]\n'
-
-    def judge(self, statement, edits=''):
-        file = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / 'test.py'
-        file.write_text(f'import os, unittest\nclass Part(unittest.TestCase):\n def test(self): {statement}\nunittest.main()')
-        apply_edits(edits, file.parent)
-        done = subprocess.run([sys.executable, '-u', file, '-v'], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        return has_passed(done.returncode, done.stdout)
-
-    def test_only_a_listed_difference_passes(self):
-        self.assertTrue(self.judge('self.assertEqual(404, 200)', self.ENTRY))
-        self.assertFalse(self.judge('self.assertEqual(404, 200)'))
-        self.assertFalse(self.judge('self.assertEqual(500, 200)', self.ENTRY))
-
-    def test_the_assertions_after_a_listed_difference_are_checked(self):
-        self.assertFalse(self.judge('self.assertEqual(404, 200); self.fail()', self.ENTRY))
-
-    def test_a_part_that_ends_early_or_skips_a_test_fails(self):
-        for statement in 'os._exit(0)', 'os._exit(1)', 'print("NOT TESTED: test")', 'self.skipTest("no reason")':
-            self.assertFalse(self.judge(statement), statement)
-
-    def test_an_entry_needs_a_kind_a_reason_and_an_existing_text(self):
-        for old, new in ('The task does not exist.', ''), ('reason', 'note'), ('200', '201'), ('correction', 'break'):
-            with self.assertRaises(ValueError):
-                self.judge('self.assertEqual(404, 200)', self.ENTRY.replace(old, new))
 
 
 if __name__ == '__main__':

@@ -12,6 +12,9 @@ def read_block(title):
     return re.search(r'(?ms)^```\n(.*?)\n```', section)[1]
 
 
+OLD_VERSION = re.search(r'/opt/kapacitor-([\d.]+)-', read_block(RETURN))[1]  # the release to which the page returns
+
+
 def write_programs(folder, version):
     """Creates an installation whose server only prints its version."""
     for name, command in ('bin/kapacitord', f'echo "Kapacitor {version} (C, clustering)"'), ('share/kapacitor/prepare-machine', ':'):

@@ -26,8 +26,8 @@ from cluster import ROOT, Cluster, Sink, self_signed, wait_equal, wait_for  # no
 from endpoint import Server  # noqa: E402
 from kafka_logins import SCRAM_SETTINGS, LoginBroker, Realm  # noqa: E402
 from minimal_system import NOBODY, MinimalSystem, run  # noqa: E402
-from releases import RELEASE_6  # noqa: E402
-from upgrade_page import RETURN, UPGRADE, read_block  # noqa: E402
+from releases import COMMITS  # noqa: E402
+from upgrade_page import OLD_VERSION, RETURN, UPGRADE, read_block  # noqa: E402
 
 FOLDER = pathlib.Path(sys.argv[1]).resolve()
 ARCHIVE, = FOLDER.glob('kapacitor-*-linux-*.tar.gz')
@@ -198,7 +198,7 @@ class Service(unittest.TestCase):
         """Gives a block of the upgrade page to a shell as a whole, and waits until the server is healthy.
         The test upgrades the archive to itself, so its version stands in for that of the previous release."""
         version = re.match(r'kapacitor-(\d+\.\d+\.\d+)', ARCHIVE.name)[1]
-        (self.system.root / 'root/block').write_text(read_block(title).replace('/kapacitor-0.6.0-', f'/kapacitor-{version}-'))
+        (self.system.root / 'root/block').write_text(read_block(title).replace(f'/kapacitor-{OLD_VERSION}-', f'/kapacitor-{version}-'))
         self.assertNotIn('warning', self.type('bash <block'))
         self.type("timeout 60 sh -c 'until kapacitor status >/dev/null; do sleep 0.2; done'")
 
@@ -247,7 +247,7 @@ class Service(unittest.TestCase):
     def test_an_installation_of_0_6_0_is_repaired_by_the_upgrade(self):
         """That release had its files copied by hand, which this umask made unreadable for the service."""
         for name in 'kapacitor.service', 'prepare-machine':
-            (self.system.root / 'root' / name).write_text(run('git', '-C', ROOT, 'show', f'{RELEASE_6}:etc/{name}'))
+            (self.system.root / 'root' / name).write_text(run('git', '-C', ROOT, 'show', f'{COMMITS["0.6.0"]}:etc/{name}'))
         self.type(f'''mkdir /opt/kapacitor && tar -xf kapacitor-*.tar.gz --strip-components=1 -C /opt/kapacitor
             sed s#/usr/bin/#/opt/kapacitor/bin/# kapacitor.service >/opt/kapacitor{self.UNIT}
             cp -rn /opt/kapacitor/etc/. /etc/; sh prepare-machine; systemctl enable kapacitor; touch /opt/kapacitor/old''')

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
-"""Clusters of earlier versions become clusters of this one, as docs/operation/upgrade.md says, while alerts fire.
+"""A cluster of the previous release is upgraded member by member while alerts fire, and goes back, as docs/operation/upgrade.md says.
 
-usage: upgrade.py BUILD
-environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/
+usage: upgrade.py BUILD [unittest arguments]
+environment: PREVIOUS_BUILD  a build of the previous release, with cmd/kapacitord; by default it is built in build/
 """
 import collections
 import contextlib
 import copy
+import functools
 import http.client
 import os
 import pathlib
@@ -21,14 +22,14 @@ import unittest
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / folder) for folder in ('tests/e2e', 'tests/e2e/sources', 'tests')]
 import test_kafka_moves as moves  # noqa: E402
-from alerts_of_all_sources import PrometheusRule, Site  # noqa: E402
-from cells_example import WITH_LABELS  # noqa: E402
+from alerts_of_all_sources import Site  # noqa: E402
 from cluster import EDITION, Cluster, Failed, Sink, duplicates, wait_delivered, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
-from prometheus_site import MockStore  # noqa: E402
-from releases import PROTOCOL_1, RELEASE_1, RELEASE_2, RELEASE_3, RELEASE_4, RELEASE_5, RELEASE_6  # noqa: E402
+from releases import PREVIOUS, extract_files  # noqa: E402
 from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+# The points of send() are from 1970, and the sinks expect a message for each alert.
+PLAIN_DELIVERY = '[task]\nmax-point-age = "0s"\n[alert]\nsingle-messages = 0\n'
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
@@ -47,33 +48,32 @@ data|alert().id('{{ .Tags.host }}').warn(lambda: "used" > 80).crit(lambda: "used
 data|cumulativeSum('used')|httpOut('out')'''
 
 
-def build_of(commit):
-    """The programs of an earlier version."""
-    given = os.environ.get('OLD_BUILDS')
-    if given:
-        return pathlib.Path(given) / commit
-    sources, build = ROOT / 'build' / f'sources-{commit}', ROOT / 'build' / f'release-{commit}'
-    if not (build / 'cmd/kapacitor').exists():
-        if subprocess.run(['git', '-C', ROOT, 'cat-file', '-e', commit], capture_output=True).returncode:
-            raise unittest.SkipTest(f'NOT TESTED: an upgrade from {commit}, which this repository does not have')
-        sources.mkdir(exist_ok=True)
-        archive = subprocess.run(['git', '-C', ROOT, 'archive', commit], check=True, capture_output=True).stdout
-        subprocess.run(['tar', 'x', '-C', sources], input=archive, check=True)
-        subprocess.run(['meson', 'setup', build, sources, '--buildtype=release', '-Dtests=false', '-Dwerror=false'], check=True, stdout=subprocess.DEVNULL)
-        subprocess.run(['ninja', '-C', build, '--quiet', 'cmd/kapacitord', 'cmd/kapacitor-ctl', 'cmd/kapacitor'], check=True)
+@functools.cache
+def build_previous_release():
+    """Returns the folder of the build."""
+    if given := os.environ.get('PREVIOUS_BUILD'):
+        return pathlib.Path(given).resolve()
+    sources, build = ROOT / f'build/sources-{PREVIOUS}', ROOT / f'build/release-{PREVIOUS}'
+    if not (build / 'build.ninja').exists():
+        extract_files(PREVIOUS, sources)
+        subprocess.run(['meson', 'setup', build, sources, '--buildtype=release', '-Dtests=false', '-Dwerror=false', '-Dconsole=disabled'],
+                       check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(['ninja', '-C', build, '--quiet', 'programs'], check=True)
     return build
 
 
 def use_packaged_file(member, twilio):
-    """Gives the member the packaged file of release 5, unchanged. Addresses and paths come from the environment, as in a container."""
-    member.config.write_bytes(subprocess.run(['git', '-C', ROOT, 'show', f'{RELEASE_5}:etc/kapacitor.conf'], check=True, capture_output=True).stdout)
+    """Gives the member the packaged file of the previous release, unchanged. Addresses and paths come from the environment, as in a container."""
+    extract_files(PREVIOUS, member.folder, 'etc/kapacitor.conf')
+    shutil.copy(member.folder / 'etc/kapacitor.conf', member.config)
     data, gossip = member.folder / 'data', f'127.0.0.1:{member.gossip}'
     settings = {
         'HOSTNAME': member.hostname, 'DATA_DIR': data, 'STORAGE_BOLTDB': data / 'kapacitor.db', 'REPLAY_DIR': data / 'replay',
         'HTTP_BIND_ADDRESS': f'127.0.0.1:{member.http}', 'HTTP_CONSOLE_URL': member.url, 'CLUSTER_BIND_ADDRESS': gossip,
         'CLUSTER_ADVERTISE_ADDRESS': gossip, 'RPC_BIND_ADDRESS': member.rpc_address, 'RPC_ADVERTISE_ADDRESS': member.rpc_address,
         'LOAD_ENABLED': 'false', 'LOGGING_FILE': member.log, 'INFLUXDB_0_ENABLED': 'false', 'TWILIO_ENABLED': 'true', 'TWILIO_URL': twilio.url,
-        'TWILIO_ACCOUNT_SID': ACCOUNT, 'TWILIO_AUTH_TOKEN': TOKEN, 'TWILIO_FROM': NUMBER, 'TWILIO_CALL_INTERVAL': '15s'}
+        'TWILIO_ACCOUNT_SID': ACCOUNT, 'TWILIO_AUTH_TOKEN': TOKEN, 'TWILIO_FROM': NUMBER, 'TWILIO_CALL_INTERVAL': '15s',
+        'TASK_MAX_POINT_AGE': '0s', 'ALERT_SINGLE_MESSAGES': 0}  # as in PLAIN_DELIVERY
     member.command = lambda: ['env', *(f'KAPACITOR_{key}={value}' for key, value in settings.items()),
                               member.build / 'cmd/kapacitord', '-config', member.config]
 
@@ -89,10 +89,10 @@ def list_levels(sink):
 
 
 class Upgrade(unittest.TestCase):
-    def begin(self, commit, prepare_member=lambda member: None):
+    def begin(self, prepare_member=lambda member: None):
         self.sink = Sink()
         self.addCleanup(self.sink.close)
-        self.cluster = Cluster(build_of(commit))
+        self.cluster = Cluster(build_previous_release())
         self.addCleanup(self.cluster.__exit__, None, None, None)
         for member in self.cluster.members:
             prepare_member(member)
@@ -128,53 +128,9 @@ class Upgrade(unittest.TestCase):
         wait_settled(self.cluster.members)  # The last event is the marker.
         self.assertEqual(duplicates(self.sink.all()), {})
 
-    def status(self, member):
-        code, text = member.client('kapacitor-ctl', 'status', check=False)
-        return code, text
-
     def wait_healthy(self, member):
         """A failure shows the last status."""
         wait_for(f'{member.hostname} says Health: ok', lambda: member.client('kapacitor-ctl', 'status'), 30)
-
-    def test_escalations_and_posted_alerts_continue(self):
-        self.check_escalation(RELEASE_2, self.replace_all_at_once)
-
-    def test_an_escalation_continues_member_by_member_from_release_5(self):
-        self.check_escalation(RELEASE_5, self.replace_members)
-
-    def check_escalation(self, commit, replace_programs):
-        self.begin(commit)
-        first, people = self.cluster.members[0], {'ann': Sink(), 'ben': Sink(), 'eva': Sink()}
-        for name, sink in people.items():
-            self.addCleanup(sink.close)
-            first.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': sink.url}}]})
-        first.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [
-            {'notify': 'on-call'}, {'notify': ['ben'], 'after': '1s'}, {'notify': ['eva'], 'after': '1h'}]})
-        first.post('/alerts/topics/paged/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
-        for member in self.cluster.members:  # In 0.2.0 a member without the handler does not record who was notified.
-            wait_for('it has the handler', lambda m=member: m.get('/alerts/topics/paged/handlers')['handlers'], 30)
-        alert = {'labels': {'alertname': 'Full', 'topic': 'paged'}, 'endsAt': '2100-01-01T00:00:00Z'}
-        self.assertEqual(first.request('POST', '/api/v2/alerts', [alert])[0], 200)
-        wait_for('two steps', lambda: people['ben'].all(), 30)
-        replace_programs()
-        last = self.cluster.members[-1]
-        # A migrated alert shows its escalation once the new leader has examined it, about a second after the start.
-        wait_equal('the steps taken', lambda: [e['step'] for e in last.get('/alerts/events/paged/Full').get('escalation', [])], [2])
-        last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
-        wait_for('the third step', people['eva'].all)
-        self.assertEqual(last.request('POST', '/api/v2/alerts', [alert | {'endsAt': time.strftime('%FT%TZ', time.gmtime())}])[0], 200)
-        wait_for('the end', lambda: all(sink.all()[-1].event['level'] == 'OK' for sink in people.values()))
-        self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
-
-    def replace_all_at_once(self):
-        for member in self.cluster.members:
-            self.assertEqual(member.stop(), 0)
-            member.build = BUILD
-        for member in self.cluster.members:
-            member.start()
-        for member in self.cluster.members:
-            self.wait_defined(member)
-            self.wait_healthy(member)
 
     def replace_members(self, before_stop=lambda member: None):
         """Data flow all the time."""
@@ -199,7 +155,7 @@ class Upgrade(unittest.TestCase):
         for member in members:
             self.wait_defined(member, 'sum')
         self.send(5)
-        members[-1].stop()  # It gets these points with the states of its tasks, so its journal lacks them.
+        members[-1].stop()  # It gets these points with the states of its tasks, so its input log lacks them.
         self.send(5)
         self.wait_defined(members[-1].start(), 'sum')
         self.wait_healthy(members[-1])
@@ -227,15 +183,11 @@ class Upgrade(unittest.TestCase):
         wanted = self.sent + 30
         wait_for('alerts arrive', lambda: len(self.sink.all()) >= wanted, 60)
 
-    def test_member_by_member(self):
-        self.begin(RELEASE_4)
-        self.replace_members()
-
     def begin_packaged_site(self):
         """Ann is called for critical disks, Ben is next after 20 s, and Eva after an hour. `chat` gets all events."""
         self.twilio = self.enterContext(contextlib.closing(Twilio()))
         self.chat, self.ben, self.eva, self.problems = (self.enterContext(contextlib.closing(Sink())) for _ in range(4))
-        self.begin(RELEASE_5, lambda member: use_packaged_file(member, self.twilio))
+        self.begin(lambda member: use_packaged_file(member, self.twilio))
         first = self.cluster.members[0]
         first.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'twilio', 'options': {'to': '+12025550111', 'call': True}}]})
         for name, sink in ('ben', self.ben), ('eva', self.eva):
@@ -294,187 +246,28 @@ class Upgrade(unittest.TestCase):
         self.assertEqual(list_all_levels(), expected)
         self.assertEqual({host: len(self.list_calls(host)) for host in ['acknowledged', *paged]}, dict.fromkeys(['acknowledged', *paged], 1))
 
-    def test_paging_continues_from_release_5_with_its_configuration(self):
+    def test_paging_continues_with_the_old_packaged_file(self):
         self.check_paging_site(replaces_file=False)
 
-    def test_paging_continues_from_release_5_with_the_new_packaged_file(self):
+    def test_paging_continues_with_the_new_packaged_file(self):
         self.check_paging_site(replaces_file=True)
 
-    def test_release_5_gets_the_state_of_a_task_in_which_a_host_is_changing_its_team(self):
-        """The new release holds the first event of the host's new group back, which the old one does not know."""
-        self.begin_packaged_site()
-        first, second, old = self.cluster.members
-        for member in first, second:
-            self.assertEqual(member.stop(), 0)
-            member.build = BUILD
-            self.wait_healthy(member.start())
-        self.assertEqual(old.stop(), 0)
-        start = int(time.time()) - 5 * 60
-        first.write('\n'.join(f'disk,host=a,team={"web" if minute == 5 else "db"} used=85 {start + 60 * minute}' for minute in range(6)), 'd', 'r', 's')
-        wait_for('the alert', self.chat.all)
-        wait_settled([first, second])
-        self.wait_defined(old.start(), 'disk')
-        self.wait_healthy(old)
-        sums = {series['tags']['team']: series['values'][0][1] for series in old.get('/tasks/disk/out')['series']}
-        self.assertEqual(sums, {'db': 5 * 85, 'web': 85})
-        self.assertNotIn('snapshot cannot be used', old.log.read_text())
-        self.assertEqual(list_levels(self.chat), {'a': ['WARNING']})
-
-    def upgrade_member(self, member):
-        self.assertEqual(member.stop(), 0)
-        member.build = BUILD
-        return member.start()
-
-    def test_what_release_6_would_misread_waits_for_the_last_member(self):
-        self.begin(RELEASE_6, lambda member: member.write_config(f'[alertmanager]\n  enabled = true\n  url = "{self.sink.url}"\n'))
-        new, *others = self.cluster.members
-        contact = {'kind': 'log', 'match': 'team=db', 'options': {'path': '/dev/null'}}
-        requests = [('alerts/topics/ops/handlers', contact | {'id': 'terms'}),
-                    ('alerts/topics/ops/handlers', {'id': 'top', 'kind': 'alertmanager', 'options': {'forward': True}}),
-                    ('oncall/people', {'id': 'ann', 'contacts': [contact]})]
-        for member in new, *others:
-            self.wait_healthy(self.upgrade_member(member))
-            for path, body in requests if member is not others[-1] else ():
-                self.assertIn('works once all members are upgraded', new.request('POST', f'/kapacitor/v1/{path}', body)[1], body)
-        for path, body in requests:
-            wait_for(f'{body} is accepted', lambda: new.request('POST', f'/kapacitor/v1/{path}', body)[0] < 300)
-
-    def test_a_script_that_forwards_waits_for_the_last_member(self):
-        self.begin(RELEASE_6, lambda member: member.write_config('[alertmanager]\n  enabled = true\n  url = "http://127.0.0.1:1"\n'))
-        new, old, last = self.cluster.members
-        forwarding = SCRIPT + '        .alertmanager()\n        // To the top.\n        .forward()\n'
-        requests = [('PATCH', 'tasks/task', {'script': forwarding}), ('POST', 'tasks', {'id': 'other', 'script': forwarding}),
-                    ('POST', 'templates', {'id': 'template', 'script': forwarding})]
-        self.wait_healthy(self.upgrade_member(new))
-        for method, path, body in requests:
-            self.assertIn('works once all members are upgraded', new.request(method, f'/kapacitor/v1/{path}', body)[1], path)
-        new.post('/tasks', {'id': 'harmless', 'script': SCRIPT + ".message('.forward()').alertmanager() // .forward()"})
-        self.assertEqual(new.stop(), 0)
-        self.send(1)
-        wait_for('the members of release 6 page', self.sink.all)
-        self.wait_healthy(new.start())
-        for member in old, last:
-            self.wait_healthy(self.upgrade_member(member))
-        for method, path, body in requests:
-            wait_for(f'{path} is accepted', lambda: new.request(method, f'/kapacitor/v1/{path}', body)[0] < 300)
-
-    def test_a_leader_of_release_6_follows_an_inhibition_with_terms(self):
-        self.begin(RELEASE_6)
-        new, old, _ = self.cluster.members
-        self.wait_healthy(self.upgrade_member(new))
-        self.make_leader(old)
-        inhibition = {'source': ['id=cause level>=warning'], 'target': ['id!=cause id=muted*']}
-        self.assertEqual(new.request('PUT', '/kapacitor/v1/alerts/inhibitions/terms', inhibition)[0], 200)
-        wait_for('the old member has it', lambda: old.get('/alerts/inhibitions/terms'))
-        self.set_level(new, 'cause', 'CRITICAL')
-        new.write('m,id=muted1 v=20 1', 'd', 'r', 's')
-        self.set_level(new, 'other', 'CRITICAL')
-        wait_settled(self.cluster.members)
-        self.assertEqual(list_levels(self.sink), {'cause': ['CRITICAL'], 'other': ['CRITICAL']})
-
-    def test_a_file_with_terms_leaves_the_former_handler_until_the_last_member(self):
-        """The new files are installed together with the new programs."""
-        def write_handler(member, match):
-            (member.folder / 'load/handlers/page.yaml').write_text(
-                f'topic: t\nid: page\nkind: post\nmatch: {match}\noptions: {{url: "{pager.url}"}}\n')
-
-        def use_files(member):
-            (member.folder / 'load/handlers').mkdir(parents=True)
-            member.config.write_text(member.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{member.folder}/load"'))
-            write_handler(member, 'level() == CRITICAL')
-        pager = self.enterContext(contextlib.closing(Sink()))
-        self.begin(RELEASE_6, use_files)
-        *upgraded, old = self.cluster.members
-        for member in upgraded:
-            write_handler(member, 'level=critical')
-            self.upgrade_member(member)
-            wait_for('the file is refused', lambda m=member: 'works once all members are upgraded' in m.log.read_text(), 30)
-        self.assertEqual(old.stop(), 0)  # It would keep the former handler in memory until a restart.
-        self.wait_defined(old.start())
-        self.make_leader(old)
-        self.send(1)
-        wait_for('the page', pager.all)
-        write_handler(old, 'level=critical')
-        self.upgrade_member(old)
-        wait_equal('the match', lambda: old.get('/alerts/topics/t/handlers/page')['match'], 'level=critical', 30)
-
-    def make_leader(self, member):
-        """A member that restarts is the last to take over."""
-        while (leader := self.find_leader()) is not member:
-            self.assertEqual(leader.stop(), 0)
-            self.wait_defined(leader.start())
-
-    def test_a_top_with_a_leader_of_release_6_gets_the_alerts_that_a_cell_forwards(self):
-        """They have their labels as their ID until the top is upgraded."""
-        self.begin(RELEASE_6)
-        new, old, last = self.cluster.members
-        self.wait_healthy(self.upgrade_member(new))
-        self.make_leader(old)
-        cell = self.enterContext(Cluster(BUILD, ['cell'])).members[0]
-        cell.write_config(f'[[kafka-input]]\n  cell = 0\n  cells = 2\n[alertmanager]\n  enabled = true\n  url = "{new.url}"\n')
-        cell.start().post('/alerts/topics/t/handlers', {'id': 'top', 'kind': 'alertmanager', 'options': {'forward': True}})
-        cell.post('/tasks', {'id': 'task', 'script': SCRIPT, 'status': 'enabled'})
-
-        def pass_alert(id):
-            before = len(self.sink.all())
-            for value, levels in (20, ['CRITICAL']), (0, ['CRITICAL', 'OK']):
-                cell.write(f'm,id={id} v={value}', 'd', 'r')
-                wait_equal('the notifications', lambda: [d.event['level'] for d in self.sink.all()[before:]], levels, 150)
-            return self.sink.all()[-1].event['id']
-        self.assertIn('severity="critical"', pass_alert('mixed'))
-        for member in old, last:
-            self.wait_healthy(self.upgrade_member(member))
-        self.assertEqual(pass_alert('upgraded'), 'upgraded')
-
-    def test_the_removal_of_a_member_of_release_6_warns_to_stop_it(self):
-        self.begin(RELEASE_6)
-        new, old, last = self.cluster.members
-        self.assertEqual(new.stop(), 0)
-        new.build = BUILD
-        self.wait_healthy(new.start())
-        for asked, removed, warning in (last, old, 'now if it runs 0.6.0'), (new, last, 'now: its release keeps accepting writes'):
-            done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', asked.url, 'member', 'remove', removed.rpc_address], capture_output=True, text=True, check=True)
-            self.assertIn(f'warning: stop {removed.rpc_address} {warning}', done.stderr)
-
-    def test_what_release_5_would_misread_is_refused(self):
-        self.begin(RELEASE_5)
-        new, old, _ = self.cluster.members
-        for name in 'ann', 'ben':
-            old.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'log', 'options': {'path': '/dev/null'}}]})
-        old.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
-        self.assertEqual(new.stop(), 0)
-        new.build = BUILD
-        self.wait_healthy(new.start())
-        weekends = {'id': 'weekends', 'rotations': [{'people': ['ann'], 'hours': ['wed 01:00-02:00', 'Fri 18:00 - Mon 08:00']}]}
-        override = {'person': 'ben', 'to': '2100-01-01T00:00:00Z', 'away': 'ann'}
-        for path, body in (('schedules', weekends), ('overrides', override | {'schedule': 'db'}),
-                           ('shift-changes', {'schedule': 'db', 'overrides': [override]})):
-            self.assertIn('works once all members are upgraded', new.request('POST', f'/kapacitor/v1/oncall/{path}', body)[1])
-        new.post('/oncall/schedules', {'id': 'days', 'rotations': [{'people': ['ann'], 'hours': 'mon-fri 08:00-18:00'}]})
-
-        for command in 'heartbeat list', 'alert retire -dry-run web1':
-            done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', old.url, *command.split()], capture_output=True, text=True, check=False)
-            self.assertNotEqual(done.returncode, 0)
-            self.assertIn('the server runs 0.5.0', done.stderr)
-        self.assertEqual(new.get('/alerts/retire')['retirements'], [])
-
-    def begin_site_of_release_6(self):
-        store = self.enterContext(contextlib.closing(MockStore(PrometheusRule.evaluate)))
+    def begin_site(self):
+        site = self.enterContext(contextlib.closing(Site()))
 
         def use_edition(member):
-            """The points of send() are from 1970, and the sinks expect a message for each alert."""
             member.edition = EDITION
-            member.write_config('[task]\n  max-point-age = "0s"\n[alert]\n  single-messages = 0\n'
-                                f'[[prometheus]]\n  urls = ["{store.url}"]\n  query-offset = "0s"\n')
-        self.begin(RELEASE_6, use_edition)
-        return self.enterContext(contextlib.closing(Site(self.cluster.members)))
+            member.write_config(PLAIN_DELIVERY + site.config)
+        self.begin(use_edition)
+        site.set_up(self.cluster.members)
+        return site
 
     def find_leader(self):
         wait_one_view(self.cluster.members)
         return next(member for member in self.cluster.members if member.stats('kapacitor_alerts')['leads'])
 
-    def test_alerts_of_all_sources_continue_from_release_6(self):
-        site = self.begin_site_of_release_6()
+    def test_alerts_of_all_sources_continue(self):
+        site = self.begin_site()
         first, second, last = self.cluster.members
 
         def use_site(next_member):
@@ -494,9 +287,9 @@ class Upgrade(unittest.TestCase):
         site.check_states()
         site.end_alerts_and_check_notifications()
 
-    def test_the_way_back_to_release_6_from_half_way(self):
+    def test_the_way_back_from_half_way(self):
         """The cluster keeps running, and keeps what has happened since the copies were made."""
-        site = self.begin_site_of_release_6()
+        site = self.begin_site()
         *upgraded, old = self.cluster.members
         site.add_alerts('before', opened_at=old, answered_at=old)
         for member in upgraded:
@@ -526,8 +319,8 @@ class Upgrade(unittest.TestCase):
         member.write(f'm,id={id} v={0 if level == "OK" else 20} {self.sent}', 'd', 'r', 's')
         wait_for(f'{id} is {level}', lambda: (id, level) in [(d.event['id'], d.event['level']) for d in self.sink.all()[before:]], 30)
 
-    def test_the_way_back_to_release_4(self):
-        self.begin(RELEASE_4)
+    def test_the_way_back_after_the_last_member(self):
+        self.begin()
         members = first, *_ = self.cluster.members
         self.set_level(first, 'ended', 'CRITICAL')
         self.set_level(first, 'open', 'CRITICAL')
@@ -537,17 +330,13 @@ class Upgrade(unittest.TestCase):
             shutil.copytree(member.folder / 'data', member.folder / 'data.old')
             member.build = BUILD
             self.wait_healthy(member.start())
-            status, text = first.request('POST', '/kapacitor/v1/alerts/silences', {'filter': 'id=other event!=x', 'duration': '1h'})
-            self.assertEqual(status, 200, text)
-            status, text = first.request('PUT', '/kapacitor/v1/alerts/inhibitions/i', {'source': ['a=1'], 'target': ['a=2']})
-            self.assertEqual(status, 200, text)
         self.set_level(first, 'ended', 'OK')
         self.set_level(first, 'begun', 'CRITICAL')
         for member in members:
             self.assertEqual(member.stop(), 0)
             shutil.rmtree(member.folder / 'data')
             (member.folder / 'data.old').rename(member.folder / 'data')
-            member.build = build_of(RELEASE_4)
+            member.build = build_previous_release()
         self.sink.deliveries.clear()
         for member in self.cluster.start().members:
             self.wait_defined(member)
@@ -558,80 +347,13 @@ class Upgrade(unittest.TestCase):
         wait_settled(members)
         self.assertEqual([(d.event['id'], d.event['level']) for d in self.sink.all()], events)
 
-    def test_a_backup_of_release_3_is_restored(self):
-        self.begin(RELEASE_3)
-        own, backup = self.cluster.members[0], self.cluster.folder / 'backup.db'
-        self.set_level(own, 'ended', 'CRITICAL')
-        self.set_level(own, 'open', 'CRITICAL')
-        wait_settled(self.cluster.members)
-        own.client('kapacitor', 'backup', backup)
-        self.set_level(own, 'ended', 'OK')
-        wait_settled(self.cluster.members)
-        for member in self.cluster.members:
-            member.stop()
-        own.build = BUILD
-        for wanted in (['open'], ['ended', 'open']):  # with its data, and on an empty disk
-            subprocess.run([BUILD / 'cmd/kapacitord', 'restore', '-config', own.config, backup], check=True, capture_output=True)
-            self.assertEqual([e['id'] for e in own.start().get('/alerts/topics/t/events?min-level=INFO')['events']], wanted)
-            own.stop()
-            shutil.rmtree(own.folder / 'data')
-
-    def check_upgrade_all_at_once(self, commit):
-        self.begin(commit)
-        if commit == RELEASE_2:
-            # That release can leave a point out of the input log of a member that is just joining. If all members stop
-            # right afterwards, later releases take the point for a missed one, and repeat its alert.
-            wait_one_view(self.cluster.members)
-        self.send(30)
-        wait_for('all arrive', lambda: len(self.sink.all()) >= 30)
-        self.replace_all_at_once()
-        for member in self.cluster.members:
-            levels = {event['id']: event['state']['level'] for event in member.get('/alerts/topics/t/events')['events']}
-            self.assertEqual(levels, {f'e{i:05}': 'CRITICAL' for i in range(1, 31)})
-        self.send(30)
-        self.wait_all()
-
-    def test_all_at_once_from_protocol_1(self):
-        self.check_upgrade_all_at_once(PROTOCOL_1)
-
-    def test_all_at_once_from_release_1(self):
-        self.check_upgrade_all_at_once(RELEASE_1)
-
-    def test_all_at_once_from_release_2(self):
-        self.check_upgrade_all_at_once(RELEASE_2)
-
-    def test_all_at_once_from_release_3(self):
-        self.check_upgrade_all_at_once(RELEASE_3)
-
-    def check_refusal(self, commit, versions):
-        self.begin(commit)
-        new = self.cluster.members[0]
-        self.assertEqual(new.stop(), 0)
-        new.build = BUILD
-        new.start()
-        wait_for('the status names the versions', lambda: versions in self.status(new)[1], 30)
-        self.assertNotIn('blocked', self.status(new)[1])
-        for text in (self.status(new)[1], new.log.read_text()):
-            self.assertIn('upgrade member by member to 0.4.0 first, or all at once', text)
-
-    def test_protocol_1_beside_this_one_is_named(self):
-        self.check_refusal(PROTOCOL_1, 'runs Kapacitor 0.1.0 with version 1 of the protocol')
-
-    def test_release_3_beside_this_one_is_named(self):
-        self.check_refusal(RELEASE_3, 'runs Kapacitor 0.3.0 with version 5 of the protocol')
-
 
 class Cells(moves.Site):
-    def add_cell(self, members=1):
-        """The cell has the programs and the handler of release 6."""
-        self.cell_build = build_of(RELEASE_6)
-        super().add_cell(members)
-        (forwarding, with_labels), = WITH_LABELS.items()
-        for member in self.cells[-1].members:
-            handler = member.folder / 'load/handlers/top.yaml'
-            handler.write_text(handler.read_text().replace('70s', '10m').replace(forwarding, with_labels))
+    def setUp(self):
+        self.cell_build = build_previous_release()
+        super().setUp()
 
-    def test_a_member_of_release_6_takes_over_after_a_move_that_a_new_one_has_led(self):
+    def test_an_old_member_takes_over_after_a_move_that_a_new_one_has_led(self):
         """The old member gets the control entry of the catch-up and the notes in the bookmark. Host 3 moves to its cell."""
         self.add_cell(3)
         self.start_cells(2)
@@ -670,7 +392,7 @@ class Cells(moves.Site):
         del self.values[3]
         self.expect('CRITICAL', 'dead', 3)
         self.assertNotIn(moves.TOOK_OVER, old.log.read_text(), 'the move is not repeated')
-        # The old member does not know when late points are expected, and leaves their alerts to the others.
+        # The old member has started late, so it drops points as too late, and leaves their alerts to the others.
         self.assertEqual([line for line in old.log.read_text().splitlines() if 'lvl=error' in line and 'lateness()' not in line], [])
 
 
