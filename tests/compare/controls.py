@@ -60,6 +60,12 @@ def combining_all(case: Case) -> Case:
     return new
 
 
+def failing_with_either_side(case: Case) -> Case:
+    """if() in place of AND and OR. It evaluates both sides, and so fails in both servers if one does."""
+    strict = json.dumps(case['statements']).replace('({} AND {})', 'if({}, {}, FALSE)').replace('({} OR {})', 'if({}, TRUE, {})')
+    return {**case, 'statements': json.loads(strict)}
+
+
 def exact_functions(case: Case) -> Case:
     """abs() in place of each function whose last digit depends on the library."""
     return {**case, 'statements': json.loads(INEXACT_CALL.sub('abs(', json.dumps(case['statements'])))}

@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, first_points, ids_of_groups, in_time_order,
-                      with_later_points, without)
+from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, failing_with_either_side, first_points,
+                      ids_of_groups, in_time_order, with_later_points, without)
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -327,6 +327,10 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
         return Reason('after flapping the present level is sent: the reference compares with the point before', without('.flapping('))
     if INEXACT_CALL.search(script) and re.search(r'(derivative|difference|spread|stddev|sigma)\(| - ', script):
         return Reason('a subtraction magnifies the last digit of a mathematical function', exact_functions)
+    if 'isPresent(' in script and ".fill('null')" in script:
+        return Reason('a null counts as missing: in the reference even isPresent() fails', without(".fill('null')"))
+    if re.search(r'\(\{\} (AND|OR) \{\}\)', str(case['statements'])):
+        return Reason('either side decides AND and OR: the reference fails if the other side does', failing_with_either_side)
     return None
 
 

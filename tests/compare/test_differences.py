@@ -23,6 +23,12 @@ def case_of(nodes, mode='stream', late=False):
             'variables': '', 'handlers': [], 'data': [('m', {}, {'v': ['f', str(n)]}, n * S) for n in range(1, 5)]}
 
 
+def with_condition(node, expression):
+    case = case_of('|from()')
+    case['statements'][0]['nodes'].append([[node, expression]])
+    return case
+
+
 def point(at, *rows, name='m', columns=('v',), **tags):
     return {'series': [{'name': name, 'tags': tags, 'columns': ['time', *columns], 'values': [[stamp(at), *row] for row in rows]}]}
 
@@ -78,6 +84,10 @@ INTENDED = [
      each(lambda at, v, _: None if v == 2 else point(at, [v, 1], columns='vw'))),
     ('messages of different groups', case_of("|from() .groupBy('h') |join(x)"), 'out', plain,
      lambda case: plain(case)[::-1] if has(case, 'groupBy') else plain(case)),
+    ('a null counts as missing', case_of("|join(x) .fill('null') |eval(isPresent(v))"), 'out', plain,
+     each(lambda at, v, case: point(at, [0 if v == 2 and has(case, 'null') else v]))),
+    ('either side decides', with_condition('|where(lambda: {})', ['b', '({} OR {})', ['b', '"a"'], ['b', '"b"']]), 'out', plain,
+     each(lambda at, v, case: None if v == 2 and has(case, ' OR ') else point(at, [v]))),
     ('after flapping', case_of('|alert() .flapping(0.2,0.5)'), 'alert1', events,
      each(lambda at, v, case: None if v == 3 and has(case, 'flapping') else event(at, v))),
 ]

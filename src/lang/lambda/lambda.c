@@ -246,10 +246,6 @@ static enum kap_status look_up_refs(struct kap_lambda *l, const struct kap_lambd
         if (value) {
             if (!env->has_distinct_names && is_tag(env->tags, ref->name))
                 return kap_fail(err, KAP_EINVAL, "cannot have field and tags with same name \"%s\"", ref->name->s);
-            /* The field is a null that a join() node has filled in for a missing point. Even isPresent() fails for such
-             * a field. */
-            if (value->type == KAP_MISSING)
-                return kap_fail(err, KAP_EINVAL, "reference \"%s\" is null", ref->name->s);
         } else {
             set_non_field_value(&l->values[i], ref, env);
             value = &l->values[i];

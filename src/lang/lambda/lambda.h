@@ -21,7 +21,7 @@ struct kap_lambda;
 struct kap_lambda_state;
 
 /* The input of one evaluation. References are looked up in the fields and tags, and a name that is in both is an error.
- * The reference "time" is `time_ns`. */
+ * The reference "time" is `time_ns`. A null, which a join() has filled in, counts as missing. */
 struct kap_lambda_env {
     const struct kap_field *fields;
     size_t nfields;

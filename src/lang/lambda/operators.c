@@ -93,10 +93,16 @@ BINARY(ge_ss, B, S, S, kap_str_cmp(x, y) >= 0)
 BINARY(eq_bb, B, B, B, x == y)
 BINARY(ne_bb, B, B, B, x != y)
 
-BINARY(add_ff, F, F, F, x + y)
-BINARY(sub_ff, F, F, F, x - y)
-BINARY(mul_ff, F, F, F, x *y)
-BINARY(div_ff, F, F, F, x / y)
+/* Defines the four operators with a float result for one pair of types. */
+#define CALCULATE(suffix, left_type, right_type) \
+    BINARY(add_##suffix, F, left_type, right_type, x + y) \
+    BINARY(sub_##suffix, F, left_type, right_type, x - y) \
+    BINARY(mul_##suffix, F, left_type, right_type, x *y) \
+    BINARY(div_##suffix, F, left_type, right_type, x / y)
+
+CALCULATE(ff, F, F)
+CALCULATE(fn, F, N)
+CALCULATE(nf, N, F)
 
 /* Integers wrap around on overflow, as in Go. */
 BINARY(add_ii, I, I, I, (int64_t)((uint64_t)x + (uint64_t)y))
@@ -265,6 +271,9 @@ static bool not_match(const struct kap_code *c, struct kap_run *r)
 #define COMPARISONS(l, r, suffix) \
     RULE(EQ, l, r, BOOL, eq_##suffix), RULE(NE, l, r, BOOL, ne_##suffix), RULE(LT, l, r, BOOL, lt_##suffix), \
         RULE(LE, l, r, BOOL, le_##suffix), RULE(GT, l, r, BOOL, gt_##suffix), RULE(GE, l, r, BOOL, ge_##suffix)
+#define CALCULATIONS(l, r, suffix) \
+    RULE(ADD, l, r, FLOAT, add_##suffix), RULE(SUB, l, r, FLOAT, sub_##suffix), RULE(MUL, l, r, FLOAT, mul_##suffix), \
+        RULE(DIV, l, r, FLOAT, div_##suffix)
 
 static const struct kap_operator_rule rules[] = {
     RULE(AND, BOOL, BOOL, BOOL, and_bb),
@@ -279,10 +288,9 @@ static const struct kap_operator_rule rules[] = {
     COMPARISONS(DURATION, DURATION, ii),
     POINT_RULE(MATCH, STRING, REGEX, BOOL, match),
     POINT_RULE(NOT_MATCH, STRING, REGEX, BOOL, not_match),
-    RULE(ADD, FLOAT, FLOAT, FLOAT, add_ff),
-    RULE(SUB, FLOAT, FLOAT, FLOAT, sub_ff),
-    RULE(MUL, FLOAT, FLOAT, FLOAT, mul_ff),
-    RULE(DIV, FLOAT, FLOAT, FLOAT, div_ff),
+    CALCULATIONS(FLOAT, FLOAT, ff),
+    CALCULATIONS(FLOAT, INT, fn),
+    CALCULATIONS(INT, FLOAT, nf),
     RULE(ADD, INT, INT, INT, add_ii),
     RULE(SUB, INT, INT, INT, sub_ii),
     RULE(MUL, INT, INT, INT, mul_ii),

@@ -5,7 +5,7 @@
  *
  * As in Kapacitor 1.5.7, a type error within a comparison or logical operator is deferred: it becomes a node that
  * raises the error when it is reached, so that an AND or OR can skip it. Other type errors propagate upwards, and at
- * the root fail the whole expression.
+ * the root fail the whole expression. An AND or OR also has a result if one side fails and the other decides alone.
  *
  * internal.h declares the exported functions. Besides kap_lambda_specialise(), kap_code_value() evaluates a node of any
  * type, kap_run_fail() records the first error of an evaluation, and kap_lnode_explain_not_bool() appends the message
@@ -23,6 +23,8 @@ struct result {
 struct spec_ctx {
     const struct kap_lambda *l;
     struct kap_spec *spec;
+    /* Number of nodes so far that can fail: deferred errors, calls, and divisions with an integer result. */
+    size_t nfallible;
 };
 
 static struct result specialise(struct spec_ctx *x, const struct kap_lnode *n);
@@ -85,6 +87,7 @@ static struct result make_raising_code(struct spec_ctx *x, const struct kap_lnod
 {
     struct kap_code *c = new_code(x, n, type);
     c->error = error;
+    x->nfallible++;
     switch (type) {
     case KAP_FLOAT: c->eval.f = raise_f; break;
     case KAP_BOOL: c->eval.b = raise_b; break;
@@ -217,13 +220,46 @@ static void explain_mismatch(struct kap_buf *b, const struct kap_lnode *n, int l
         kap_buf_addf(b, "%s value is missing", missing == n->left ? "left" : "right");
 }
 
+/* Evaluates an AND or OR whose left side can fail. That failure is discarded if the right side decides alone, so that
+ * "a" > 5 OR "b" > 5 is true for a point that has only a large "b". */
+static bool decide_by_either_side(const struct kap_code *c, struct kap_run *r)
+{
+    const bool decisive = c->rule->op == KAP_OP_OR;
+    if (r->status != KAP_OK) /* A failure outside of this node must not be discarded. */
+        return false;
+    const bool left = kap_code_b(c->left, r);
+    if (r->status == KAP_OK)
+        return left == decisive ? left : kap_code_b(c->right, r);
+    struct kap_error ignored;
+    struct kap_run second = { .values = r->values, .env = r->env, .state = r->state, .err = &ignored };
+    if (kap_code_b(c->right, &second) == decisive && second.status == KAP_OK)
+        r->status = KAP_OK;
+    return decisive;
+}
+
+/* Returns an operand of the AND or OR `n`. One that is missing or has a type error becomes a condition that fails when
+ * it is reached, so that the other operand can still decide. */
+static struct result specialise_condition(struct spec_ctx *x, const struct kap_lnode *n, const struct kap_lnode *side)
+{
+    const struct result operand = specialise(x, side);
+    if (operand.error)
+        return make_raising_code(x, side, KAP_BOOL, operand.error);
+    if (operand.type != KAP_MISSING)
+        return operand;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    explain_mismatch(&b, n, side == n->left ? KAP_MISSING : KAP_BOOL, KAP_MISSING);
+    return make_raising_code(x, side, KAP_BOOL, store_error(x, n, &b));
+}
+
 /* Selects the rule for a binary operator. A type error propagates from arithmetic, and is deferred by other
  * operators. */
 static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnode *n)
 {
-    const bool math = kap_op_is_math(n->e->op);
-    const struct result left = specialise(x, n->left);
-    const struct result right = specialise(x, n->right);
+    const bool math = kap_op_is_math(n->e->op), is_logical = kap_op_is_logical(n->e->op);
+    const size_t nfallible = x->nfallible;
+    const struct result left = is_logical ? specialise_condition(x, n, n->left) : specialise(x, n->left);
+    const bool can_left_fail = x->nfallible > nfallible;
+    const struct result right = is_logical ? specialise_condition(x, n, n->right) : specialise(x, n->right);
     const char *error = left.error ? left.error : right.error;
     const struct kap_operator_rule *rule = error ? NULL : kap_operator_rule_find(n->e->op, left.type, right.type);
     if (!rule && !error) {
@@ -242,6 +278,9 @@ static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnod
     c->right = right.code;
     c->eval.any = rule->eval;
     c->rule = rule;
+    if (is_logical && can_left_fail)
+        c->eval.b = decide_by_either_side;
+    x->nfallible += (rule->op == KAP_OP_DIV || rule->op == KAP_OP_MOD) && rule->ret != KAP_FLOAT;
     return (struct result){ .type = (int)rule->ret, .code = c };
 }
 
@@ -430,6 +469,7 @@ static struct result specialise_call(struct spec_ctx *x, const struct kap_lnode 
     c->math = n->fn ? n->fn->math : NULL;
     c->math2 = n->fn ? n->fn->math2 : NULL;
     select_call_function(c);
+    x->nfallible += n->fn && !c->math && !c->math2 && !(n->fn->flags & (KAP_FN_NEVER_FAILS | KAP_FN_CHOICE));
     return (struct result){ .type = type, .code = c };
 }
 

@@ -175,8 +175,65 @@ TEST(test_short_circuit)
     ready(&f);
     assert_false(eval(&f, "isPresent(\"a\") AND \"a\" > 2.0").b);
     assert_true(eval(&f, "!\"b\" OR \"a\" + 1 > 2").b);
-    eval_fails(&f, "\"b\" AND \"a\"", "right reference value \"a\" is missing value");
-    eval_fails(&f, "TRUE OR \"a\"", "right reference value \"a\" is missing value");
+    end(&f);
+}
+
+TEST(either_side_decides_and_and_or)
+{
+    static const char *const failing[] = { "\"gone\" > 5",   "\"gone\"",       "!(\"gone\" > 5)",
+                                           "bool(\"gone\")", "\"null\" > 5",   "\"b\" / 0 > 1",
+                                           "int('x') > 1",   "\"b\" > 'text'", "(\"gone\" > 5 OR \"b\" < 5)" };
+    struct fixture f;
+    begin(&f);
+    field(&f, "b", kap_value_i(9));
+    field(&f, "null", (struct kap_value){ .type = KAP_MISSING });
+    ready(&f);
+    for (size_t i = 0; i < KAP_COUNT(failing); i++) {
+        assert_true(eval(&f, kap_arena_printf(f.a, "%s OR \"b\" > 5", failing[i])).b);
+        assert_true(eval(&f, kap_arena_printf(f.a, "\"b\" > 5 OR %s", failing[i])).b);
+        assert_false(eval(&f, kap_arena_printf(f.a, "%s AND \"b\" < 5", failing[i])).b);
+        assert_false(eval(&f, kap_arena_printf(f.a, "\"b\" < 5 AND %s", failing[i])).b);
+    }
+    assert_false(eval(&f, "isPresent(\"null\")").b);
+    end(&f);
+}
+
+/* Such a result must not be false, or it would end an alert. */
+TEST(and_and_or_fail_if_no_side_decides)
+{
+    static const char *const undecided[] = {
+        "\"gone\" > 5 OR \"lost\" > 5",    "\"gone\" > 5 AND \"lost\" > 5",
+        "\"gone\" > 5 OR !(\"lost\" > 5)", "\"gone\" > 5 OR \"b\" < 5",
+        "\"b\" < 5 OR \"gone\" > 5",       "\"gone\" > 5 AND \"b\" > 5",
+        "\"b\" > 5 AND \"gone\" > 5",      "(\"gone\" > 5) == (\"lost\" > 5 OR \"b\" > 5)",
+    };
+    struct fixture f;
+    begin(&f);
+    field(&f, "b", kap_value_i(9));
+    ready(&f);
+    for (size_t i = 0; i < KAP_COUNT(undecided); i++)
+        eval_fails(&f, undecided[i], "left reference value \"gone\" is missing value");
+    eval_fails(&f, "TRUE AND \"gone\"", "right reference value \"gone\" is missing value");
+    end(&f);
+}
+
+TEST(an_int_beside_a_float_is_converted)
+{
+    static const struct {
+        const char *text;
+        double want;
+    } cases[] = { { "\"i\" + 0.5", 5.5 }, { "\"i\" - 0.5", 4.5 }, { "\"i\" * 0.5", 2.5 },
+                  { "\"i\" / 2.0", 2.5 }, { "0.5 + \"i\"", 5.5 }, { "0.5 - \"i\"", -4.5 },
+                  { "0.5 * \"i\"", 2.5 }, { "2.5 / \"i\"", 0.5 }, { "\"i\" / 2 * 1.0", 2 } };
+    struct fixture f;
+    begin(&f);
+    field(&f, "i", kap_value_i(5));
+    ready(&f);
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        const struct kap_value v = eval(&f, cases[i].text);
+        assert_true(v.type == KAP_FLOAT && v.f == cases[i].want);
+    }
+    assert_true(isinf(eval(&f, "1.0 / 0").f));
     end(&f);
 }
 
@@ -194,8 +251,8 @@ TEST(test_types_may_change)
         OK(kap_lambda_eval(l, NULL, &f.env, &v, &err), &err);
         assert_int_equal(v.i, round + 1);
         f.fields[0].v = kap_value_f(1.5);
-        FAILS(kap_lambda_eval(l, NULL, &f.env, &v, &err), &err,
-              "mismatched type to binary operator. got float + int. see bool(), int(), float(), string(), duration()");
+        OK(kap_lambda_eval(l, NULL, &f.env, &v, &err), &err);
+        assert_true(v.type == KAP_FLOAT && v.f == 2.5);
         f.fields[0].v = kap_value_s(KAP_STR("x"));
         assert_int_not_equal(kap_lambda_eval(l, NULL, &f.env, &v, &err), KAP_OK);
         f.fields[0].v = kap_value_b(true);
@@ -518,23 +575,16 @@ static void golden_case(const char *name, const char *results)
 TEST(test_golden)
 {
     static const char *const names[] = {
-        "arith_duration",  "arith_float",
-        "arith_int",       "arith_mixed_types",
-        "compare_numbers", "compare_strings_bools",
-        "conv_bool",       "conv_duration",
-        "conv_float",      "conv_int",
-        "conv_string",     "human_bytes",
-        "if_func",         "is_present",
-        "literals",        "logic",
-        "math_binary",     "math_edge",
-        "math_unary",      "precedence",
-        "regex_ops",       "str_edit",
-        "str_search",      "str_unicode",
-        "tags_and_fields", "time_funcs",
-        "time_now",
+        "arith_duration", "arith_float",   "arith_int",       "compare_numbers", "compare_strings_bools",
+        "conv_bool",      "conv_duration", "conv_float",      "conv_int",        "conv_string",
+        "human_bytes",    "if_func",       "is_present",      "literals",        "math_binary",
+        "math_edge",      "math_unary",    "precedence",      "regex_ops",       "str_edit",
+        "str_search",     "str_unicode",   "tags_and_fields", "time_funcs",      "time_now",
     };
     for (size_t i = 0; i < KAP_COUNT(names); i++)
         golden_case(names[i], ".expect");
+    golden_case("arith_mixed_types", ".ours");
+    golden_case("logic", ".ours");
     golden_case("str_substring_limits", ".ours");
 }
 
