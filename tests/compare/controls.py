@@ -60,6 +60,11 @@ def combining_all(case: Case) -> Case:
     return new
 
 
+def in_one_group(case: Case) -> Case:
+    """No node groups its points."""
+    return without('|groupBy(')(without('.groupBy')(case))
+
+
 def failing_with_either_side(case: Case) -> Case:
     """if() in place of AND and OR. It evaluates both sides, and so fails in both servers if one does."""
     strict = json.dumps(case['statements']).replace('({} AND {})', 'if({}, {}, FALSE)').replace('({} OR {})', 'if({}, TRUE, {})')

@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, failing_with_either_side, first_points,
-                      ids_of_groups, in_time_order, with_later_points, without)
+                      ids_of_groups, in_one_group, in_time_order, with_later_points, without)
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -327,6 +327,8 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
         return Reason('after flapping the present level is sent: the reference compares with the point before', without('.flapping('))
     if INEXACT_CALL.search(script) and re.search(r'(derivative|difference|spread|stddev|sigma)\(| - ', script):
         return Reason('a subtraction magnifies the last digit of a mathematical function', exact_functions)
+    if 'groupBy' in script and re.search(r'[.](info|warn|crit)(Reset)?\(lambda: .*(count|sigma|spread)\(', script):
+        return Reason('each group has its own state in the conditions of an alert: the reference has one for all', in_one_group)
     if 'isPresent(' in script and ".fill('null')" in script:
         return Reason('a null counts as missing: in the reference even isPresent() fails', without(".fill('null')"))
     if re.search(r'\(\{\} (AND|OR) \{\}\)', str(case['statements'])):

@@ -88,6 +88,8 @@ INTENDED = [
      each(lambda at, v, case: point(at, [0 if v == 2 and has(case, 'null') else v]))),
     ('either side decides', with_condition('|where(lambda: {})', ['b', '({} OR {})', ['b', '"a"'], ['b', '"b"']]), 'out', plain,
      each(lambda at, v, case: None if v == 2 and has(case, ' OR ') else point(at, [v]))),
+    ('each group has its own state', case_of("|from() .groupBy('h') |alert() .crit(lambda: count() > 1)"), 'alert1', events,
+     each(lambda at, v, case: None if v == 2 and has(case, 'groupBy') else event(at, v))),
     ('after flapping', case_of('|alert() .flapping(0.2,0.5)'), 'alert1', events,
      each(lambda at, v, case: None if v == 3 and has(case, 'flapping') else event(at, v))),
 ]

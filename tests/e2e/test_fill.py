@@ -281,7 +281,8 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
     def test_state_nodes_sigma_and_deadman_know_the_past(self):
         """Rules that need more than a window: their first live point alerts as if they had always run."""
         now, sink = int(time.time()), Sink()
-        self.influx.write([f'learnt,host=a high=95,usual={50 + k % 3} {now - 60 * k}' for k in range(1, 300)] + [f'beat,host=gone v=1 {now - 1}'])
+        self.influx.write([f'learnt,host=a high=95,usual={50 + k % 3} {now - 60 * k}' for k in range(1, 300)] + [f'beat,host=gone v=1 {now - 1}'] +
+                          [f'learnt,host=large high=0,usual={1000 + k % 3} {now - 60 * k}' for k in range(1, 300)])
         rules = {'long': '|stateDuration(lambda: "high" > 90).as(\'d\')|alert().crit(lambda: "d" >= int(2h / 1s))',
                  'often': '|stateCount(lambda: "high" > 90).as(\'n\')|alert().crit(lambda: "n" >= 200)',
                  'eval': '|eval(lambda: sigma("usual")).as(\'s\')|alert().crit(lambda: "s" > 3.0)',

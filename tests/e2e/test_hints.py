@@ -101,7 +101,6 @@ MISTAKES = [
     (DISK + alert() + ".id('{{ .Tags.host }}')", 'differ in "path" have the same ID'),
     (MEMORY + alert() + """.message('{{ index .Fields "host" }}')""", 'only in .Tags'),
     (MEMORY + WINDOW + "|mean('used_percent')" + alert('"mean" > 90') + ".message('{{ .Tags.dc }}')", 'no tag "dc"'),
-    (MEMORY + alert('sigma("used_percent") > 3'), '|eval(lambda: sigma("used_percent"))'),
     (MEMORY + alert() + '.warn(lambda: "used_percent" > 95)', 'swapped'),
     (MEMORY + alert() + '.critReset(lambda: "used_percent" != 0)', 'true for all recent values'),
     (MEMORY + alert() + '.critReset(lambda: "used_percent" > 85)', 'a limit below 90'),
@@ -238,6 +237,7 @@ SOUND_RULES = [
     MEMORY + WINDOW + "|max('used_percent')" + alert('"max" > 90') + ".message('{{ .Tags.dc }}')",
     MEAN + alert('"mean" > 90') + ".message('{{ if .Tags.dc }}{{ .Tags.dc }}{{ end }}')",
     MEMORY + alert() + """.levelField('level')|where(lambda: "level" == 'OK')|log()""",
+    MEMORY + alert('sigma("used_percent") > 3'),
     select('system', where='isPresent("load1")') + SHARE.format('"load1" / float("n_cpus") * 100.0'),
     select('http_response', where='"result" == \'timeout\'') + '.rare()' + alert('TRUE') + '.noRecoveries()',
     DISK + SHARE.format('"inodes_used" * 100 / "inodes_total"'),
@@ -381,7 +381,7 @@ class Rules(Scene):
         self.assertLessEqual(max(collections.Counter(hint['id'] for hint in hints).values()), 5)
         self.assertEqual([hint for hint in hints if hint.get('line', 0) < 2], [])
 
-    def test_the_benchmark_gets_hints_only_for_its_shared_sigma(self):
+    def test_the_benchmark_gets_no_hints(self):
         self.start()
         scripts = tasks.make_scripts()
         bodies = native.Bodies(data.Data(15, int(time.time()) - 120), self.cluster.folder)
@@ -390,13 +390,13 @@ class Rules(Scene):
         self.member.get('/input/schema')
         proposal = {name: {'script': DBRP + script} for name, script in {**scripts, 'wrong': select('disk') + alert()}.items()}
         hints = self.member.post('/definitions/check', {'tasks': proposal})['hints']
-        self.assertCountEqual([hint['id'] for hint in hints], ['wrong', *(name for name in scripts if 'sigma(' in scripts[name])], hints)
+        self.assertCountEqual([hint['id'] for hint in hints], ['wrong'], hints)
 
     def test_a_hint_fails_no_command_and_lasts_until_the_rule_is_corrected(self):
         self.start()
         self.add_sink()
-        wrong = self.write_files({'tasks/disk.tick': DBRP + select('disk') + alert('sigma("used_percent") > 3')})
-        self.assertRegex(self.run_client('check', '-strict', wrong), 'disk.tick: hint: line 2 .*sigma')
+        wrong = self.write_files({'tasks/disk.tick': DBRP + select('disk') + alert('"used_percent" > 3 AND "used_percent" < 2')})
+        self.assertRegex(self.run_client('check', '-strict', wrong), 'disk.tick: hint: line 2 .*never true')
         self.assertNotIn('alternate', self.run_client('apply', wrong))
         self.feed()
         self.assertIn('alternate', self.run_client('apply', '-plan', wrong))

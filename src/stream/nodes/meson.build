@@ -37,6 +37,7 @@ sources += files(
     'alert/alert_fields.c',
     'alert/alert_ids.c',
     'alert/alert_labels.c',
+    'alert/alert_lambda_states.c',
     'alert/alert_levels.c',
     'alert/alert_open.c',
     'alert/alert_outline.c',

@@ -113,12 +113,12 @@ static void drop_state(struct disabled_node *c, struct kap_group *g)
     kap_free(kept);
 }
 
-/* Replaces load() in a disabled node, and stores the state without decoding it. Only the node-wide state of a node with
- * learn() is really loaded, because learn() updates it. */
+/* Replaces load() in a disabled node, and stores the state without decoding it. Only the state of a node with learn()
+ * is really loaded, because learn() updates it. */
 static enum kap_status store_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g,
                                            struct kap_str data, struct kap_error *err)
 {
-    if (!g && get_disabled_node(n)->original->learn)
+    if (get_disabled_node(n)->original->learn)
         return get_disabled_node(n)->original->load(n, state, gs, g, data, err);
     struct kap_buf *kept = KAP_NEW(struct kap_buf);
     drop_state(get_disabled_node(n), g);
@@ -128,7 +128,7 @@ static enum kap_status store_encoded_state(struct kap_node *n, void *state, void
 }
 
 /* Replaces save() in a disabled node, and writes the stored state unchanged. Without a stored one, the node's own
- * save() writes what it has gained from the past: the node-wide state if it has learn(), or the groups that a `stats`
+ * save() writes what it has gained from the past: its whole state if it has learn(), or the groups that a `stats`
  * node has seen without counting their points. */
 static void write_encoded_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
@@ -136,7 +136,7 @@ static void write_encoded_state(struct kap_node *n, void *state, void *gs, struc
     const struct kap_node_run *original = get_disabled_node(n)->original;
     if (kept)
         kap_buf_add(out, kap_buf_str(kept));
-    else if (g ? original->count_emitted != NULL : original->learn != NULL)
+    else if (original->learn || (g && original->count_emitted))
         original->save(n, state, gs, g, out);
 }
 

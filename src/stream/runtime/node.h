@@ -341,7 +341,7 @@ struct kap_node_run {
     int64_t (*latest_ns)(const void *state, const void *gs);
     /* Calls `fn` for each lambda expression of the node. It is NULL if the node has none. */
     void (*expressions)(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
-    /* Replaces point() during a backfill, in a node with KAP_PAST_STOPS. It updates the node-wide state from a past
+    /* Replaces point() during a backfill, in a node with KAP_PAST_STOPS. It updates the node's state from a past
      * point, without any output. */
     void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
     /* Reports, before the first live message, that nodes of the task have started without state. It is for nodes that

@@ -34,10 +34,12 @@
  *   blob has a version, the time of the snapshot, the struct kap_watch_hashes, and for each index in the node's order
  *   of groups the time at which data last arrived.
  * - The supplement of a group (supplements.h), which directly follows the group's record. In place of an index it has
- *   SUPPLEMENT_BITS and the node's number. The second supplement also has LATER_BIT. */
+ *   SUPPLEMENT_BITS, the bit of its kind and the node's number. Release 0.7.0 skips the third kind, as the supplement
+ *   of an unknown node. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 enum { ROOT_NUMBER = 0, TRACKER_NUMBER = NODES_MAX, ANNEX_BIT = 1 << 30, ANNEX_VERSION = 1 };
-enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29, LATER_BIT = 1 << 28 };
+enum { SUPPLEMENT_BITS = ANNEX_BIT | 1 << 29, KIND_BITS = 3 << 27 };
+static const uint32_t kind_bits[KAP_SUPPLEMENT_KINDS] = { 0, 1 << 28, 1 << 27 };
 
 static void put_str(struct kap_buf *b, struct kap_str s)
 {
@@ -187,15 +189,16 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
     for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
         kap_buf_reset(&sv->supplements[i]);
     n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
-    if (sv->blob.n == 0 && sv->supplements[KAP_SUPPLEMENT_FIRST].n == 0 &&
-        sv->supplements[KAP_SUPPLEMENT_SECOND].n == 0)
+    size_t bytes = sv->blob.n;
+    for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
+        bytes += sv->supplements[i].n;
+    if (bytes == 0)
         return;
     const uint32_t number = (uint32_t)n->gn->index;
     put_group_record(&sv->out, number, gs->order_index, gs->group, kap_buf_str(&sv->blob));
     for (size_t i = 0; i < KAP_SUPPLEMENT_KINDS; i++)
         if (sv->supplements[i].n)
-            put_group_record(&sv->out, ROOT_NUMBER,
-                             SUPPLEMENT_BITS | (i == KAP_SUPPLEMENT_SECOND ? LATER_BIT : 0) | number, gs->group,
+            put_group_record(&sv->out, ROOT_NUMBER, SUPPLEMENT_BITS | kind_bits[i] | number, gs->group,
                              kap_buf_str(&sv->supplements[i]));
 }
 
@@ -575,7 +578,7 @@ static bool is_supplement(uint32_t order)
  * record was skipped. */
 static void assign_supplement(const struct loading *l, struct group_record *r)
 {
-    const uint32_t number = r->order & ~(uint32_t)(SUPPLEMENT_BITS | LATER_BIT);
+    const uint32_t number = r->order & ~(uint32_t)(SUPPLEMENT_BITS | KIND_BITS);
     if (l->n == 0 || number >= l->numbers || l->by_number[number] != l->v[l->n - 1].node)
         return;
     r->node = l->v[l->n - 1].node;
@@ -724,7 +727,7 @@ static bool next_record(struct kap_reader *d, struct record *ret)
         ret->blob = skip_group(d);
         ret->is_annex = ret->number == ROOT_NUMBER && order & ANNEX_BIT && !is_supplement(order);
         if (ret->number == ROOT_NUMBER && is_supplement(order))
-            ret->number = order & ~(uint32_t)(SUPPLEMENT_BITS | LATER_BIT);
+            ret->number = order & ~(uint32_t)(SUPPLEMENT_BITS | KIND_BITS);
         else if (ret->number == ROOT_NUMBER)
             ret->number = ret->is_annex ? order ^ ANNEX_BIT : TRACKER_NUMBER;
     }

@@ -8,7 +8,7 @@ struct kap_buf;
 struct kap_node;
 
 /* The kinds of supplements. A group may have one of each. */
-enum kap_supplement_kind { KAP_SUPPLEMENT_FIRST, KAP_SUPPLEMENT_SECOND, KAP_SUPPLEMENT_KINDS };
+enum kap_supplement_kind { KAP_SUPPLEMENT_FIRST, KAP_SUPPLEMENT_SECOND, KAP_SUPPLEMENT_THIRD, KAP_SUPPLEMENT_KINDS };
 
 /* Returns the empty buffer for a supplement of the group that the node's save() is writing. The node's load() gets
  * these data in a further call for that group, and also has to accept a group whose usual data are empty. */

@@ -48,7 +48,7 @@ def make_scripts():
         return f'{start}|stateDuration(lambda: "{field}" > {limit}).unit(1s)' + alert('"state_duration" >= 60')
 
     def sigma(path, limit=1000, floor=0):
-        """In an alert, all groups share one sigma(). If two similar hosts send their backlogs first, the next host is an outlier."""
+        """The floor keeps a small change of a very steady host from being an outlier."""
         start, field = field_source(path)
         return start + alert(f'sigma(float("{field}")) > {limit}' + f' AND "{field}" > {floor}' * bool(floor))
 

@@ -81,30 +81,6 @@ static void check_order(struct review *r, const struct level *level)
                                                 : "are the limits swapped?");
 }
 
-/* Returns the first call of a function that remembers earlier values, or NULL. */
-static const struct kap_expr *find_stateful_call(const struct kap_expr *e)
-{
-    if (!e || e->kind == KAP_EXPR_LITERAL)
-        return NULL;
-    if (e->kind == KAP_EXPR_CALL &&
-        (kap_str_is(e->name, "sigma") || kap_str_is(e->name, "spread") || kap_str_is(e->name, "count")))
-        return e;
-    const struct kap_expr *found = find_stateful_call(e->left);
-    for (size_t i = 0; i < e->nargs && !found; i++)
-        found = find_stateful_call(e->args[i]);
-    return found ? found : find_stateful_call(e->right);
-}
-
-static void check_shared_state(struct review *r, const struct flow *input, const struct kap_expr *condition)
-{
-    const struct kap_expr *call = find_stateful_call(condition);
-    if (call && input->grouping && (input->grouping->has_star || input->grouping->names.n))
-        review_add_hint(r, call, "groups",
-                        "in an alert, %.*s() mixes the values of all groups; compute it above with |eval(lambda: "
-                        "%s).as('%.*s').keep()",
-                        KAP_STR_ARG(call->name), review_format_expression(r, call), KAP_STR_ARG(call->name));
-}
-
 /* An alert recovers only when a good point of its own group reaches it. */
 static void check_recovery(struct review *r, const struct flow *input, const struct kap_expr *condition)
 {
@@ -245,7 +221,6 @@ void review_check_alert(struct review *r, const struct flow *input)
         if (!condition)
             continue;
         has_level = true;
-        check_shared_state(r, input, condition);
         check_recovery(r, input, condition);
         check_age(r, input, condition);
         check_chained_alert(r, condition);

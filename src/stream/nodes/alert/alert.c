@@ -8,8 +8,8 @@
  * - Otherwise it is the highest lower level whose condition is true, or OK.
  *
  * A level whose condition fails is skipped. A point for which all conditions fail is OK, or is ignored with
- * keepLevelOnError(). The first message of a group takes its initial state from the topic, by its event ID. All groups
- * share the state of the expressions (sigma, count, spread), as in Kapacitor 1.5.7. */
+ * keepLevelOnError(). The first message of a group takes its initial state from the topic, by its event ID. Each group
+ * has its own state of the expressions (sigma, count, spread). */
 #include "alerts/notify/content/event_template.h"
 #include "base/time/duration.h"
 #include "base/error.h"

@@ -5,6 +5,7 @@
  *   alert_run.c      processing points and batches
  *   alert_levels.c   the level of each group, and its agreement with the topic
  *   alert_ids.c      groups with several event IDs
+ *   alert_lambda_states.c  the states of sigma() and the like for each group
  *   alert_warmup.c   keeping levels while the nodes above have incomplete state
  *   alert_events.c   creating and sending events
  *   alert_labels.c   events for Prometheus rules
@@ -119,7 +120,7 @@ struct other_ids {
 /* The compiled expressions and templates, and other values that are needed only once data have arrived. */
 struct compiled {
     struct kap_lambda *levels[LEVELS], *resets[LEVELS];
-    /* The states of stateful expressions, such as sigma(). They are NULL for other expressions. */
+    /* The states of stateful expressions, such as sigma(), for ungrouped data. They are NULL for other expressions. */
     struct kap_lambda_state *level_states[LEVELS], *reset_states[LEVELS];
     struct kap_lambda *when;
     struct kap_lambda_state *when_state;
@@ -180,6 +181,8 @@ struct state {
      * is 0 if it has not. The table ends them a moment later. */
     int64_t ending_until_ns;
     struct other_ids other_ids;
+    /* The states of stateful expressions for each group (alert_lambda_states.h). */
+    struct kap_table lambda_states;
     struct period_warmup period_warmup;
     struct count_warmup count_warmup;
     /* Maps the ID of a group to the event ID under which it continues an alert of a renamed task. The values are owned,

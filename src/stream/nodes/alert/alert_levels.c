@@ -8,6 +8,7 @@
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
+#include "stream/nodes/alert/alert_lambda_states.h"
 #include "stream/runtime/plan.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
 #include "stream/runtime/services.h"
@@ -47,6 +48,14 @@ static bool evaluate_condition(struct evaluation *e, struct kap_lambda *l, struc
     return false;
 }
 
+/* Returns the state of the expression at `place` for the point's group, or NULL if `ungrouped`, its state for ungrouped
+ * data, shows that it needs none. */
+static struct kap_lambda_state *get_state(const struct evaluation *e, const struct kap_lambda_state *ungrouped,
+                                          int place)
+{
+    return ungrouped ? alert_get_lambda_state(e->node, e->node->state, e->point->group, place) : NULL;
+}
+
 /* Returns the highest level whose condition is true, searching from `from` down to the level above `to`. Returns OK if
  * there is none. */
 static enum kap_level find_matching_level(struct evaluation *e, int from, int to)
@@ -55,7 +64,9 @@ static enum kap_level find_matching_level(struct evaluation *e, int from, int to
     for (int l = from; l > KAP_MAX(to, (int)KAP_LEVEL_OK); l--) {
         bool match;
         if (c->levels[l] &&
-            evaluate_condition(e, c->levels[l], c->level_states[l], (enum kap_level)l, "expression", &match) && match)
+            evaluate_condition(e, c->levels[l], get_state(e, c->level_states[l], CONDITION_STATES + l),
+                               (enum kap_level)l, "expression", &match) &&
+            match)
             return (enum kap_level)l;
     }
     return KAP_LEVEL_OK;
@@ -70,7 +81,8 @@ static enum kap_level compute_next_level(struct evaluation *e, enum kap_level cu
         return higher;
     bool reset = true;
     if (c->resets[current] &&
-        evaluate_condition(e, c->resets[current], c->reset_states[current], current, "reset expression", &reset) &&
+        evaluate_condition(e, c->resets[current], get_state(e, c->reset_states[current], RESET_STATES + (int)current),
+                           current, "reset expression", &reset) &&
         !reset)
         return current;
     return find_matching_level(e, current, KAP_LEVEL_OK);
@@ -219,6 +231,7 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
     struct state *s = state;
     kap_eval_samples_forget(&s->samples, kg);
     alert_set_held(n, s, kg, NULL);
+    alert_forget_lambda_states(n, s, kg);
     alert_forget_adopted_id(s, gs, kap_group_id(kg));
     struct id_cache_slot *slot = s->id_cache_size ? &s->id_cache[kg->index & (s->id_cache_size - 1)] : NULL;
     if (slot && slot->group == kg)

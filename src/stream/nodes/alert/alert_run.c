@@ -5,6 +5,7 @@
 
 #include "base/memory/prefetch.h"
 #include "base/memory/mem.h"
+#include "stream/nodes/alert/alert_lambda_states.h"
 #include "stream/runtime/rows.h"
 #include "base/encoding/json_member.h"
 #include "stream/runtime/group_lifecycle/group_lifecycle.h"
@@ -38,7 +39,8 @@ static bool passes_when_condition(struct kap_node *n, struct state *s, const str
     struct kap_error err;
     if (!s->compiled->when)
         return true;
-    if (kap_node_predicate(n, s->compiled->when, s->compiled->when_state, p, &ret, &err) == KAP_OK)
+    struct kap_lambda_state *ls = s->compiled->when_state ? alert_get_lambda_state(n, s, p->group, WHEN_STATE) : NULL;
+    if (kap_node_predicate(n, s->compiled->when, ls, p, &ret, &err) == KAP_OK)
         return ret;
     kap_node_error(n, p->group, "error evaluating condition: %s", err.msg);
     return false;

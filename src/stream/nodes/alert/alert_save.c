@@ -6,14 +6,16 @@
  *   of another one (alert_succession.c).
  * - The *usable data* of a group's open alerts, if the task follows hosts: when and how often messages have arrived
  *   from which the node could determine a level (alert_silence.c).
- * - The *node-wide state*: the states of stateful expressions, and the *warm-up*, which is the time in which the
- *   windows above the node are not full yet (alert_warmup.c).
+ * - The *node-wide state*: the states of stateful expressions for ungrouped data (alert_lambda_states.h has those of
+ *   groups), and the *warm-up*, which is the time in which the windows above the node are not full yet
+ *   (alert_warmup.c).
  *
  * The second and third are supplements (stream/runtime/supplements.h). The three records of a group all reach
  * alert_load(), which distinguishes them by their version. */
 #include "stream/nodes/alert/alert_impl.h"
 
 #include "base/memory/mem.h"
+#include "stream/nodes/alert/alert_lambda_states.h"
 #include "stream/runtime/group_lifecycle/time_limits.h"
 #include "stream/runtime/instance.h"
 #include "stream/runtime/services.h"
@@ -73,7 +75,9 @@ static void save_other(void *ctx, const struct group *state)
  * and the group must not then count as having two. */
 static void save_levels(const struct state *s, const struct group *g, const struct kap_group *kg, struct kap_buf *out)
 {
-    if (g->kind == ALWAYS_OK && !g->has_other_ids)
+    /* With flapping, a group that only a backfill has opened is ALERTED, although it has had no message. */
+    const bool is_unused = g->kind == ALERTED && !g->alerted->seen_ns && !g->alerted->has_event;
+    if ((g->kind == ALWAYS_OK || is_unused) && !g->has_other_ids)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     struct save_context to = { .w = &w, .s = s };
@@ -299,14 +303,17 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
     save_levels(s, gs, g, out);
     save_held(n, alert_find_held(s, g));
     save_data(n, s, gs, g);
+    alert_save_lambda_states(n, s, g);
 }
 
-/* Reads one of the three records of a group. */
+/* Reads one of the records of a group. */
 static enum kap_status load_group(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                   struct kap_str data, struct kap_error *err)
 {
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, DATA_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, LAMBDA_STATES_VERSION, err));
+    if (r.version == LAMBDA_STATES_VERSION)
+        return alert_load_lambda_states(n, s, kg, &r, err);
     if (r.version == DATA_VERSION) {
         load_data(s, g, kg, &r);
         return kap_snap_end(&r, err);

@@ -8,7 +8,7 @@
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
-#include "test.h"
+#include "script.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -927,6 +927,32 @@ TEST(a_replica_that_lags_has_the_same_flapping_history)
     kap_runner_free(ahead);
     kap_runner_free(behind);
     world_close(&w);
+}
+
+/* Returns how many points `nodes` pass on, if the host "small" jumps to `jump` beside a host with large values. */
+static int count_outliers(const char *nodes, int jump)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, out = { 0 };
+    KAP_AUTO_FREE char *text = kap_asprintf("stream|from()%s|alert().crit(lambda: sigma(\"v\") > 3.0)", nodes);
+    for (int i = 0; i < 60; i++)
+        kap_buf_addf(&lines, "m,host=small v=%d %d\nm,host=large v=%d %d\n", 10 + i % 3, i + 1, 1000 + i % 3, i + 1);
+    kap_buf_addf(&lines, "m,host=small v=%d 61\n", jump);
+    struct kap_runner *rig = script_rig(text);
+    kap_runner_collect(rig, "alert2", &out);
+    script_write(rig, lines.p);
+    kap_runner_free(rig);
+    int count = 0;
+    for (size_t i = 0; i < out.n; i++)
+        count += out.p[i] == '\n';
+    return count;
+}
+
+TEST(sigma_compares_a_point_with_its_own_group)
+{
+    assert_int_equal(count_outliers(".groupBy('host')", 500), 1);
+    assert_int_equal(count_outliers(".groupBy('host')", 12), 0);
+    assert_int_equal(count_outliers("", 500), 0);
+    assert_int_equal(count_outliers("", 5000), 1);
 }
 
 int main(void)

@@ -241,6 +241,13 @@ TEST(a_filled_task_goes_on_like_one_that_ran_all_the_time)
         check_filled(nodes[i / 2], i % 2);
 }
 
+/* The count() of each host goes on where that of its own past has ended. */
+TEST(an_alert_learns_the_past_of_each_group)
+{
+    check_filled("|movingAverage('v', 2)|alert().crit(lambda: count() > 160)", false);
+    check_filled("|movingAverage('v', 2)|alert().crit(lambda: count() > 160)", true);
+}
+
 /* The levels that receivers know stay, and nothing is sent. */
 TEST(outputs_are_closed)
 {

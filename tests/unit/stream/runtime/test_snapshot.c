@@ -37,6 +37,8 @@ static const char script[] =
     ".stateChangesOnly().flapping(0.2, 0.4).history(6).levelField('l')|log()\n"
     "s|alert().id('{{ .Group }}/{{ index .Tags \"h\" }}').crit(lambda: \"v\" > "
     "5.0).stateChangesOnly().levelField('l')|log()\n"
+    "s|alert().crit(lambda: sigma(\"v\") > 1.0).critReset(lambda: count() % 2 == 0).levelField('l')|log()\n"
+    "stream|from()|alert().crit(lambda: sigma(\"v\") > 1.0).levelField('l')|log()\n"
     "s|barrier().idle(2u)|window().period(9u).every(2u)|sum('v')|log()\n"
     "s|barrier().idle(5u).delete(TRUE)|cumulativeSum('v')|log()\n"
     "s|barrier().period(3u)|shift(1u)|log()\n"
