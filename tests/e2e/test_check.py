@@ -146,7 +146,6 @@ class Check(Scripts):
     def test_a_query_that_would_be_refused_when_enabled_is_a_warning(self):
         for query, words in (('SELECT v FRM cpu', 'failed to parse InfluxQL query: found FRM, expected FROM at line 1, char 10'),
                              ('SELECT v FROM cpu', 'a measurement needs its database and retention policy'),
-                             ('SELECT mean(v) FROM d.rp.cpu GROUP BY host', 'the GROUP BY of the query has no effect, use .groupBy()'),
                              ('SELECT v FROM other.rp.cpu', 'not allowed to request data from "other"."rp"')):
             script = f"dbrp \"d\".\"rp\"\nbatch\n    |query('{query}')\n        .period(1m)\n        .every(1m)\n"
             done = self.run_client('check', self.script(script))

@@ -26,7 +26,7 @@ struct kap_batch_source {
     struct kap_influxql *influxql;
     struct kap_cron *cron;     /* The cron schedule, or NULL if the node runs at `every_ns`. */
     bool counts_days;          /* The period is a number of calendar days, which may have 23 or 25 hours. */
-    struct kap_tz *query_zone; /* Time zone of these days, from the query's tz(). If it is NULL, `zone` applies. */
+    struct kap_tz *query_zone; /* The query's tz(), for days and intervals. If it is NULL, `zone` applies to days. */
 };
 
 /* The time range that one query covers. */
@@ -72,7 +72,7 @@ static enum kap_status init_influxql(struct kap_batch_source *s, struct kap_erro
     s->counts_days = zone.n && q->cron.n && q->period_ns > 0 && q->period_ns % (DAY_S * KAP_S) == 0;
     /* The parser has rejected unknown zones, so this fails only for "Local" or without zone files. Then `zone`
      * applies. */
-    if (s->counts_days)
+    if (zone.n)
         (void)kap_tz_new(zone, &s->query_zone, NULL);
     return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
 }
@@ -229,10 +229,13 @@ static struct range find_calendar_range(const struct kap_batch_source *s, int64_
 /* Returns the time range of a tick. Its start matters only for InfluxQL; a Flux query states its own start. */
 static struct range find_range(const struct kap_batch_source *s, int64_t tick_ns)
 {
-    if (s->counts_days)
-        return find_calendar_range(s, tick_ns);
     const int64_t stop_ns = tick_ns - s->offset_ns;
-    return (struct range){ stop_ns - (s->query ? s->query->period_ns : 0), stop_ns };
+    if (!s->query)
+        return (struct range){ stop_ns, stop_ns };
+    struct range r = s->counts_days ? find_calendar_range(s, tick_ns)
+                                    : (struct range){ stop_ns - s->query->period_ns, stop_ns };
+    kap_query_round_range(s->query, s->query_zone, &r.start_ns, &r.stop_ns);
+    return r;
 }
 
 int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns)
@@ -241,6 +244,8 @@ int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anch
     if (has_own_times(s) || !kap_batch_source_next_live_tick(s, anchor_ns, tick_ns, &next_ns))
         next_ns = tick_ns;
     const struct range r = find_range(s, next_ns);
+    if (s->query && kap_query_get_rounding_ns(s->query)) /* The next query may read the same intervals again. */
+        return KAP_MAX(r.start_ns, r.stop_ns - kap_query_get_rounding_ns(s->query));
     /* A `trickle` node subtracts the period from this time to get the oldest point that can still arrive. That must
      * also be right before a day of 25 hours. */
     return s->counts_days ? KAP_MIN(r.stop_ns, r.start_ns + s->query->period_ns) : r.stop_ns;

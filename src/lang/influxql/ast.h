@@ -166,7 +166,7 @@ struct ql_select {
     size_t nsources;
     /* The WHERE clause, or NULL. */
     struct ql_expr *condition;
-    /* The GROUP BY clause of the text. It is checked but never printed, because the task's dimensions replace it. */
+    /* The GROUP BY clause of the text. It is printed only as a part of the task's dimensions. */
     struct ql_expr **dims;
     size_t ndims;
     enum ql_fill fill;
@@ -197,7 +197,7 @@ struct kap_influxql {
     struct ql_select *select;
     /* The database and retention policy of each of `select->sources`, as an array for kap_influxql_sources(). */
     struct kap_influxql_source *sources;
-    /* The task's GROUP BY dimensions, which replace those of the text. */
+    /* The task's GROUP BY dimensions, which include those of the text. */
     struct kap_influxql_dim *dims;
     size_t ndims;
     /* The intervals of GROUP BY time() are aligned to the start of the queried range. */

@@ -167,7 +167,7 @@ static enum kap_status check_distinct(const struct ql_select *s, struct kap_erro
     return KAP_OK;
 }
 
-/* --- The GROUP BY clause of the text, which the task's dimensions replace later --- */
+/* --- The GROUP BY clause of the text --- */
 
 static bool is_time(const struct ql_expr *e)
 {
@@ -443,18 +443,6 @@ static enum kap_status check_interval(const struct ql_select *s, bool grouped, s
                                  : KAP_OK;
 }
 
-/* Returns true if the WHERE clause `e`, which may be NULL, has a comparison with "time" on its left side. */
-static bool has_time_condition(const struct ql_expr *e)
-{
-    if (!e || e->kind == QL_EXPR_PAREN)
-        return e && has_time_condition(e->right);
-    if (e->kind != QL_EXPR_BINARY)
-        return false;
-    if (e->op == QL_AND || e->op == QL_OR)
-        return has_time_condition(e->left) || has_time_condition(e->right);
-    return is_time(e->left);
-}
-
 enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err)
 {
     s->mix_error = find_mix_error(s);
@@ -463,18 +451,13 @@ enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err)
     KAP_TRY(check_distinct(s, err));
     for (size_t i = 0; i < s->nfields; i++)
         KAP_TRY(for_each_call(s->fields[i].expr, check_call, s, err));
-    if (!is_text_grouped_by_time(s))
-        return KAP_OK;
-    KAP_TRY(check_interval(s, true, err));
-    return has_time_condition(s->condition)
-               ? KAP_OK
-               : kap_fail(err, KAP_EINVAL, "aggregate functions with GROUP BY time require a WHERE time clause");
+    return is_text_grouped_by_time(s) ? check_interval(s, true, err) : KAP_OK;
 }
 
 enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool is_lenient, struct kap_error *err)
 {
     const bool grouped = kap_influxql_is_grouped_by_time(q);
-    if (is_lenient && (grouped || is_text_grouped_by_time(q->select)))
+    if (is_lenient && grouped)
         return KAP_OK;
     if (check_interval(q->select, grouped, err) == KAP_OK)
         return KAP_OK;

@@ -91,7 +91,6 @@ struct kap_influxql_summary kap_influxql_summarize(const struct kap_influxql *q)
     const struct ql_expr *condition = q->select->condition;
     if (condition)
         summarize_condition(condition, &summary);
-    summary.has_outer_or = condition && condition->kind == QL_EXPR_BINARY && condition->op == QL_OR;
     return summary;
 }
 

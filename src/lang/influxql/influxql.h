@@ -46,6 +46,8 @@ enum kap_influxql_dim_kind {
     KAP_INFLUXQL_TAG,
     /* Group by all tags (*). */
     KAP_INFLUXQL_STAR,
+    /* Group by the tags whose names match a regular expression. */
+    KAP_INFLUXQL_REGEX,
     /* Group by time intervals. */
     KAP_INFLUXQL_TIME,
 };
@@ -53,9 +55,13 @@ enum kap_influxql_dim_kind {
 /* A dimension, which is one item of a GROUP BY clause. */
 struct kap_influxql_dim {
     enum kap_influxql_dim_kind kind;
-    struct kap_str tag;          /* The tag's name, for KAP_INFLUXQL_TAG. */
+    struct kap_str tag;          /* The tag's name for KAP_INFLUXQL_TAG, or the pattern for KAP_INFLUXQL_REGEX. */
     int64_t every_ns, offset_ns; /* Length and offset of the intervals, for KAP_INFLUXQL_TIME. */
+    bool follows_now;            /* The offset is now(), so the intervals move with the queried range. */
 };
+/* Describes the dimension with the index `i` in the GROUP BY clause of the text. Returns false if there is no such
+ * dimension. Its `tag` is borrowed from `q`. */
+bool kap_influxql_get_text_dim(const struct kap_influxql *q, size_t i, struct kap_influxql_dim *ret);
 /* Replaces the GROUP BY clause of the text by a copy of `dims`, even if `n` is 0. Fails if more than one is
  * KAP_INFLUXQL_TIME. */
 enum kap_status kap_influxql_set_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
@@ -76,8 +82,6 @@ struct kap_influxql_summary {
     bool has_filter, has_numeric_filter;
     /* The durations in "time < now() - 1d" and "time > now() - 1d", or 0 if the WHERE clause has no such condition. */
     int64_t min_age_ns, max_age_ns;
-    /* The outermost operator of the WHERE clause is an OR without parentheses (see kap_influxql_print()). */
-    bool has_outer_or;
 };
 struct kap_influxql_summary kap_influxql_summarize(const struct kap_influxql *q);
 
@@ -137,13 +141,9 @@ struct kap_influxql_column {
  * `q` or allocated in `arena`. */
 bool kap_influxql_get_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
                              struct kap_influxql_column *ret);
-/* Returns true if the text has a GROUP BY clause but the task has set no dimensions, so that the printed query is not
- * grouped at all. */
-bool kap_influxql_drops_group_by(const struct kap_influxql *q);
 /* Checks that the selected functions suit the presence or absence of a time dimension. Call it after
  * kap_influxql_set_group_by(). It reports errors that InfluxDB would return on every run, such as "derivative aggregate
- * requires a GROUP BY interval". With `is_lenient`, any query with a time dimension passes, even if that is only in the
- * text's GROUP BY clause, which is replaced. */
+ * requires a GROUP BY interval". With `is_lenient`, any query with a time dimension passes. */
 enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool is_lenient, struct kap_error *err);
 /* Makes printing choose the offset of GROUP BY time() so that an interval starts at the start of the queried range. */
 void kap_influxql_align_group(struct kap_influxql *q);
@@ -152,9 +152,8 @@ void kap_influxql_align_group(struct kap_influxql *q);
  * or "linear". */
 enum kap_status kap_influxql_set_fill(struct kap_influxql *q, struct kap_value fill, struct kap_error *err);
 
-/* Appends the query's text, with "time >= START AND time < STOP" added to its WHERE clause. As the existing condition
- * gets no parentheses, the range applies only to the last operand of an outermost OR. GROUP BY has only the dimensions
- * from kap_influxql_set_group_by(), and never those of the text. */
+/* Appends the query's text, with "time >= START AND time < STOP" added to its WHERE clause. GROUP BY has only the
+ * dimensions from kap_influxql_set_group_by(), among which the caller includes those of the text. */
 void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out);
 /* Like kap_influxql_print(), but also replaces now() in the WHERE clause by `now_ns`. Use it to run a query as of a
  * past time. */

@@ -156,6 +156,7 @@ static void add_dim(struct kap_buf *b, const struct kap_influxql *q, const struc
     switch (d->kind) {
     case KAP_INFLUXQL_TAG: ql_ident_print(b, d->tag); break;
     case KAP_INFLUXQL_STAR: kap_buf_addc(b, '*'); break;
+    case KAP_INFLUXQL_REGEX: ql_expr_print(b, &(struct ql_expr){ .kind = QL_EXPR_REGEX, .text = d->tag }); break;
     case KAP_INFLUXQL_TIME:
         kap_buf_adds(b, "time(");
         kap_duration_format_influx(b, d->every_ns);
@@ -255,8 +256,10 @@ static void print_query(const struct kap_influxql *q, int64_t start_ns, int64_t 
     add_leading_clauses(out, s);
     kap_buf_adds(out, " WHERE ");
     if (s->condition) {
+        const bool is_or = s->condition->kind == QL_EXPR_BINARY && s->condition->op == QL_OR;
+        kap_buf_adds(out, is_or ? "(" : "");
         add_condition(out, s->condition, now_ns);
-        kap_buf_adds(out, " AND ");
+        kap_buf_adds(out, is_or ? ") AND " : " AND ");
     }
     add_time_range(out, start_ns, stop_ns);
     for (size_t i = 0; i < q->ndims; i++) {

@@ -30,6 +30,24 @@ bool kap_influxql_has_into(const struct kap_influxql *q)
     return q->select->target != NULL;
 }
 
+bool kap_influxql_get_text_dim(const struct kap_influxql *q, size_t i, struct kap_influxql_dim *ret)
+{
+    if (i >= q->select->ndims)
+        return false;
+    const struct ql_expr *e = q->select->dims[i];
+    if (e->kind == QL_EXPR_CALL) {
+        const bool has_offset = e->nargs == 2 && e->args[1]->kind == QL_EXPR_DURATION;
+        *ret = (struct kap_influxql_dim){ KAP_INFLUXQL_TIME, KAP_STR(""), e->args[0]->i, has_offset ? e->args[1]->i : 0,
+                                          .follows_now = e->nargs == 2 && !has_offset };
+    } else if (e->kind == QL_EXPR_WILDCARD) {
+        *ret = (struct kap_influxql_dim){ .kind = KAP_INFLUXQL_STAR, .tag = KAP_STR("") };
+    } else {
+        *ret = (struct kap_influxql_dim){ .kind = e->kind == QL_EXPR_REGEX ? KAP_INFLUXQL_REGEX : KAP_INFLUXQL_TAG,
+                                          .tag = e->text };
+    }
+    return true;
+}
+
 enum kap_status kap_influxql_set_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
                                           struct kap_error *err)
 {
@@ -94,11 +112,6 @@ bool kap_influxql_get_column(const struct kap_influxql *q, size_t i, struct kap_
     if (duplicates)
         ret->name = kap_str(kap_arena_printf(arena, "%.*s_%zu", KAP_STR_ARG(ret->name), duplicates));
     return true;
-}
-
-bool kap_influxql_drops_group_by(const struct kap_influxql *q)
-{
-    return q->select->ndims > 0 && q->ndims == 0;
 }
 
 void kap_influxql_align_group(struct kap_influxql *q)

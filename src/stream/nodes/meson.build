@@ -90,6 +90,7 @@ sources += files(
     'sources/lateness.c',
     'sources/query.c',
     'sources/query_flux.c',
+    'sources/query_intervals.c',
     'sources/query_prom.c',
     'sources/stream.c',
     'transforms/change_detect.c',

@@ -30,7 +30,8 @@ static struct query_rows *describe_rows(struct review *r, const struct kap_influ
             rows->bucket_ns = q->dims[i].every_ns;
     if (rows->bucket_ns) /* A range that begins within an interval has a further row. */
         rows->max_rows = (q->period_ns + rows->bucket_ns - 1) / rows->bucket_ns +
-                         !(q->align_group || (q->align && q->every_ns % rows->bucket_ns == 0));
+                         !(q->align_group || q->rounding == KAP_QUERY_ROUNDS_BOTH ||
+                           (q->align && q->every_ns % rows->bucket_ns == 0));
     else
         rows->max_rows = rows->summary.is_aggregated && q->ntimes == 0;
     return rows;
@@ -42,11 +43,7 @@ static void check_range(struct review *r, const struct query_rows *rows)
 {
     const struct kap_query *q = rows->config;
     const int64_t age_ns = q->offset_ns + q->period_ns;
-    if (rows->summary.has_outer_or)
-        review_add_hint(r, NULL, "intervals",
-                        "period() limits only the last operand of the OR, so the others read all of the past; put the "
-                        "condition in parentheses");
-    else if (rows->summary.min_age_ns >= age_ns && rows->summary.min_age_ns > 0)
+    if (rows->summary.min_age_ns >= age_ns && rows->summary.min_age_ns > 0)
         review_add_hint(r, NULL, "intervals",
                         "the query reads only the last %s, which its condition on time excludes; use offset() instead",
                         review_format_duration(r, age_ns));
@@ -68,12 +65,6 @@ static void check_buckets(struct review *r, const struct query_rows *rows)
         review_add_hint(r, NULL, "intervals",
                         "the query reads only %s, which does not fill an interval of time(%s); use a longer period()",
                         review_format_duration(r, q->period_ns), review_format_duration(r, rows->bucket_ns));
-    else if (rows->bucket_ns && rows->summary.adds_points && !q->align && !q->align_group && q->every_ns &&
-             review_has_below(r, r->node, &kap_node_alert))
-        review_add_hint(r, NULL, "intervals",
-                        "the first and last intervals of time(%s) are incomplete, so their counts and sums are too "
-                        "low; add align()",
-                        review_format_duration(r, rows->bucket_ns));
 }
 
 static void check_period(struct review *r, const struct flow *source, const struct query_rows *rows)

@@ -2,6 +2,7 @@
  * InfluxQL statement. The queries themselves are run by inputs/batch. */
 #include "stream/nodes/sources/query.h"
 
+#include "base/memory/mem.h"
 #include "base/time/cron.h"
 #include "stream/nodes/nodes.h"
 
@@ -92,8 +93,7 @@ static enum kap_status check_sources(const struct kap_influxql *q, const struct 
     return g->ndbrps ? kap_query_check_dbrps(q, g->dbrps, g->ndbrps, err) : KAP_OK;
 }
 
-/* Finds mistakes that the definition of a task accepts, but that make the query fail or lose its GROUP BY. They become
- * warnings. */
+/* Finds mistakes that the definition of a task accepts, but that make the query fail. They become warnings. */
 static enum kap_status precheck_config(const struct kap_graph_node *node, struct kap_error *err)
 {
     struct kap_influxql *influxql;
@@ -101,8 +101,6 @@ static enum kap_status precheck_config(const struct kap_graph_node *node, struct
     enum kap_status st = check_sources(influxql, node->graph, err);
     if (st == KAP_OK)
         st = kap_influxql_check_interval(influxql, false, err);
-    if (st == KAP_OK && kap_influxql_drops_group_by(influxql))
-        st = kap_fail(err, KAP_EINVAL, "the GROUP BY of the query has no effect, use .groupBy()");
     kap_influxql_free(influxql);
     return st;
 }
@@ -181,6 +179,55 @@ static enum kap_status set_group_by(void *config, struct kap_arena *arena, const
     return kap_group_by_set(&q->group_by, arena, tags, ntags, err);
 }
 
+/* Returns whether the node has this dimension already. Any time dimension of groupBy() replaces that of the text. */
+static bool has_dim(const struct kap_query *q, const struct kap_influxql_dim *d)
+{
+    for (size_t i = 0; i < q->ndims; i++)
+        if (q->dims[i].kind == d->kind && kap_str_eq(q->dims[i].tag, d->tag))
+            return true;
+    return false;
+}
+
+/* Adds a dimension of the text to those of groupBy(). */
+static void add_text_dim(struct kap_query *q, struct kap_arena *arena, struct kap_influxql_dim d)
+{
+    struct kap_influxql_dim *dims = KAP_ARENA_ARRAY(arena, struct kap_influxql_dim, q->ndims + 1);
+    for (size_t i = 0; i < q->ndims; i++)
+        dims[i] = q->dims[i];
+    d.tag = kap_arena_str(arena, d.tag);
+    dims[q->ndims++] = d;
+    q->dims = dims;
+    q->ntimes += d.kind == KAP_INFLUXQL_TIME;
+    q->align_group |= d.follows_now;
+    q->group_by.nargs += d.kind != KAP_INFLUXQL_TIME;
+    /* Only InfluxDB knows which tags a regular expression selects, as with *. */
+    q->group_by.has_star |= d.kind == KAP_INFLUXQL_STAR || d.kind == KAP_INFLUXQL_REGEX;
+    if (d.kind != KAP_INFLUXQL_TAG)
+        return;
+    struct kap_str *names = KAP_ARENA_ARRAY(arena, struct kap_str, q->group_by.names.n + 1);
+    for (size_t i = 0; i < q->group_by.names.n; i++)
+        names[i] = q->group_by.names.v[i];
+    names[q->group_by.names.n++] = d.tag;
+    q->group_by.names.v = names;
+}
+
+/* Completes the configuration from the text of the query. A text that does not parse is left to precheck_config() and
+ * open_query(), because a task with it can be defined. */
+static enum kap_status complete_config(const struct kap_graph_node *node, struct kap_error *err)
+{
+    struct kap_query *q = node->config;
+    struct kap_influxql *influxql;
+    struct kap_influxql_dim d;
+    if (kap_influxql_parse(q->text, &influxql, NULL) != KAP_OK)
+        return KAP_OK;
+    for (size_t i = 0; kap_influxql_get_text_dim(influxql, i, &d); i++)
+        if (!has_dim(q, &d))
+            add_text_dim(q, node->graph->arena, d);
+    kap_query_choose_rounding(node, influxql);
+    kap_influxql_free(influxql);
+    return KAP_OK;
+}
+
 static enum kap_status set_fill(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                                 struct kap_error *err)
 {
@@ -194,10 +241,12 @@ static enum kap_status set_fill(void *config, struct kap_arena *arena, const str
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(DURATION, struct kap_query, period_ns, "period", NULL,
-                "The time range of a query: from now - offset - period to now - offset. Required. With cron, and "
-                "tz() in the query, whole days are calendar days, which may have 23 or 25 hours. The schedule stays in "
-                "the zone of the server."),
+    KAP_PROP_AT(
+        DURATION, struct kap_query, period_ns, "period", NULL,
+        "The time range of a query: from now - offset - period to now - offset. Required. With cron, and "
+        "tz() in the query, whole days are calendar days, which may have 23 or 25 hours. The schedule stays in "
+        "the zone of the server. If a task alerts on a count or sum by time(), the range is moved back to whole "
+        "buckets. It keeps the running one if alerts directly below have only upper limits."),
     KAP_PROP_AT(DURATION, struct kap_query, every_ns, "every", NULL,
                 "The time between queries. Exclusive with cron; one of the two is needed. If InfluxDB is slow or "
                 "unavailable, or the server was down, missed queries are made later: the latest ten, or those of the "
@@ -221,8 +270,9 @@ static const struct kap_prop props[] = {
       .name = "groupBy",
       .signature = "(dimensions ...string, * or time(..))",
       .set = set_group_by,
-      .doc = "The tags to group by, * for all of them, and time(10m) or 10m for the length of the buckets. They become "
-             "the GROUP BY of the query. Each group is a batch." },
+      .doc =
+          "The tags to group by, * for all of them, and time(10m) or 10m for the length of the buckets. They are added "
+          "to the GROUP BY of the query, and replace its time(). Each group is a batch." },
     { .kind = KAP_PROP_FLAG,
       .name = "groupByMeasurement",
       .offset = offsetof(struct kap_query, group_by.by_name),
@@ -254,13 +304,15 @@ static int64_t get_interval_ns(const struct kap_graph_node *node)
 /* Returns how much older than its batch a point may be. */
 static int64_t get_span_ns(const struct kap_graph_node *node)
 {
-    return ((const struct kap_query *)node->config)->period_ns;
+    const struct kap_query *q = node->config;
+    int64_t span_ns;
+    return __builtin_add_overflow(q->period_ns, kap_query_get_rounding_ns(q), &span_ns) ? INT64_MAX : span_ns;
 }
 
 static struct kap_query_range get_range(const struct kap_graph_node *node)
 {
     const struct kap_query *q = node->config;
-    return (struct kap_query_range){ q->period_ns, q->offset_ns, .has_point_times = q->ntimes == 0 };
+    return (struct kap_query_range){ get_span_ns(node), q->offset_ns, .has_point_times = q->ntimes == 0 };
 }
 
 static enum kap_selection select_tags(const struct kap_graph_node *node, const struct kap_tags *tags)
@@ -295,6 +347,7 @@ const struct kap_node_type kap_node_query = {
     .config_size = sizeof(struct kap_query),
     .args = parse_args,
     .props = props,
+    .check = complete_config,
     .precheck = precheck_config,
     .run = &run,
 };

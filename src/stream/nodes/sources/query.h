@@ -9,6 +9,11 @@
 #include "stream/nodes/sources/absent.h"
 #include "stream/runtime/util.h"
 
+struct kap_tz;
+
+/* Which ends of a query's time range are moved back to a boundary of the intervals of GROUP BY time(). */
+enum kap_query_rounding { KAP_QUERY_ROUNDS_NOTHING, KAP_QUERY_ROUNDS_START, KAP_QUERY_ROUNDS_BOTH };
+
 /* The argument and the properties of a query node. */
 struct kap_query {
     /* The InfluxQL statement as written in the script. */
@@ -19,13 +24,15 @@ struct kap_query {
     struct kap_str cron;
     /* Whether queries run at multiples of `every_ns`, and whether time buckets begin at the start of the range. */
     bool align, align_group;
-    /* The tags or * of groupBy(), and the flag of groupByMeasurement(). */
+    /* The tags or * of `dims`, and the flag of groupByMeasurement(). */
     struct kap_group_by group_by;
-    /* All arguments of groupBy() in the script's order: tags, * and time(..). */
+    /* All arguments of groupBy() in the script's order (tags, * and time(..)), and then the further dimensions in the
+     * GROUP BY of the text. */
     struct kap_influxql_dim *dims;
     size_t ndims;
     /* Number of time(..) dimensions. With more than one, enabling the task fails. */
     size_t ntimes;
+    enum kap_query_rounding rounding;
     /* The argument of fill(): a string or a number, or KAP_MISSING if not set. */
     struct kap_value fill;
     /* Name of the [[influxdb]] section; empty for the default one. */
@@ -54,5 +61,14 @@ enum kap_status kap_query_parse(const struct kap_query *q, struct kap_influxql *
  * own. */
 enum kap_status kap_query_check_dbrps(const struct kap_influxql *q, const struct kap_dbrp *dbrps, size_t n,
                                       struct kap_error *err);
+
+/* --- query_intervals.c --- */
+/* Sets `rounding` of the node, whose parsed statement is `influxql`, and of the task's other queries, if the task
+ * alerts and the node counts or sums by time(). */
+void kap_query_choose_rounding(const struct kap_graph_node *node, const struct kap_influxql *influxql);
+/* Returns the length of the intervals to which the time range is rounded, or 0 if it is not. */
+int64_t kap_query_get_rounding_ns(const struct kap_query *q);
+/* Applies `rounding` to a time range. `zone` is that of the statement's tz(), or NULL. */
+void kap_query_round_range(const struct kap_query *q, const struct kap_tz *zone, int64_t *start_ns, int64_t *stop_ns);
 
 #endif

@@ -2,6 +2,7 @@
 #include "base/time/gotime.h"
 #include "base/memory/mem.h"
 #include "stream/nodes/nodes.h"
+#include "lang/tick/tick.h"
 #include "clock_changes.h"
 
 static struct kap_graph *graph;
@@ -109,6 +110,113 @@ TEST(queries_stay_within_the_databases_of_the_task)
     OK(kap_batch_source_check_dbrps(s, &own, 1, &err), &err);
     FAILS(kap_batch_source_check_dbrps(s, &other, 1, &err), &err,
           "batch query is not allowed to request data from \"d\".\"r\"");
+    done(s);
+}
+
+/* Opens the source of the last query of a script. */
+static struct kap_batch_source *open_script(const char *text)
+{
+    static const struct kap_registry registry = { .nodes = kap_node_types };
+    struct kap_tick_script *script;
+    struct kap_batch_source *s;
+    struct kap_error err;
+    OK(kap_tick_parse(kap_str(text), &script, &err), &err);
+    OK(kap_tick_eval(script, &(struct kap_tick_options){ .registry = &registry, .type = KAP_TASK_INVALID }, &graph,
+                     NULL, NULL, &err),
+       &err);
+    kap_tick_script_free(script);
+    size_t last = graph->n - 1;
+    while (graph->nodes[last]->type != &kap_node_query)
+        last--;
+    OK(kap_batch_source_new(graph->nodes[last], NULL, &s, &err), &err);
+    return s;
+}
+
+static void assert_query_ends(const char *script, const char *tick, const char *end)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_batch_source *s = open_script(script);
+    (void)kap_batch_source_write_query(s, at(tick), &text);
+    if (!kap_str_has_suffix(kap_buf_str(&text), kap_str(end)))
+        fail_msg("%s: %s", script, text.p);
+    done(s);
+}
+
+TEST(the_group_by_of_the_text_is_added_to_that_of_the_node)
+{
+    static const struct {
+        const char *clause, *properties, *sent;
+    } cases[] = {
+        { "host", "", "host" },
+        { "time(1m, 5s), *", "", "time(1m, 5s), *" },
+        { "/^h/, \"a b\"", "", "/^h/, \"a b\"" },
+        { "time(1m, now())", "", "time(1m, 27s)" },
+        { "host", ".groupBy('dc', time(1m))", "dc, time(1m, 0s), host" },
+        { "time(5m), host", ".groupBy('host', time(1m))", "host, time(1m, 0s)" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_FREE char *script = kap_asprintf(
+            "batch|query('SELECT mean(v) FROM d.r.m GROUP BY %s').period(5m).every(1m)%s", cases[i].clause,
+            cases[i].properties);
+        KAP_AUTO_FREE char *end = kap_asprintf("' GROUP BY %s", cases[i].sent);
+        assert_query_ends(script, "2020-01-01T10:07:27Z", end);
+    }
+}
+
+#define COUNT "batch|query('SELECT count(v) FROM d.r.m').every(10s)"
+#define MEAN "batch|query('SELECT mean(v) FROM d.r.m').every(10s)"
+#define TOO_FEW "|alert().crit(lambda: \"count\" < 50)"
+#define TOO_MANY "|alert().crit(lambda: \"count\" > 50)"
+
+TEST(alerts_on_counts_see_whole_intervals)
+{
+    static const struct {
+        const char *script, *start, *stop, *intervals;
+    } cases[] = {
+        { COUNT ".period(5m).groupBy(time(1m))" TOO_FEW, "02:00", "07:00", "1m, 0s" },
+        { COUNT ".period(1m).groupBy(time(1m))" TOO_FEW, "06:00", "07:00", "1m, 0s" },
+        { COUNT ".period(1m).groupBy(time(1m, 30s))" TOO_FEW, "05:30", "06:30", "1m, 30s" },
+        { COUNT ".period(90s).groupBy(time(1m)).alignGroup()" TOO_FEW, "05:27", "07:27", "1m, 27s" },
+        /* A burst does not wait for the end of its interval, unless the rows of that interval could hide it. */
+        { COUNT ".period(1m).groupBy(time(1m))" TOO_MANY, "06:00", "07:27", "1m, 0s" },
+        { COUNT ".period(1m).groupBy(time(1m))" TOO_MANY ".all()", "06:00", "07:00", "1m, 0s" },
+        { COUNT ".period(1m).groupBy(time(1m))" TOO_MANY ".critReset(lambda: \"count\" < 9)", "06:00", "07:00",
+          "1m, 0s" },
+        /* The other side of a join gets the same intervals. */
+        { "var c = " COUNT ".period(1m).groupBy(time(1m))\n" MEAN
+          ".period(1m).groupBy(time(1m))|join(c).as('a', 'b')" TOO_FEW,
+          "06:00", "07:00", "1m, 0s" },
+        /* These keep their range: no alert, no count, and a period that no interval fits into. */
+        { COUNT ".period(1m).groupBy(time(1m))|log()", "06:27", "07:27", "1m, 0s" },
+        { MEAN ".period(1m).groupBy(time(1m))" TOO_FEW, "06:27", "07:27", "1m, 0s" },
+        { COUNT ".period(10s).groupBy(time(1m))" TOO_FEW, "07:17", "07:27", "1m, 0s" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_FREE char *end = kap_asprintf(
+            "time >= '2020-01-01T10:%sZ' AND time < '2020-01-01T10:%sZ' GROUP BY time(%s)", cases[i].start,
+            cases[i].stop, cases[i].intervals);
+        assert_query_ends(cases[i].script, "2020-01-01T10:07:27Z", end);
+    }
+}
+
+TEST(whole_days_are_those_of_the_zone_of_the_query)
+{
+    static const char script[] = "batch|query('SELECT count(v) FROM d.r.m GROUP BY time(1d) "
+                                 "tz(\\'Europe/Berlin\\')').period(1d).every(1h)" TOO_FEW;
+    /* The 25th of October has 25 hours. */
+    assert_query_ends(
+        script, "2020-10-26T10:00:00Z",
+        "time >= '2020-10-24T22:00:00Z' AND time < '2020-10-25T23:00:00Z' GROUP BY time(1d, 0s) TZ('Europe/Berlin')");
+    assert_query_ends(
+        script, "2020-10-25T22:30:00Z",
+        "time >= '2020-10-23T22:00:00Z' AND time < '2020-10-24T22:00:00Z' GROUP BY time(1d, 0s) TZ('Europe/Berlin')");
+}
+
+/* A join would otherwise stop waiting for the batch of an interval that the next query reads again. */
+TEST(progress_does_not_pass_the_latest_whole_interval)
+{
+    struct kap_batch_source *s = open_script(COUNT ".period(5m).groupBy(time(1m))" TOO_FEW);
+    assert_int_equal(kap_batch_source_progress(s, 0, at("2020-01-01T10:07:27Z")), at("2020-01-01T10:06:00Z"));
     done(s);
 }
 

@@ -59,7 +59,7 @@ TEST(what_can_never_work_is_refused)
 TEST(text_is_canonical)
 {
     assert_prints("select mean( \"v\" ) as \"v\" from \"a\".\"rp\".cpu where host = 'a' or x>5",
-                  "SELECT mean(v) AS v FROM a.rp.cpu WHERE host = 'a' OR x > 5 AND " BOUNDS);
+                  "SELECT mean(v) AS v FROM a.rp.cpu WHERE (host = 'a' OR x > 5) AND " BOUNDS);
     assert_prints("SELECT * FROM m", "SELECT * FROM m WHERE " BOUNDS);
     assert_prints("SELECT max(\"f 1\") FROM \"d b\"..\"select\"",
                   "SELECT max(\"f 1\") FROM \"d b\"..\"select\" WHERE " BOUNDS);
