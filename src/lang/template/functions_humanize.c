@@ -148,27 +148,46 @@ static KAP_T_FN(fn_to_duration)
     return ok;
 }
 
-/* `parseDuration "1h30m"` returns the number of seconds. */
-static KAP_T_FN(fn_parse_duration)
+/* `formatTime LAYOUT TIME` of vmalert formats a time, or a number of Unix seconds. */
+static KAP_T_FN(fn_format_time)
+{
+    struct kap_tvalue time = a[1];
+    return (time.kind == KAP_T_TIME || fn_to_time(c, &a[1], 1, &time)) &&
+           kap_tmethod_find(time, KAP_STR("Format"))->call(c, time, a, ret);
+}
+
+/* `parseDurationTime "1h30m"` of vmalert returns a duration. */
+static KAP_T_FN(fn_parse_duration_time)
 {
     const bool is_negative = kap_str_has_prefix(a[0].s, KAP_STR("-"));
     int64_t ns;
     if (kap_duration_parse_prometheus(is_negative ? kap_strn(a[0].s.p + 1, a[0].s.n - 1) : a[0].s, &ns, c->err) !=
         KAP_OK)
         return false;
-    *ret = kap_t_float((double)(is_negative ? -ns : ns) / 1e9);
+    *ret = kap_t_duration(is_negative ? -ns : ns);
+    return true;
+}
+
+/* `parseDuration "1h30m"` returns the number of seconds. */
+static KAP_T_FN(fn_parse_duration)
+{
+    if (!fn_parse_duration_time(c, a, n, ret))
+        return false;
+    *ret = kap_t_float((double)ret->i / 1e9);
     return true;
 }
 
 /* The columns are: name, minimum and maximum number of arguments, implementation, template flags that enable the
  * function, and number of leading arguments that must be strings. */
 const struct kap_tfn kap_t_humanize_functions[] = {
+    { "formatTime", 2, 2, fn_format_time, KAP_TEMPLATE_PROMETHEUS, 1 },
     { "humanize", 1, 1, fn_humanize, KAP_TEMPLATE_PROMETHEUS },
     { "humanize1024", 1, 1, fn_humanize_1024, KAP_TEMPLATE_PROMETHEUS },
     { "humanizeDuration", 1, 1, fn_humanize_duration, KAP_T_DIALECTS },
     { "humanizePercentage", 1, 1, fn_humanize_percentage, KAP_TEMPLATE_PROMETHEUS },
     { "humanizeTimestamp", 1, 1, fn_humanize_timestamp, KAP_TEMPLATE_PROMETHEUS },
     { "parseDuration", 1, 1, fn_parse_duration, KAP_TEMPLATE_PROMETHEUS, 1 },
+    { "parseDurationTime", 1, 1, fn_parse_duration_time, KAP_TEMPLATE_PROMETHEUS, 1 },
     { "toDuration", 1, 1, fn_to_duration, KAP_TEMPLATE_PROMETHEUS },
     { "toTime", 1, 1, fn_to_time, KAP_TEMPLATE_PROMETHEUS },
     { 0 },

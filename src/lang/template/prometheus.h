@@ -1,6 +1,6 @@
 /* Templates in the labels and annotations of Prometheus alerting rules, such as "{{ $labels.instance }} is down". They
- * are Go templates (template.h) with Prometheus' functions and the variables $labels, $value, $externalLabels and
- * $externalURL. The node that evaluates a rule expands them for its alerts. A template is read-only after parsing, so
+ * are Go templates (template.h) with the functions and variables of Prometheus and vmalert, such as $labels, $value and
+ * $activeAt. The node that evaluates a rule expands them for its alerts. A template is read-only after parsing, so
  * several threads may expand it at once. */
 #ifndef KAP_LANG_TEMPLATE_PROMETHEUS_H
 #define KAP_LANG_TEMPLATE_PROMETHEUS_H
@@ -16,7 +16,15 @@ struct kap_rule_data {
     double value;
     /* Time of the rule's evaluation, which the template function `now` returns. */
     int64_t time_ns;
+    /* The rest is for vmalert's variables. These are the rule's $expr and $for, and the alert's $activeAt. */
+    struct kap_str expression;
+    int64_t for_ns, active_ns;
+    /* The numbers for $alertID and $groupID. */
+    int64_t alert_id, group_id;
 };
+
+/* Returns the value that a template sees as its dot. It is allocated in `arena`, and borrows from `data`. */
+struct kap_tvalue kap_rule_data_make_dot(const struct kap_rule_data *data, struct kap_arena *arena);
 
 /* Parses a label or annotation. `alert` is the rule's name, for error messages. Release the result with
  * kap_template_free(). */

@@ -161,11 +161,8 @@ static void mark_by_rule(const struct kap_event *ev, struct kap_str source, stru
         return;
     KAP_AUTO_ARENA struct kap_arena *scratch = kap_arena_new_small();
     const struct kap_tvalue labels = kap_t_tags(scratch, ev->tags);
-    const struct kap_tpair names[] = { { KAP_STR("Labels"), labels },
-                                       { KAP_STR("ExternalLabels"), labels },
-                                       { KAP_STR("ExternalURL"), kap_t_str(KAP_STR("")) },
-                                       { KAP_STR("Value"), kap_t_value(kap_value_f(1)) } };
-    copy_rendered_marks(t, kap_t_map(scratch, names, KAP_COUNT(names)), (struct kap_marked_texts){ 0 }, text, scratch);
+    const struct kap_rule_data data = { labels, labels, .value = 1, .expression = KAP_STR("up") };
+    copy_rendered_marks(t, kap_rule_data_make_dot(&data, scratch), (struct kap_marked_texts){ 0 }, text, scratch);
 }
 
 static void add_annotation(struct marker *m, const struct kap_event *ev, const struct kap_field *annotation,

@@ -109,6 +109,17 @@ static struct kap_point *make_instance_point(struct kap_node *n, const struct st
     return copy;
 }
 
+/* Returns the time from which `for` counts if the instance's series is present at `time_ns`. A pause postpones it. */
+static int64_t find_active_time(const struct kap_rule_instance *a, int64_t time_ns)
+{
+    int64_t paused_ns, active_ns;
+    if (a->is_firing || !a->is_missing || a->missing_ns >= time_ns ||
+        __builtin_sub_overflow(time_ns, a->missing_ns, &paused_ns) ||
+        __builtin_add_overflow(a->active_ns, paused_ns, &active_ns))
+        return a->active_ns;
+    return active_ns;
+}
+
 static const struct kap_rule_texts *get_texts(const struct kap_node *n, struct state *s)
 {
     if (!s->texts)
@@ -151,9 +162,15 @@ static void collect_sample(struct kap_node *n, void *state, void *gs, const stru
         return;
     const struct kap_value *v = kap_point_field(p, kap_sym_c("value"));
     const double value = v && v->type == KAP_FLOAT ? v->f : v && v->type == KAP_INT ? (double)v->i : (double)NAN;
-    struct kap_point alert = { .time_ns = r->time_ns };
-    kap_rule_texts_expand(get_texts(n, s), p, value, kap_node_scratch(n), &alert);
+    struct kap_arena *scratch = kap_node_scratch(n);
+    struct kap_rule_data data = kap_rule_texts_make_data(get_texts(n, s), p, value, scratch);
+    struct kap_point alert = { .time_ns = r->time_ns,
+                               .tags = kap_rule_texts_expand_labels(s->texts, p->tags, &data, scratch) };
     const struct kap_str id = make_id(n, s, alert.tags);
+    const struct kap_rule_instance *old = kap_map_get(s->instances, id);
+    data.active_ns = old ? KAP_MIN(r->time_ns, find_active_time(old, r->time_ns)) : r->time_ns;
+    data.alert_id = (int64_t)(kap_str_hash(id) >> 1);
+    kap_rule_texts_expand_annotations(s->texts, &data, scratch, &alert);
     if (kap_map_get(r->instances, id))
         r->duplicate_id = kap_strndup(id.p, id.n);
     else
@@ -299,17 +316,6 @@ static bool have_equal_annotations(const struct kap_point *a, const struct kap_p
             return false;
     }
     return a->nfields == b->nfields;
-}
-
-/* Returns the time from which `for` counts if the instance's series is present at `time_ns`. A pause postpones it. */
-static int64_t find_active_time(const struct kap_rule_instance *a, int64_t time_ns)
-{
-    int64_t paused_ns, active_ns;
-    if (a->is_firing || !a->is_missing || a->missing_ns >= time_ns ||
-        __builtin_sub_overflow(time_ns, a->missing_ns, &paused_ns) ||
-        __builtin_add_overflow(a->active_ns, paused_ns, &active_ns))
-        return a->active_ns;
-    return active_ns;
 }
 
 /* Updates the instance `a`, which comes from the response and replaces `old` (NULL if it is new). Emits its point if it

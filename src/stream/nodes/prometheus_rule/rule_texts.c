@@ -5,11 +5,12 @@
 #include "base/encoding/percent.h"
 #include "base/memory/mem.h"
 #include "base/network/url.h"
-#include "lang/template/prometheus.h"
 #include "stream/nodes/sources/query_prom.h"
 
 struct kap_rule_texts {
     const struct kap_rule_config *cfg;
+    /* The PromQL of the query above the node, borrowed from the graph. */
+    struct kap_str expression;
     /* The external labels of the [[prometheus]] section; a reference. */
     const struct kap_tags *external_labels;
     /* The URL of the expression's graph. */
@@ -50,6 +51,7 @@ struct kap_rule_texts *kap_rule_texts_new(const struct kap_graph_node *rule)
     struct kap_rule_texts *t = kap_calloc(1, sizeof *t + n * sizeof(struct kap_template *));
     struct kap_error err;
     t->cfg = c;
+    t->expression = ((const struct kap_query_prom *)rule->parents[0]->config)->text;
     for (size_t i = 0; i < n; i++) {
         const struct kap_str text = get_entry(c, i)->val;
         /* Parsing cannot fail here, as it has succeeded when the task was defined. */
@@ -57,7 +59,7 @@ struct kap_rule_texts *kap_rule_texts_new(const struct kap_graph_node *rule)
             (void)kap_rule_template_new(c->name, text, &t->templates[i], &err);
     }
     if (store)
-        read_store(t, store, ((const struct kap_query_prom *)rule->parents[0]->config)->text);
+        read_store(t, store, t->expression);
     else /* `kapacitor test` runs rules without a configuration. */
         t->external_labels = kap_tags_ref(kap_tags_empty);
     return t;
@@ -121,10 +123,8 @@ static void add_label(struct kap_rule_entries *to, struct kap_tag label)
         to->v[to->n++] = label;
 }
 
-/* Returns a new tag set with the external labels, those of the series, and those of the rule. For equal names the later
- * one in this order wins. */
-static const struct kap_tags *merge_labels(const struct kap_rule_texts *t, const struct kap_tags *series,
-                                           const struct kap_rule_data *data, struct kap_arena *scratch)
+const struct kap_tags *kap_rule_texts_expand_labels(const struct kap_rule_texts *t, const struct kap_tags *series,
+                                                    const struct kap_rule_data *data, struct kap_arena *scratch)
 {
     const size_t most = t->external_labels->n + series->n + t->cfg->labels.n;
     struct kap_rule_entries all = { KAP_ARENA_ARRAY(scratch, struct kap_tag, most + 1), 0 };
@@ -138,20 +138,27 @@ static const struct kap_tags *merge_labels(const struct kap_rule_texts *t, const
     return kap_tags_new(all.v, all.n);
 }
 
-void kap_rule_texts_expand(const struct kap_rule_texts *t, const struct kap_point *series, double value,
-                           struct kap_arena *scratch, struct kap_point *ret)
+struct kap_rule_data kap_rule_texts_make_data(const struct kap_rule_texts *t, const struct kap_point *series,
+                                              double value, struct kap_arena *scratch)
 {
-    const struct kap_rule_data data = { .labels = list_series_labels(series, scratch),
-                                        .external_labels = kap_t_tags(scratch, t->external_labels),
-                                        .external_url = kap_strn(kap_buf_str(&t->link).p, t->url_bytes),
-                                        .value = value,
-                                        .time_ns = series->time_ns };
+    return (struct kap_rule_data){ .labels = list_series_labels(series, scratch),
+                                   .external_labels = kap_t_tags(scratch, t->external_labels),
+                                   .external_url = kap_strn(kap_buf_str(&t->link).p, t->url_bytes),
+                                   .value = value,
+                                   .time_ns = series->time_ns,
+                                   .expression = t->expression,
+                                   .for_ns = t->cfg->for_ns,
+                                   .group_id = (int64_t)(kap_str_hash(t->cfg->group) >> 1) };
+}
+
+void kap_rule_texts_expand_annotations(const struct kap_rule_texts *t, const struct kap_rule_data *data,
+                                       struct kap_arena *scratch, struct kap_point *ret)
+{
     struct kap_field *fields = KAP_ARENA_ARRAY(scratch, struct kap_field, t->cfg->annotations.n + 1);
     for (size_t i = 0; i < t->cfg->annotations.n; i++) {
-        const struct kap_tag annotation = expand_entry(t, t->cfg->labels.n + i, &data, scratch);
+        const struct kap_tag annotation = expand_entry(t, t->cfg->labels.n + i, data, scratch);
         fields[i] = (struct kap_field){ annotation.key, kap_value_s(annotation.val) };
     }
     ret->fields = fields;
     ret->nfields = (uint32_t)t->cfg->annotations.n;
-    ret->tags = merge_labels(t, series->tags, &data, scratch);
 }

@@ -4,6 +4,7 @@
 #ifndef KAP_STREAM_NODES_RULE_TEXTS_H
 #define KAP_STREAM_NODES_RULE_TEXTS_H
 
+#include "lang/template/prometheus.h"
 #include "stream/nodes/prometheus_rule/rule.h"
 
 struct kap_rule_texts;
@@ -14,9 +15,16 @@ void kap_rule_texts_free(struct kap_rule_texts *t); /* Accepts NULL. */
 /* Returns the URL of the expression's graph in Prometheus, borrowed from `t`. It is empty if no Prometheus server is
  * configured. */
 struct kap_str kap_rule_texts_get_link(const struct kap_rule_texts *t);
-/* Expands the templates for a series with this value. Sets the fields of `*ret` to the annotations, which are allocated
- * in `scratch`, and its tags to the labels, a reference that the caller releases. */
-void kap_rule_texts_expand(const struct kap_rule_texts *t, const struct kap_point *series, double value,
-                           struct kap_arena *scratch, struct kap_point *ret);
+/* Returns the data for the templates of a series with this value, allocated in `scratch`. Its `active_ns` and
+ * `alert_id` are 0, because they follow from the labels. The caller sets them for the annotations. */
+struct kap_rule_data kap_rule_texts_make_data(const struct kap_rule_texts *t, const struct kap_point *series,
+                                              double value, struct kap_arena *scratch);
+/* Returns the labels of the alert for a series with these tags, a reference that the caller releases. They consist of
+ * the external labels, those of the series, and those of the rule. For equal names the later one in this order wins. */
+const struct kap_tags *kap_rule_texts_expand_labels(const struct kap_rule_texts *t, const struct kap_tags *series,
+                                                    const struct kap_rule_data *data, struct kap_arena *scratch);
+/* Sets the fields of `*ret` to the annotations, which are allocated in `scratch`. */
+void kap_rule_texts_expand_annotations(const struct kap_rule_texts *t, const struct kap_rule_data *data,
+                                       struct kap_arena *scratch, struct kap_point *ret);
 
 #endif

@@ -18,12 +18,20 @@ static void expect_rule(double value, const char *text, const char *want)
     KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const struct kap_tpair labels[] = { TEXT("job", "db"), TEXT("instance", "a.example.com:9100") };
-    const struct kap_rule_data data = { kap_t_string_map(a, labels, 2), kap_t_string_map(a, labels, 1),
-                                        KAP_STR("http://p/prom"), value, 1500000000 };
+    const struct kap_rule_data data = { kap_t_string_map(a, labels, 2),
+                                        kap_t_string_map(a, labels, 1),
+                                        KAP_STR("http://p/prom"),
+                                        value,
+                                        1500000000,
+                                        KAP_STR("a{b=\"c/d\"} > 1"),
+                                        300000000000,
+                                        1000000000,
+                                        7,
+                                        8 };
     struct kap_template *t;
     assert_int_equal(kap_rule_template_new(KAP_STR("A"), kap_str(text), &t, NULL), KAP_OK);
     assert_int_equal(kap_rule_template_expand(t, &data, a, &out), !strstr(want, "<error"));
-    assert_int_equal(kap_rule_template_has_query(t), strstr(text, "query") != NULL);
+    assert_int_equal(kap_rule_template_has_query(t), strstr(text, "query ") != NULL);
     STR_EQ(kap_buf_str(&out), want);
     kap_template_free(t);
 }
@@ -38,6 +46,24 @@ TEST(rules_have_variables_and_empty_missing_labels)
     expect_rule(2, "{{ $labels.instance | stripPort | title }} {{ stripDomain $labels.instance }}",
                 "A.Example.Com a:9100");
     expect_rule(2, "{{ range query \"up\" }}x{{ end }}{{ query \"up\" | first | value }} left", "NaN left");
+}
+
+TEST(rules_have_the_variables_and_functions_of_vmalert)
+{
+    expect_rule(
+        2,
+        "{{ $expr }} {{ $for }} {{ $activeAt.UnixMilli }} {{ $alertID }} {{ .GroupID }} {{ $type }} {{ $isPartial }}",
+        "a{b=\"c/d\"} > 1 5m0s 1000 7 8 prometheus false");
+    expect_rule(2, "{{ $expr|queryEscape}} {{ $expr | pathEscape }}",
+                "a%7Bb%3D%22c%2Fd%22%7D+%3E+1 a%7Bb=%22c%2Fd%22%7D%20%3E%201");
+    expect_rule(2, "{{ $expr | quotesEscape }} {{ $expr | jsonEscape }} {{ $expr | htmlEscape }}",
+                "a{b=\\\"c/d\\\"} > 1 \"a{b=\\\"c/d\\\"} > 1\" a{b=&#34;c/d&#34;} &gt; 1");
+    expect_rule(2, "{{ crlfEscape \"a\\r\\nb\" }} {{ ($activeAt.Add (parseDurationTime \"1h\")).Unix }}",
+                "a\\r\\nb 3601");
+    expect_rule(2, "{{ $activeAt | formatTime \"15:04:05\" }} {{ now | formatTime \"2006\" }}", "00:00:01 1970");
+    expect_rule(2, "{{ $expr := 3 }}{{ $expr }}", "3");
+    struct kap_template *t;
+    assert_int_equal(kap_rule_template_new(KAP_STR("A"), KAP_STR("{{ $expression }}"), &t, NULL), KAP_EINVAL);
 }
 
 TEST(numbers_are_humanized)

@@ -95,6 +95,23 @@ TEST(only_new_annotations_cause_an_event_and_at_most_every_five_minutes)
     assert_events("", "1234444444445", "F----F------F");
 }
 
+TEST(active_at_stays_while_the_series_is_present)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_runner *rig = open_rule(0, ".for(1m).annotation('link', '{{ $expr }} from {{ $activeAt.Unix }}.')"
+                                          ".label('since', '{{ $activeAt.Unix }}')");
+    static const char responses[] = "111.11";
+    static const char *const links[] = { NULL, "up > 0 from 60.", "up > 0 from 60.", "up > 0 from 60.",
+                                         NULL, "up > 0 from 300." };
+    kap_runner_collect(rig, "rule2", &out);
+    for (int i = 0; responses[i]; i++) {
+        kap_buf_reset(&out);
+        answer_tick(rig, responses[i], (i + 1) * KAP_MINUTE);
+        assert_true(links[i] ? strstr(kap_buf_str(&out).p, links[i]) != NULL : out.n == 0);
+    }
+    kap_runner_free(rig);
+}
+
 TEST(only_a_change_of_state_asks_for_a_checkpoint)
 {
     static const char responses[] = ".12345..", expected[] = "-C-C--C-";
