@@ -156,7 +156,8 @@ static const struct kap_prop influxdb_props[] = {
     TABLE("excluded-subscriptions", add_exclusion,
           "Databases and retention policies not to subscribe to. Default: { _kapacitor = [\"autogen\"] }."),
     INFLUXDB(STRING, kapacitor_hostname, "kapacitor-hostname",
-             "Host to which InfluxDB sends data. Default: advertise-address of [http], then hostname."),
+             "Host to which InfluxDB sends data. Default: advertise-address of [http], then hostname. An InfluxDB on "
+             "another machine gets an IP address in place of localhost."),
     INFLUXDB(INT, http_port, "http-port", "Port to which InfluxDB sends data. 0: the port of [http]."),
     INFLUXDB(STRING, udp_bind, "udp-bind",
              "IP address that receives subscriptions by UDP. Default: all addresses of this machine."),

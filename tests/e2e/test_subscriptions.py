@@ -12,6 +12,7 @@ import pathlib
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 import tempfile
 import threading
@@ -19,7 +20,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, free_ports, self_signed, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, free_ports, requires, self_signed, wait_for  # noqa: E402
 from influxdb import InfluxDB  # noqa: E402
 
 COUNT = '''stream
@@ -367,6 +368,32 @@ class Subscriptions(unittest.TestCase):
             a.client('kapacitor-ctl', 'member', 'remove', gone)
             del own[f'kapacitor-{gone}']
             wait_for('that of a removed member goes', lambda: destinations(influx) == own, 20)
+
+    @requires('namespaces')
+    def test_only_an_influxdb_on_this_machine_is_told_to_send_to_localhost(self):
+        """An address of the test's own network stands for another machine."""
+        remote = '10.77.0.1'
+        subprocess.run(['ip', 'address', 'add', f'{remote}/32', 'dev', 'lo'], check=True)
+        self.addCleanup(subprocess.run, ['ip', 'address', 'del', f'{remote}/32', 'dev', 'lo'], check=True)
+        influx = InfluxDB(self.folder)
+        self.addCleanup(influx.stop)
+        config = influx.folder / 'influxdb.conf'
+        config.write_text(config.read_text().replace(f'"127.0.0.1:{influx.http}"', f'":{influx.http}"'))
+        influx.start().query('CREATE DATABASE d')
+        cluster = Cluster(sys.argv[1], ['localhost'])
+        member, = cluster.members
+        member.set_influxdb(section(influx).replace('  kapacitor-hostname = "127.0.0.1"\n', ''))
+        member.config.write_text(member.config.read_text().replace(f'"127.0.0.1:{member.http}"', f'":{member.http}"'))
+        with cluster:
+            member.start()
+            define(member, 'count', COUNT)
+            for options, host in (({}, 'localhost'), ({'urls': [f'http://{remote}:{influx.http}']}, remote),
+                                  ({'kapacitor-hostname': 'localhost'}, 'localhost')):
+                if options:
+                    member.post('/config/influxdb/main', {'set': options})
+                wanted = [('ANY', [f'http://{host}:{member.http}'])]
+                wait_for(f'a subscription to {host}', lambda w=wanted: list(destinations(influx).values()) == w, 20)
+                arrives(influx, member, 'count', f'at-{host}-{len(options)}')
 
     def test_points_arrive_at_a_udp_section(self):
         cluster = Cluster(sys.argv[1], ['udp'])

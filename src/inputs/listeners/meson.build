@@ -7,5 +7,6 @@ sources += files(
     'reading.c',
     'tcp.c',
     'udp.c',
+    'subscriptions/own_host.c',
     'subscriptions/subscriptions.c',
 )

@@ -18,6 +18,7 @@
 #include "base/threads/thread.h"
 #include "base/threads/timer.h"
 #include "base/time/duration.h"
+#include "inputs/listeners/subscriptions/own_host.h"
 #include "net/influxdb/subscribe.h"
 
 #define RETRY_MIN_NS INT64_C(1000000000)
@@ -224,16 +225,20 @@ static bool is_udp(const struct kap_config_influxdb *c)
     return kap_str_is(c->subscription_protocol, "udp");
 }
 
-/* Returns the host under which InfluxDB reaches this server: kapacitor-hostname, or else the host of the API address
- * that it advertises to other members, or else its host name. */
-static struct kap_str get_own_host(const struct sync_round *round, const struct kap_config_influxdb *c)
+/* Finds the host under which InfluxDB reaches this server: kapacitor-hostname, or else the host of the API address
+ * that it advertises to other members, or else its host name. Only the first may be "localhost" for a remote InfluxDB.
+ */
+static enum kap_status find_own_host(const struct sync_round *round, const struct kap_config_influxdb *c,
+                                     struct kap_str *ret, struct kap_error *err)
 {
     const struct kap_subscriptions_options *o = &round->s->opt;
     const struct kap_str advertised = round->nmembers ? round->members[0].api_address : KAP_STR("");
     const struct kap_address a = kap_address_split(advertised);
+    const struct kap_config_http *http = kap_config_section(round->s->config, "http");
+    *ret = c->kapacitor_hostname.n ? c->kapacitor_hostname : a.has_port ? a.host : o->hostname;
     if (c->kapacitor_hostname.n)
-        return c->kapacitor_hostname;
-    return a.has_port ? a.host : o->hostname;
+        return KAP_OK;
+    return kap_subscriptions_replace_loopback(c, is_udp(c) ? c->udp_bind : http->bind_address, round->arena, ret, err);
 }
 
 static int64_t get_own_port(const struct sync_round *round, const struct kap_config_influxdb *c)
@@ -261,8 +266,8 @@ static bool is_receiver(const struct target_sync *l, struct kap_str host)
     return false;
 }
 
-/* Fills in the receivers and the options for kap_subscribe_plan(). */
-static void set_plan_options(struct target_sync *l)
+/* Fills in the receivers and the options for kap_subscribe_plan(). `host` is that of find_own_host(). */
+static void set_plan_options(struct target_sync *l, struct kap_str host)
 {
     const struct sync_round *round = l->round;
     const struct kap_subscriptions_options *so = &round->s->opt;
@@ -274,7 +279,6 @@ static void set_plan_options(struct target_sync *l)
     const bool alone = strcmp(l->target->member_of, round->cluster_id) != 0,
                by_cluster = kap_str_is(c->subscription_mode, "cluster");
     l->is_shared = by_cluster && !alone && !is_udp(c);
-    const struct kap_str host = get_own_host(round, c);
     l->options = (struct kap_subscribe_options){
         .protocol = c->subscription_protocol.n ? c->subscription_protocol : KAP_STR("http"),
         .receivers = l->receivers,
@@ -641,7 +645,9 @@ static enum kap_status sync_target(const struct sync_round *round, struct target
         t->count = 0;
         return KAP_OK;
     }
-    set_plan_options(l);
+    struct kap_str host;
+    KAP_TRY(find_own_host(round, c, &host, err));
+    set_plan_options(l, host);
     check_sockets(round->s, t, c);
     /* If this server's subscription name has changed, drop the old subscriptions. In a cluster, those named after the
      * cluster are left to the coordinator (see find_obsolete()). */
