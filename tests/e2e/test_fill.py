@@ -308,7 +308,7 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
             source.buckets = {'d': points}
             self.member.post('/config/influxdb/main', {'set': {'urls': [source.url]}})
             define(self.member, name, f"""stream|from().measurement('{name}').groupBy('host')|default().field('errors', 0.0)
-            |eval(lambda: "errors" * 100.0).as('e')|window().period(2h)|mean('e')|httpOut('out')""")
+            |eval(lambda: abs("errors") * 100.0).as('e')|window().period(2h)|mean('e')|httpOut('out')""")
             self.member.write(f'{name},host=a runs=1i {now}', 'd', precision='s')
             wait_for(f'the mean of 100 points from {getattr(source, "version", "1.6")}', lambda k=k: output(self.member, f'jobs{k}') == {'a': 12})
             self.member.request('DELETE', f'/kapacitor/v1/tasks/jobs{k}')

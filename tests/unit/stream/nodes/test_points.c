@@ -48,7 +48,7 @@ TEST(eval_makes_tags)
 TEST(an_error_drops_the_point_and_is_counted)
 {
     struct kap_runner *rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a')|log()");
-    script_write(rig, "m w=1 1\nm v=\"s\" 2\nm v=1 3\nm v=1i 4\n");
+    script_write(rig, "m w=1 1\nm v=\"s\" 2\nm v=1 3\nm v=true 4\n");
     assert_int_equal(script_errors(rig, "eval2"), 3);
     kap_runner_free(rig);
     rig = script_rig(FROM "|eval(lambda: \"v\" + 1.0).as('a').quiet()|log()");

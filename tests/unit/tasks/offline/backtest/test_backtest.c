@@ -254,7 +254,7 @@ TEST(errors_of_the_rule_are_shown)
 TEST(a_rule_that_fails_for_each_point_has_no_result)
 {
     static const char *const cases[][2] = {
-        { CPU "|eval(lambda: \"usage\" / 2).as('half')|alert().crit(lambda: \"half\" > 1)", "eval fails" },
+        { CPU "|eval(lambda: \"usage\" % 2).as('rest')|alert().crit(lambda: \"rest\" > 1)", "eval fails" },
         { CPU "\n|alert().warn(lambda: \"usage\" > 100).crit(lambda: \"usag\" > 1)", "new: line 2: alert fails" },
         { CPU "|window().period(2m).every(1m)|mean('usag')|alert().crit(lambda: \"mean\" > 1)", "mean fails" },
         { CPU ".where(lambda: \"hots\" == 'a')|alert().crit(lambda: \"usage\" > 1)", "from fails" },
