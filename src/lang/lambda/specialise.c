@@ -23,7 +23,7 @@ struct result {
 struct spec_ctx {
     const struct kap_lambda *l;
     struct kap_spec *spec;
-    /* Number of nodes so far that can fail: deferred errors, calls, and divisions with an integer result. */
+    /* Number of nodes so far that can fail: deferred errors, calls, and integer divisions whose divisor may be 0. */
     size_t nfallible;
 };
 
@@ -251,6 +251,12 @@ static struct result specialise_condition(struct spec_ctx *x, const struct kap_l
     return make_raising_code(x, side, KAP_BOOL, store_error(x, n, &b));
 }
 
+static bool may_divide_by_zero(const struct kap_operator_rule *rule, const struct kap_expr *divisor)
+{
+    return (rule->op == KAP_OP_DIV || rule->op == KAP_OP_MOD) && rule->left != KAP_FLOAT && rule->right != KAP_FLOAT &&
+           (divisor->kind != KAP_EXPR_LITERAL || divisor->value.i == 0);
+}
+
 /* Selects the rule for a binary operator. A type error propagates from arithmetic, and is deferred by other
  * operators. */
 static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnode *n)
@@ -280,7 +286,7 @@ static struct result specialise_binary(struct spec_ctx *x, const struct kap_lnod
     c->rule = rule;
     if (is_logical && can_left_fail)
         c->eval.b = decide_by_either_side;
-    x->nfallible += (rule->op == KAP_OP_DIV || rule->op == KAP_OP_MOD) && rule->ret != KAP_FLOAT;
+    x->nfallible += may_divide_by_zero(rule, n->right->e);
     return (struct result){ .type = (int)rule->ret, .code = c };
 }
 
