@@ -1,4 +1,5 @@
 sources += files(
+    'conversions/conversions.c',
     'escalation/acknowledgements.c',
     'escalation/announcement_event.c',
     'escalation/announcements.c',

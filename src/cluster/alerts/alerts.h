@@ -43,7 +43,7 @@ enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
 /* Appends the state of an event ID whose latest event is `last`, in the format of the outbox. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
 /* These two convert between an encoded row of the alert table (alerts/state/table/table.h) and its stored state, which
- * begins with a hash for earlier releases. The result of kap_alerts_unwrap_row() points into `state`. */
+ * begins with a hash of the row. The result of kap_alerts_unwrap_row() points into `state`. */
 void kap_alerts_wrap_row(struct kap_str packed, struct kap_buf *out);
 struct kap_str kap_alerts_unwrap_row(struct kap_str state);
 /* Begins to deliver. Call it on the control loop's thread, before the driver of the replicated log starts. */

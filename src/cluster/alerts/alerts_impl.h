@@ -104,7 +104,7 @@ struct kap_alerts {
         int64_t *due_ns;
         size_t first, cap;
     } delayed;
-    /* What release 0.2.0 has stored about contacts, until it is converted during the server's startup. May be NULL. */
+    /* The records that alerts_upgrade.c converts during the server's startup. May be NULL. */
     struct old_records *old_records;
     /* A scratch buffer for encoding a row. */
     struct kap_buf encoded_row;

@@ -511,7 +511,7 @@ static void load_event(void *ctx, struct kap_alert_key key, struct kap_str meta,
     kap_replog_load_event(a->replog, &e, meta, handlers, nhandlers);
 }
 
-/* Loads a stored state, which is the position of the log, a record of release 0.2.0, or a row. */
+/* Loads a stored state, which is the position of the log, a record for alerts_upgrade.c, or a row. */
 static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str encoded)
 {
     struct kap_alerts *a = ctx;

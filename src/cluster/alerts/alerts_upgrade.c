@@ -7,6 +7,7 @@
  * converts everything. internal/replication.h declares both. */
 #include "cluster/alerts/alerts_impl.h"
 
+#include "alerts/state/conversions/conversions.h"
 #include "base/containers/map.h"
 #include "base/memory/mem.h"
 #include "base/threads/activity.h"

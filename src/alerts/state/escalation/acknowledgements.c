@@ -34,8 +34,8 @@ struct ack_info {
     const struct kap_sym *sent_to;
 };
 
-/* Copies an acknowledgement into the struct ack_info at `ctx`. A handover of release 0.6.0 gets the time 0, because it
- * does not acknowledge the page that it causes. */
+/* Copies an acknowledgement into the struct ack_info at `ctx`. One that also notifies its person gets the time 0,
+ * because it does not acknowledge the page that it causes. */
 static void read_ack(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
     *(struct ack_info *)ctx = (struct ack_info){ a->notifies ? 0 : s->created_ns, a->covers_incident,

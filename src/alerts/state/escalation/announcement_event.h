@@ -1,6 +1,5 @@
 /* An announcement tells a chat who has acknowledged an alert (announcements.h). Its event is that of the alert, with
- * `nth` set to KAP_NTH_ACKNOWLEDGEMENT and three further fields at the end. A handover has a fourth one before them,
- * where release 0.5.0 ignores it.
+ * `nth` set to KAP_NTH_ACKNOWLEDGEMENT and three further fields at the end. A handover has a fourth one before them.
  *
  * Ownership and threads are as for any event (event.h). */
 #ifndef KAP_ALERTS_STATE_ANNOUNCEMENT_EVENT_H

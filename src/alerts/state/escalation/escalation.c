@@ -265,8 +265,8 @@ static bool notify_helpers(struct kap_reconcile *v, struct kap_escalation *e, co
     return may_any_respond;
 }
 
-/* Notifies the only people who get an acknowledged alert: a new shift, and those who were asked for help. A handover of
- * release 0.6.0 is an acknowledgement too, whose person is notified. */
+/* Notifies the only people who get an acknowledged alert: a new shift, those who were asked for help, and the person of
+ * an acknowledgement with `notifies` (alerts/silences/silence.h). */
 static void reconcile_acknowledged(struct kap_reconcile *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -495,8 +495,7 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     return true;
 }
 
-/* Returns the name of the handler's schedule, or an empty string if the handler does not escalate or is disabled. */
-static struct kap_str get_schedule_name(const struct kap_handler *h)
+struct kap_str kap_handler_get_schedule(const struct kap_handler *h)
 {
     return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
 }
@@ -534,7 +533,7 @@ static void collect_schedules(struct kap_reconcile *v, struct row_schedules *ret
     struct kap_handler *h;
     ret->n = ret->nnew = 0;
     for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
-        const struct kap_str name = get_schedule_name(h);
+        const struct kap_str name = kap_handler_get_schedule(h);
         if (name.n == 0 || kap_reconcile_get_latest(v)->is_internal_only)
             continue;
         const bool is_on = kap_due_check_hours(v, h), matches = kap_due_matches(v, h, v->alert->previous);
@@ -548,7 +547,7 @@ static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedul
 {
     const struct kap_handler *h;
     for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
-        if (kap_str_eq(get_schedule_name(h), kap_sym_str(schedule)))
+        if (kap_str_eq(kap_handler_get_schedule(h), kap_sym_str(schedule)))
             return true;
     return false;
 }
@@ -573,49 +572,4 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
     }
     if (notifies)
         kap_contacts_send_updates(v);
-}
-
-/* --- Rows of release 0.2.0 --- */
-
-/* Returns when the step's first contact was notified, or 0 if none was. Contacts that an earlier step names do not
- * count, because their entries got an address when that step was converted. */
-static int64_t find_converted_step_start(struct kap_reconcile *v, const struct kap_step_people *step)
-{
-    int64_t start_ns = 0;
-    for (size_t k = 0; k < step->n; k++)
-        for (size_t c = 0; c < step->v[k].n; c++) {
-            const struct kap_handler *h = step->v[k].contacts[c].handler;
-            const struct kap_nflog_entry *r = kap_nflog_find(v->alert, h->name, 0) ? kap_due_ensure_nflog_entry(v, h)
-                                                                                   : NULL;
-            if (r && (!start_ns || r->queued_ns < start_ns))
-                start_ns = r->queued_ns;
-        }
-    return start_ns;
-}
-
-/* Release 0.2.0 stored only what each contact was sent. The escalation continues at the last step with a notified
- * contact. */
-void kap_escalation_convert(struct kap_reconcile *v)
-{
-    const struct kap_handler *h;
-    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)) && v->alert->level != KAP_LEVEL_OK; i++) {
-        const struct kap_str schedule = get_schedule_name(h);
-        const struct kap_steps *steps = schedule.n ? kap_escalation_get_steps(v->ts, schedule, v->now_ns) : NULL;
-        struct kap_escalation e = { .round = 1, .level = v->alert->level, .round_ns = INT64_MAX };
-        int64_t starts_ns[KAP_SCHEDULE_STEPS] = { 0 };
-        for (size_t k = 0; steps && k < steps->n; k++) {
-            starts_ns[k] = find_converted_step_start(v, &steps->v[k]);
-            e.round_ns = starts_ns[k] ? KAP_MIN(e.round_ns, starts_ns[k]) : e.round_ns;
-            e.step = starts_ns[k] ? (uint8_t)k : e.step;
-        }
-        struct kap_escalation *to = e.round_ns < INT64_MAX && !kap_escalation_find(v->alert, schedule)
-                                        ? kap_escalation_add(v->alert, kap_sym(schedule))
-                                        : NULL;
-        if (!to)
-            continue;
-        e.schedule = to->schedule;
-        for (size_t k = 1; k <= e.step; k++)
-            e.steps_ms[k] = (uint32_t)KAP_MIN(KAP_MAX(starts_ns[k] - e.round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
-        *to = e;
-    }
 }

@@ -147,7 +147,7 @@ void kap_event_json(const struct kap_event *ev, struct kap_json *j)
 /* --- Binary form --- */
 
 /* The version byte also carries two flags. Version 1 had no default details. Version 3 equals 2, but marks a quiet
- * event, so that older releases do not process it as a normal one. Versions 4 and 5 are 2 and 3 with `from_labels`. */
+ * event, so that no reader takes it for a normal one. Versions 4 and 5 are 2 and 3 with `from_labels`. */
 enum { EVENT_VERSION = 2, EVENT_VERSION_QUIET = 3, EVENT_VERSION_LABELS = 4, EVENT_VERSION_MAX = 5 };
 #define EVENT_SERIES_MAX 16384 /* Decoding rejects an event with more series than this. */
 

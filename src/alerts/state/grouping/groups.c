@@ -304,8 +304,8 @@ static bool has_entry_without_handler(const struct kap_active_alert *o)
     return false;
 }
 
-/* Returns the address of the group that the row joins. Releases up to 0.6.0 put all alerts without a rule into one
- * incident. An alert that is open there stays, because a new incident would page again for it. */
+/* Returns the address of the group that the row joins. An alert that needs an incident of its own stays in a shared one
+ * in which it is open already, because a new incident would page again for it. */
 static uint64_t choose_group(const struct kap_active_alert *o, const struct kap_handler *h, const struct kap_event *ev)
 {
     const struct kap_nflog_entry *shared = needs_own_incident(h, ev)

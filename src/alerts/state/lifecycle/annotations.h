@@ -14,7 +14,7 @@ struct kap_annotation {
     struct kap_str id, name, text;
 };
 
-/* Appends the command that calls kap_annotation_apply() on the leader. A leader of release 0.6.0 ignores it. */
+/* Appends the command that calls kap_annotation_apply() on the leader. */
 void kap_command_annotate(const struct kap_annotation *a, struct kap_buf *out);
 /* Sets the annotation in all topics in which the alert is open. The caller holds the lock of the topics. */
 void kap_annotation_apply(struct kap_topics *ts, const struct kap_annotation *a, struct kap_effects *effects);

@@ -104,17 +104,15 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
 {
     const uint64_t key = kap_alert_source_make_key(who->task, who->group);
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
-    const bool is_silent = since_s != 0;
     struct kap_active_alert *o;
     for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
         struct kap_alert_source *s = kap_alert_source_find(o, who->rule, key);
-        if (!s || s->time_ns > last_ns || is_silent == (s->status == KAP_SOURCE_SILENT) ||
+        if (!s || s->time_ns > last_ns || s->status == KAP_SOURCE_SILENT ||
             (who->id.n && !kap_str_eq(who->id, kap_row_get_name(o).id)))
             continue;
-        set_status(ts, s, is_silent ? KAP_SOURCE_SILENT : KAP_SOURCE_RETURNED, is_silent ? since_s : s->status_s);
-        if (is_silent)
-            kap_row_set_timer(ts, o, 0);
-        if (is_silent && hides_later_failure(ts, o, wall_ns))
+        set_status(ts, s, KAP_SOURCE_SILENT, since_s);
+        kap_row_set_timer(ts, o, 0);
+        if (hides_later_failure(ts, o, wall_ns))
             kap_row_renew(ts, o, wall_ns);
         kap_effects_add_change(ts, effects, o);
     }
@@ -123,7 +121,7 @@ void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who,
 void kap_command_has_data(const struct kap_alert_lookup *who, uint32_t data_s, struct kap_buf *out)
 {
     kap_command_no_data(who, INT64_MAX, 0, out);
-    kap_add_u64(out, data_s); /* A leader of release 0.6.0 ignores this, and marks the alerts as returned. */
+    kap_add_u64(out, data_s);
 }
 
 void kap_no_data_unmark(struct kap_topics *ts, const struct kap_alert_lookup *who, uint32_t data_s,

@@ -29,7 +29,7 @@ enum kap_source_status {
     /* The source has had no data since `status_s`. */
     KAP_SOURCE_SILENT,
     /* The source was silent since `status_s`. It has data again, which its alert node has not evaluated yet. Only
-     * the nodes of release 0.6.0 report this. */
+     * stored rows have this status. */
     KAP_SOURCE_RETURNED,
 };
 
@@ -52,7 +52,7 @@ void kap_command_has_data(const struct kap_alert_lookup *who, uint32_t data_s, s
 /* Executes the second command on the leader. */
 void kap_no_data_unmark(struct kap_topics *ts, const struct kap_alert_lookup *who, uint32_t data_s,
                         struct kap_effects *effects);
-/* Executes the first one. A node of release 0.6.0 reports a return with a `since_s` of 0. */
+/* Executes the first one. */
 void kap_no_data_mark(struct kap_topics *ts, const struct kap_alert_lookup *who, int64_t last_ns, uint32_t since_s,
                       struct kap_effects *effects);
 /* Ends the row's acknowledgement, and makes the alert due again wherever it is open. The caller logs the change. */

@@ -384,7 +384,7 @@ void kap_posted_close(struct kap_topics *ts, const struct kap_close *c, struct k
 void kap_posted_remember_close(struct kap_topics *ts, const struct kap_close *c)
 {
     struct kap_alert_table *table = &ts->table;
-    if (!kap_absence_lasts(&table->absence) || c->time_ns == 0)
+    if (!kap_absence_lasts(&table->absence))
         return;
     if (!table->closes)
         table->closes = kap_map_new();

@@ -35,7 +35,7 @@ void kap_posted_apply(struct kap_topics *ts, const struct kap_post *p, struct ka
 /* The statement that an open-ended alert is over. */
 struct kap_close {
     struct kap_str id;
-    /* When a member received the statement, or 0 if that member is too old to report it. */
+    /* When a member received the statement. */
     int64_t time_ns;
     /* The statement was applied during an absence (absence.h), and is repeated for the members that were absent. */
     bool is_repeated;

@@ -48,7 +48,7 @@ static const struct kap_sym *get_name(struct kap_reader *r)
 
 /* --- The fields that the leader decides --- */
 
-/* Positions in the upper half of the flags of an entry. Release 0.4.0 ignores them, but cannot read the thread. */
+/* Positions in the upper half of the flags of an entry. */
 enum { ANNOUNCED_SHIFT = 32, HAS_THREAD_SHIFT = 48, RESULT_DELAY_SHIFT = 49 };
 
 static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_buf *out)
@@ -62,7 +62,7 @@ static void encode_nflog_entry(const struct kap_nflog_entry *entry, struct kap_b
                            entry->is_to_former_address };
     for (size_t i = 0; i < KAP_COUNT(flags); i++)
         add_bits(&b, flags[i], 1);
-    add_bits(&b, entry->possible_levels, 4); /* Earlier releases write 0 for these bits, and ignore them. */
+    add_bits(&b, entry->possible_levels, 4);
     add_bits(&b, entry->is_acknowledged, 1);
     add_bits(&b, entry->was_acknowledged, 1);
     add_bits(&b, entry->is_unanswered, 1);
@@ -123,11 +123,11 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     add_bits(&b, e->level, 2);
     add_bits(&b, e->is_paused, 1);
     add_bits(&b, e->reached_nobody, 1);
-    add_bits(&b, e->help_step, 4); /* Release 0.5.0 writes 0 from here on, and ignores these bits. */
+    add_bits(&b, e->help_step, 4);
     add_bits(&b, e->is_only_acknowledged, 1);
     add_bits(&b, e->is_complete, 1);
     add_bits(&b, e->has_returned, 1);
-    add_bits(&b, e->is_exhausted, 1); /* Release 0.6.0 does the same from here on. */
+    add_bits(&b, e->is_exhausted, 1);
     add_sym(out, e->schedule);
     kap_add_u64(out, b.v);
     kap_add_u64(out, e->round);
@@ -223,7 +223,6 @@ void kap_decisions_decode(struct kap_active_alert *alert, struct kap_reader *r)
 static void encode_source(const struct kap_active_alert *alert, const struct kap_alert_source *s, struct kap_buf *out)
 {
     add_sym(out, s->rule == alert->rule ? NULL : s->rule);
-    /* Releases up to 0.5.0 write 0 for the status and its time, and ignore them. */
     const uint64_t status = s->status || s->expires_ns ? (unsigned)s->status | (uint64_t)s->status_s << 2 : 0;
     kap_add_u64(out, (unsigned)s->level | (unsigned)s->has_latest_event << 2 | status << 3);
     kap_add_le64(out, s->key);

@@ -37,11 +37,9 @@ enum command {
     SET_THREAD,
     UNEVALUATED,
     NO_DATA = 20,
-    /* This is no flag of UNANSWERED, because a leader of release 0.6.0 has to ignore it. */
     CALL_WITHOUT_KEY = 25,
     CLOSE = 30,
     PING,
-    /* This has a kind of its own, because release 0.6.0 would also close an alert that was posted again. */
     REPEATED_CLOSE,
     ANNOTATE = 40,
     FORWARD,
@@ -223,7 +221,7 @@ static void continue_row(struct kap_topics *ts, struct kap_active_alert *o, cons
             copy_row(ts, o, who->named, who, false, effects);
         return;
     }
-    if (row.id.n == 0) { /* An earlier release stored an empty ID. The group continues under the default ID. */
+    if (row.id.n == 0) { /* A stored row may have an empty ID. The group continues under the default ID. */
         kap_sources_end(ts, o, effects, get_end_reason,
                         &(struct end_filter){ s->key, s->rule, INT64_MAX, "its ID was empty" });
         return;
@@ -318,7 +316,7 @@ static void execute_no_data(struct kap_topics *ts, struct kap_reader *r, struct 
     const uint32_t data_s = r->in.n ? (uint32_t)kap_get_u64(r, "time") : 0; /* kap_command_has_data() adds this. */
     if (!r->bad && data_s)
         kap_no_data_unmark(ts, &who, data_s, effects);
-    else if (!r->bad)
+    else if (!r->bad && since_s)
         kap_no_data_mark(ts, &who, last_ns, since_s, effects);
 }
 
@@ -328,7 +326,7 @@ void kap_command_end_group(const struct kap_alert_lookup *who, int64_t last_ns, 
 {
     add_group(END_GROUP, who, out);
     add_time(out, last_ns);
-    if (reason) /* A leader of release 0.4.0 ignores the rest of the command. */
+    if (reason)
         kap_buf_adds(out, reason);
 }
 
@@ -475,7 +473,7 @@ void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int
     kap_add_str(out, row.id);
     kap_add_str(out, handler);
     add_time(out, sent_ns);
-    kap_add_u64(out, miss == KAP_MISS_UNDELIVERABLE); /* Release 0.5.0 neither writes nor reads this. */
+    kap_add_u64(out, miss == KAP_MISS_UNDELIVERABLE);
 }
 
 static void execute_miss(struct kap_topics *ts, struct kap_reader *r, enum kap_miss miss, struct kap_effects *effects)
@@ -483,7 +481,7 @@ static void execute_miss(struct kap_topics *ts, struct kap_reader *r, enum kap_m
     struct kap_active_alert *o = get_row(ts, r);
     const struct kap_str handler = kap_get_bytes(r, "handler");
     const int64_t sent_ns = get_wall_time(r);
-    if (r->in.n && kap_get_u64(r, "flags"))
+    if (kap_get_u64(r, "flags"))
         miss = KAP_MISS_UNDELIVERABLE;
     if (o && !r->bad && o->level != KAP_LEVEL_OK && kap_contacts_note_unanswered(ts, o, handler, sent_ns, miss))
         kap_effects_add_change(ts, effects, o);
@@ -626,13 +624,13 @@ void kap_command_close(const struct kap_close *c, struct kap_buf *out)
 {
     kap_add_u64(out, c->is_repeated ? REPEATED_CLOSE : CLOSE);
     kap_add_str(out, c->id);
-    add_time(out, c->time_ns); /* Release 0.6.0 neither writes nor reads this. */
+    add_time(out, c->time_ns);
 }
 
 static void read_and_close(struct kap_topics *ts, struct kap_reader *r, bool is_repeated, struct kap_effects *effects)
 {
     struct kap_close c = { .id = kap_get_bytes(r, "event"), .is_repeated = is_repeated };
-    c.time_ns = r->in.n ? get_wall_time(r) : 0;
+    c.time_ns = get_wall_time(r);
     if (!r->bad)
         kap_posted_close(ts, &c, effects);
 }

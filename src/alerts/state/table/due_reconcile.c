@@ -4,6 +4,7 @@
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/conversions/conversions.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/evaluations.h"
 #include "base/memory/mem.h"
@@ -19,7 +20,7 @@ static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, s
 {
     const enum kap_level previous = r->level != level ? r->level : level ? KAP_LEVEL_OK : v->alert->previous;
     /* A handler that gets every event keeps its entry when it gets another address, but that address was never sent the
-     * alert. Entries of release 0.4.0 have the version of the definition alone. */
+     * alert. A stored entry may have the version of the definition alone. */
     const bool is_handler_changed = level != KAP_LEVEL_OK && kap_handler_gets_every_event(h) && r->handler_version &&
                                     r->handler_version != h->version &&
                                     r->handler_version != kap_due_get_handler_version(h);
@@ -176,6 +177,6 @@ void kap_due_assume_nflog(struct kap_reconcile *v)
         kap_nflog_assume_sent(r, o->assumed_level, o->assumed_level != KAP_LEVEL_OK && was_sent, v->now_ns - 1);
         kap_nflog_compare_level(r, o->state->level);
     }
-    kap_escalation_convert(v);
+    kap_convert_escalations(v);
     o->is_nflog_assumed = false;
 }

@@ -51,7 +51,7 @@ void kap_nflog_init(struct kap_nflog_entry *entry, const struct kap_sym *handler
 void kap_nflog_load(struct kap_nflog_entry *entry, const struct kap_nflog_entry *stored)
 {
     *entry = *stored;
-    entry->was_acknowledged |= entry->is_acknowledged; /* Release 0.4.0 has only the second flag. */
+    entry->was_acknowledged |= entry->is_acknowledged; /* A stored entry may have only the second flag. */
     entry->is_from_reconcile |= entry->is_to_former_address;
     if (entry->listed_result == KAP_RESULT_QUEUED)
         entry->listed_result = KAP_RESULT_NONE;

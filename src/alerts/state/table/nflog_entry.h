@@ -120,8 +120,8 @@ bool kap_nflog_is_legal(const struct kap_nflog_entry *entry);
 /* --- Creating and copying --- */
 /* Makes the entry that of a destination that was sent nothing yet. */
 void kap_nflog_init(struct kap_nflog_entry *entry, const struct kap_sym *handler, struct kap_destination to);
-/* Replaces the entry by one from the disk or from another member. That may be of an older release or damaged, so what
- * is not legal in it is corrected. */
+/* Replaces the entry by one from the disk or from another member. That may be old or damaged, so what is not legal in
+ * it is corrected. */
 void kap_nflog_load(struct kap_nflog_entry *entry, const struct kap_nflog_entry *stored);
 /* Records that the destination is assumed to have accepted `level` at `queued_ns`, although the entry has no such
  * notification. `is_open` is false if its handler has skipped the alert. */
@@ -180,7 +180,7 @@ bool kap_nflog_note_listed_result(struct kap_nflog_entry *entry, const struct ka
                                   enum kap_level row_level);
 /* Records the result of the latest or an earlier notification. Returns true if the row has to be reconciled. */
 bool kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n);
-/* Records that the destination has accepted `level` at `wall_ns`, from a dead letter or from release 0.2.0. */
+/* Records that the destination has accepted `level` at `wall_ns`, from a dead letter or from converted data. */
 void kap_nflog_note_accepted(struct kap_nflog_entry *entry, enum kap_level level, enum kap_level row_level,
                              int64_t wall_ns);
 /* Records that a former leader's notification of `level` has arrived, perhaps after the entry's own. A pending one will

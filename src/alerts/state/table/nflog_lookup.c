@@ -66,8 +66,7 @@ static void copy_from_orphan(const struct kap_active_alert *o, struct kap_nflog_
 }
 
 /* Finds an entry of the handler that may follow it to a new address, and sets that address. This applies to a handler
- * that gets every event, and to a contact that release 0.2.0 stored without an address. Returns NULL if there is
- * none. */
+ * that gets every event, and to a converted contact, which has no address yet. Returns NULL if there is none. */
 static struct kap_nflog_entry *readdress_entry(const struct kap_active_alert *o, const struct kap_handler *h,
                                                struct kap_destination to)
 {

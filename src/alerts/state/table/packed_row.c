@@ -263,8 +263,7 @@ static void delete_row(struct kap_topics *ts, struct kap_row_name row)
     kap_unlock(&ts->lock);
 }
 
-/* Extends a posted firing that has expired, so that its sender can post it again before it ends. */
-static void extend_expired_firing(struct kap_alert_source *s, int64_t wall_ns)
+void kap_alert_source_extend_if_expired(struct kap_alert_source *s, int64_t wall_ns)
 {
     if (s->level != KAP_LEVEL_OK && s->expires_ns && s->expires_ns <= wall_ns)
         s->expires_ns = wall_ns + KAP_REPOST_GRACE_NS;
@@ -281,7 +280,7 @@ void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct 
     replace_row(&l, wall_ns);
     const struct kap_active_alert *o = kap_state_find(l.t, row.id)->active_alert;
     for (size_t i = 0; o && (from_disk || !l.parts.is_complete) && i < o->nsources; i++)
-        extend_expired_firing(&o->sources[i], wall_ns);
+        kap_alert_source_extend_if_expired(&o->sources[i], wall_ns);
     finish_loading(&l, wall_ns);
 }
 
@@ -333,41 +332,4 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert);
     finish_loading(&l, wall_ns);
     return true;
-}
-
-/* --- What release 0.2.0 stored separately from its states --- */
-
-bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
-                                enum kap_level level, int64_t wall_ns)
-{
-    kap_lock(&ts->lock);
-    struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
-    if (o) {
-        struct kap_nflog_entry *r = NULL;
-        for (size_t i = 0; i < o->nflog_count; i++)
-            r = kap_str_eq(kap_sym_str(o->nflog[i].handler), contact) ? &o->nflog[i] : r;
-        if (!r)
-            r = kap_nflog_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
-        kap_nflog_note_level_change(r); /* An earlier record of the contact may have had the row's level. */
-        kap_nflog_note_accepted(r, level, o->level, wall_ns);
-        r->queued_ns = wall_ns;
-        o->assumed_level = o->is_nflog_assumed ? o->assumed_level : o->state->sent_level;
-        o->is_nflog_assumed = true;
-        kap_row_note_change(ts, o);
-    }
-    kap_unlock(&ts->lock);
-    return o;
-}
-
-bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns)
-{
-    kap_lock(&ts->lock);
-    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
-    const bool converts = o && o->is_nflog_assumed && o->nsources == 1 && o->sources[0].expires_ns && ends_ns > 0;
-    if (converts) {
-        o->sources[0].expires_ns = ends_ns;
-        extend_expired_firing(&o->sources[0], kap_clock_wall(ts->opts.clock));
-    }
-    kap_unlock(&ts->lock);
-    return converts;
 }

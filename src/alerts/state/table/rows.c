@@ -276,8 +276,8 @@ struct kap_str kap_row_get_representative(struct kap_topics *ts, const struct ka
     return kap_state_get_event(ts, o->topic, o->state);
 }
 
-/* The topic and the quiet flag are overwritten, because release 0.2.0 copied states between topics, and marked silenced
- * events as quiet. */
+/* The topic and the quiet flag are overwritten, because a converted row may have the event of another topic, or a
+ * silenced one that is marked as quiet. */
 struct kap_event *kap_row_decode_event(const struct kap_active_alert *o, struct kap_str bytes)
 {
     struct kap_event *ev;

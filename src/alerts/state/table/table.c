@@ -60,7 +60,7 @@ static void add_handler(struct kap_decision *d, struct internals *in, struct kap
     d->in_order[d->nin_order++] = h->id;
 }
 
-/* The events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
+/* The events of `aggregate`, of other programs and of converted rows have no rule. */
 const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev)
 {
     if (ev->rule)

@@ -237,11 +237,6 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
 /* Updates a row from its last event at the start, for the case that the event was stored but the resulting row was
  * not. */
 void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct kap_event *last);
-/* These two import what release 0.2.0 stored separately from its states: the level that a contact was sent, and the
- * expiry of a posted alert. They return false if there is no row that the data applies to. */
-bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
-                                enum kap_level level, int64_t wall_ns);
-bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns);
 
 /* --- Queries, for any thread --- */
 

@@ -261,8 +261,8 @@ bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_al
 #define KAP_INCIDENT_WAIT_NS KAP_S /* Time after which the incident of a new alert is known. */
 /* Advances the row's escalations, and notifies the contacts whose turn has come. */
 void kap_escalation_reconcile(struct kap_reconcile *v);
-/* Creates the escalations of a row from the contacts that release 0.2.0 had notified. */
-void kap_escalation_convert(struct kap_reconcile *v);
+/* Returns the name of the handler's schedule, or an empty string if the handler does not escalate or is disabled. */
+struct kap_str kap_handler_get_schedule(const struct kap_handler *h);
 /* Returns whether reconciling the row needs the earlier alerts of its incident from the driver. */
 bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns);
 /* Takes the next step at once, at a user's request. Returns false if there is none, or if anything but an
@@ -386,6 +386,8 @@ void kap_alert_table_add_former(struct kap_topics *ts, const struct kap_nflog_en
  * be NULL. `sent` is the level of the latest event that was not muted. */
 struct kap_state *kap_alert_table_put_row(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
                                           struct kap_active_alert *o, enum kap_level sent);
+/* Extends a loaded firing that has expired, so that its sender can post it again before it ends. */
+void kap_alert_source_extend_if_expired(struct kap_alert_source *s, int64_t wall_ns);
 /* Returns the event's rule. For an event without one, it makes a rule from the task, node and run. */
 const struct kap_sym *kap_alert_table_get_rule(const struct kap_topic *t, const struct kap_event *ev);
 

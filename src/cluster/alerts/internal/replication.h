@@ -41,9 +41,9 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
 void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
 
 /* --- alerts_upgrade.c --- */
-/* Keeps a stored state for conversion if it is a record of release 0.2.0. Returns false for any other state. */
+/* Keeps a stored state for conversion if it is a record of the earlier format. Returns false for any other state. */
 bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str encoded);
-/* Moves the data of release 0.2.0 into the rows. Call it when all states are loaded. */
+/* Moves the data of that format into the rows. Call it when all states are loaded. */
 void alerts_convert_old(struct kap_alerts *a);
 
 #endif

@@ -1,6 +1,7 @@
 /* Rows that come from elsewhere: those of version 2, and those of the other side of a partition. */
 #include "driver.h"
 
+#include "alerts/state/conversions/conversions.h"
 #include "alerts/state/topics/topics_internal.h"
 
 #define X row_of("t", "x")
