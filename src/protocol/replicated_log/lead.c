@@ -74,6 +74,13 @@ bool lead_deliver(struct kap_replog *replog, struct pending_delivery *delivery)
     return true;
 }
 
+/* The next delivery need not wait for missing members again, as it has waited as long as this one. */
+void lead_schedule_next_delivery(struct kap_replog *replog, struct alert_queue *aq)
+{
+    if (aq->queues)
+        schedule_check(&replog->lead.after_delivery, aq, replog->log.last, replog->now);
+}
+
 /* Logs and applies the end of a delivery, and schedules the alert's next one. It may free the event. */
 static void end_pending_delivery(struct kap_replog *replog, struct pending_event *e, const char *handler,
                                  enum kap_delivery_verdict verdict)
@@ -89,9 +96,7 @@ static void end_pending_delivery(struct kap_replog *replog, struct pending_event
         log_end_entry(replog);
     }
     pending_end_delivery(replog, e, handler, replog->log.last, verdict, wall_ns);
-    /* The next delivery need not wait for missing members again, as it has waited as long as this one. */
-    if (aq->queues)
-        schedule_check(&replog->lead.after_delivery, aq, replog->log.last, replog->now);
+    lead_schedule_next_delivery(replog, aq);
 }
 
 static void end_delivery(struct kap_replog *replog, struct kap_replog_key key, const char *handler,

@@ -234,6 +234,8 @@ void kap_replog_note_grouped(struct kap_replog *replog, struct kap_str topic, st
     aq->delivered_index = group->delivered_index;
     aq->was_sent_partitioned |= group->was_sent_partitioned;
     alert_queue_mark_dirty(replog, aq);
+    if (replog->view.role == ROLE_LEADER)
+        lead_schedule_next_delivery(replog, aq);
 }
 
 void kap_replog_forget(struct kap_replog *replog, struct kap_str topic, struct kap_str id)

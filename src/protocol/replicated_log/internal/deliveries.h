@@ -127,6 +127,9 @@ void lead_log_state(struct kap_replog *replog, struct alert_queue *aq, struct la
  * date. Those to the `n` interned handlers in `but` stay. An attempt that has been sent already is left to finish, and
  * is not retried. The event may be freed. */
 void lead_drop_deliveries(struct kap_replog *replog, struct pending_event *e, const char *const *but, size_t n);
+/* On the leader: checks the alert's waiting deliveries once the members know that its latest one has ended. Call it
+ * after each change of its `delivered_index`, which holds them back until then. */
+void lead_schedule_next_delivery(struct kap_replog *replog, struct alert_queue *aq);
 /* Reports to a new leader the deliveries that have ended here, and whose results the log lacks. */
 void lead_report_late(struct kap_replog *replog);
 /* Saves the results of such deliveries for lead_report_late(). Call it before pending events are dropped. */
