@@ -40,7 +40,7 @@ struct kap_silence_alert {
     /* "incident": alerts that join this alert's incident later are acknowledged too. */
     bool covers_incident;
     /* "notify": another user has assigned the alert to the author, who is therefore notified of it. Without
-     * `handed_by`, this is a handover of release 0.6.0 or earlier, which also counts as an acknowledgement. */
+     * `handed_by`, as in older stored handovers, it also counts as an acknowledgement. */
     bool notifies;
     /* "sent-to": `covers_incident` applies only to the alerts of this receiver (alerts/state/table/receivers.h),
      * because they were acknowledged by its link. Empty if it applies to all. */

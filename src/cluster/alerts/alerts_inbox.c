@@ -56,6 +56,7 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
     alerts_note_thread(a, o);
+    alerts_note_possible_arrival(a, o);
     if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
         report_outcome(a, o);
     } else if (a->dispatch && o->verdict == KAP_SENT && !o->is_dropped) {

@@ -393,7 +393,7 @@ static enum kap_delivery_keeps get_keep_rule(void *ctx, struct kap_str topic, st
     /* The log knows only the previous level within an event's own groupBy group, and several groups may share the ID.
      * So the table decides whether the handler was sent an open alert. */
     if (deliver == KAP_DELIVER_INCIDENT &&
-        kap_topics_is_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, handler))
+        kap_topics_may_be_open_at_handler(a->topics, (struct kap_row_name){ topic, id }, handler))
         return KAP_DELIVERY_KEEPS_NEWEST;
     return deliver < KAP_DELIVER_NEWEST ? KAP_DELIVERY_KEEPS_ALL : rules[deliver];
 }

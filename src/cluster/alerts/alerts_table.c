@@ -10,6 +10,7 @@
 
 #include "alerts/incidents/incidents.h"
 #include "alerts/notify/destination.h"
+#include "alerts/state/grouping/group_event.h"
 #include "alerts/state/lifecycle/absence.h"
 #include "alerts/state/table/threads.h"
 #include "base/memory/mem.h"
@@ -100,6 +101,22 @@ void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome 
         return;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
     kap_command_set_thread(o->ev, o->handler, o->thread, &command);
+    pass_command(a, kap_buf_str(&command));
+}
+
+/* Keeps the row from being retracted at the end of a partition, as the other side has to learn what it has sent. */
+static void note_late_attempt(void *alerts, const struct kap_notification_result *r)
+{
+    kap_replog_note_late(((struct kap_alerts *)alerts)->replog, r->row.topic, r->row.id);
+}
+
+void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
+{
+    if (!o->possible_levels || o->ev->nth == KAP_NTH_ACKNOWLEDGEMENT || a->is_closed)
+        return;
+    kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, 0, note_late_attempt, a);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_may_have_arrived(o->ev, o->handler, o->possible_levels, &command);
     pass_command(a, kap_buf_str(&command));
 }
 

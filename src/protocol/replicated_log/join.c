@@ -508,7 +508,7 @@ static void merge_state(struct kap_replog *replog, struct peer *from, struct rea
     const bool has_later_event = theirs_is_later && (!from->join.has_kept_running || from->join.has_unknown_events);
     const struct kap_replog_merge how = {
         .is_newer = !aq->index || (has_changed && (order ? order > 0 : has_later_event)),
-        .both_changed = aq->index > from->join.agreed_index,
+        .both_changed = aq->index > from->join.agreed_index || we_delivered_too,
         .has_delivered = was_delivered && from->join.has_kept_running,
     };
     if (how.is_newer && was_delivered)

@@ -57,6 +57,9 @@ struct kap_dispatch_outcome {
     uint64_t thread;
     /* The event was sent so late that it may have arrived after newer events from other members. */
     bool is_late;
+    /* The bits (1 << level) of the levels that the endpoint may have taken although the attempt has failed, as when a
+     * response is lost. The bit of OK is also set if the attempt has closed an old incident. */
+    unsigned possible_levels;
     /* With KAP_RETRY: the attempt waited long without a response, and the endpoint has not received the event. */
     bool is_unreached;
     /* With KAP_RETRY: the endpoint or this member's configuration has refused the event. The delivery has ended here,

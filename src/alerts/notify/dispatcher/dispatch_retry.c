@@ -237,6 +237,17 @@ static bool may_be_late(const struct kap_dispatch *d, const struct job *j)
     return j->cleared_ns && now_ns - j->cleared_ns > KAP_LATE_NS && now_ns > atomic_load(&d->lease_ns);
 }
 
+/* Returns the levels that a failed attempt at the event may have left at the endpoint. Nothing arrives before the job
+ * is allowed to send, and the statuses 4xx and 503 say that a request was not processed. */
+static unsigned find_possible_levels(const struct job *j, const struct kap_event *ev)
+{
+    const struct kap_http_send *http = j->http;
+    const bool is_rejected = http && (http->status / 100 == 4 || http->status == 503);
+    const enum kap_level level = http && http->is_closing_incident ? KAP_LEVEL_OK : ev->level;
+    return (j->cleared_ns && !is_rejected ? 1U << level : 0) |
+           (http && http->has_closed_incident ? 1U << KAP_LEVEL_OK : 0);
+}
+
 /* Returns the thread of the message that a chat has accepted, or 0 if the handler keeps no threads. */
 static uint64_t read_thread(const struct job *j, enum kap_verdict verdict)
 {
@@ -268,15 +279,18 @@ void dispatch_finish_job(struct kap_dispatch *d, struct job *j, const enum kap_v
         finish_attempt(d, &j->attempts[i], verdict, is_passed_on, j->http ? j->http->pause_ns : 0, error, has_response);
         if (verdict == KAP_RETRY && !is_passed_on && j->http && j->http->status == 429)
             dispatch_note_rate_limit(d, j->attempts[i].queue, j->handler);
-        outcomes[i] = (struct kap_dispatch_outcome){ .ev = j->attempts[i].ev,
-                                                     .handler = kap_str(hq->handler),
-                                                     .verdict = verdict,
-                                                     .error = verdict == KAP_SENT ? NULL : error,
-                                                     .attempts = j->attempts[i].number,
-                                                     .thread = thread,
-                                                     .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
-                                                     .is_late = may_be_late(d, j),
-                                                     .is_passed_on = is_passed_on };
+        outcomes[i] = (struct kap_dispatch_outcome){
+            .ev = j->attempts[i].ev,
+            .handler = kap_str(hq->handler),
+            .verdict = verdict,
+            .error = verdict == KAP_SENT ? NULL : error,
+            .attempts = j->attempts[i].number,
+            .thread = thread,
+            .arrived_ns = dispatch_to_wall(d, j->attempts[i].arrived_ns),
+            .is_late = may_be_late(d, j),
+            .possible_levels = verdict == KAP_SENT ? 0 : find_possible_levels(j, j->attempts[i].ev),
+            .is_passed_on = is_passed_on
+        };
         outcomes[i].is_dropped = !dispatch_is_due(j) && j->attempts[i].state != KAP_PAGE_NEEDLESS;
         outcomes[i].is_unreached = verdict == KAP_RETRY && verdicts[i] == KAP_RETRY && !has_response &&
                                    dispatch_now(d) - j->began_ns >= KAP_FRESH_NS;

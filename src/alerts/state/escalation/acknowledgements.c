@@ -127,6 +127,12 @@ static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, 
     }
 }
 
+/* Returns the level that an acknowledgement for the open entry names. */
+static enum kap_level get_open_level(const struct kap_nflog_entry *r)
+{
+    return r->confirmed_level != KAP_LEVEL_OK ? r->confirmed_level : r->level;
+}
+
 /* --- Groups --- */
 
 /* Returns an open member for the acknowledgement to name, or NULL if the service needs none. It needs one as long as it
@@ -136,7 +142,7 @@ static const struct kap_group_member *find_member_to_report(const struct kap_due
     const struct kap_group_member *open = NULL;
     bool is_paging = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!m->entry->is_open || m->entry->confirmed_level == KAP_LEVEL_OK)
+        if (!m->entry->is_open || !kap_nflog_get_levels(m->entry))
             continue;
         is_paging |= !m->entry->is_acknowledged;
         if (m->alert->level != KAP_LEVEL_OK &&
@@ -152,7 +158,7 @@ static void send_group_acknowledgement(const struct kap_due_group *g, const stru
     char id[KAP_GROUP_ID_BYTES];
     const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
     struct kap_event *alert = kap_row_decode_event(m->alert, kap_row_get_representative(g->ts, m->alert));
-    alert->level = m->entry->confirmed_level;
+    alert->level = get_open_level(m->entry);
     struct kap_group_builder b = kap_group_begin_event(name, kap_group_select_labels(g->h, alert), 1);
     kap_group_add_alert(&b, alert, m->alert->open_ns);
     b.ev->time_ns = g->now_ns;
@@ -187,7 +193,7 @@ static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog
 {
     const struct incident in = find_incident(v->ts, v->alert, r->destination.address);
     const bool waits = has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns);
-    const bool sends = !waits && r->confirmed_level != KAP_LEVEL_OK;
+    const bool sends = !waits && kap_nflog_get_levels(r);
     if (waits)
         kap_reconcile_again(v, v->now_ns + POLL_NS);
     if (sends)
@@ -196,7 +202,7 @@ static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog
     if (!sends)
         return;
     struct kap_event *shown = kap_reconcile_get_representative(v), *ev = kap_event_derive(shown, shown->topic);
-    ev->level = ev->previous = ev->level_before = r->confirmed_level;
+    ev->level = ev->previous = ev->level_before = get_open_level(r);
     ev->nth = KAP_NTH_ACKNOWLEDGEMENT;
     struct kap_effect *e = kap_effects_add(v->effects, KAP_EFFECT_NOTIFY, kap_row_get_name(v->alert));
     e->ev = ev;
@@ -279,7 +285,7 @@ static bool is_acknowledged_at_service(const struct incident *in)
         const struct kap_nflog_entry *r = in->v[i].entry;
         if (r->is_open && r->confirmed_level != KAP_LEVEL_OK && !pages_nobody(&in->v[i]))
             return false;
-        ret |= pages_nobody(&in->v[i]) && (r->is_open || kap_nflog_is_pending(r));
+        ret |= pages_nobody(&in->v[i]) && (r->is_open || r->is_uncertain || kap_nflog_is_pending(r));
     }
     return ret;
 }
@@ -290,8 +296,10 @@ static bool needs_page(struct kap_topics *ts, const struct incident *in, int64_t
 {
     for (size_t i = 0; i < in->n; i++) {
         const struct kap_group_member *m = &in->v[i];
+        /* A follower that sends for the leader may still have an acknowledgement that the leader has ended. */
+        const bool has_ended = m->entry->was_acknowledged && !m->entry->is_acknowledged;
         if (m->entry->is_open && m->alert->level != KAP_LEVEL_OK && (m->entry->was_acknowledged || !pages_nobody(m)) &&
-            !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns))
+            (has_ended || !kap_nflog_is_acknowledged(ts, m->alert, m->entry, wall_ns)))
             return true;
     }
     return false;

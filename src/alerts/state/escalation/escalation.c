@@ -357,17 +357,16 @@ static bool inherit_acknowledgement(struct kap_reconcile *v, struct kap_escalati
     return true;
 }
 
-/* Returns whether an old alert has begun its round, as after a silence, only after the planned end of the present step
- * of `theirs`. In that step the alert's first pages would count as repetitions, for which get_step_end() does not wait.
- * So the next person would be woken before the first could answer. */
-static bool has_missed_step(const struct kap_reconcile *v, const struct kap_escalation *e,
-                            const struct kap_escalation *theirs, const struct kap_steps *steps)
+/* Returns whether an old alert would join the present step of `theirs` only after its planned end, as after a silence.
+ * In that step the alert's first pages would count as repetitions, for which get_step_end() does not wait. So the next
+ * person would be woken before the first could answer. */
+static bool has_missed_step(const struct kap_reconcile *v, const struct kap_escalation *theirs,
+                            const struct kap_steps *steps)
 {
     if ((size_t)theirs->step + 1 >= steps->n)
         return false;
     const int64_t length_ns = steps->v[theirs->step + 1].after_ns - steps->v[theirs->step].after_ns;
-    return KAP_MAX(get_step_start(theirs, steps, theirs->step), v->alert->timestamps.began_ns) + length_ns <
-           e->round_ns;
+    return KAP_MAX(get_step_start(theirs, steps, theirs->step), v->alert->timestamps.began_ns) + length_ns < v->now_ns;
 }
 
 /* Gives the escalation the progress of the earlier alert's escalation in the same schedule, if that is ahead and its
@@ -377,7 +376,7 @@ static void join_escalation(struct kap_reconcile *v, struct kap_escalation *e, c
 {
     const struct kap_escalation *theirs = kap_escalation_find(earlier, kap_sym_str(e->schedule));
     if (!theirs || e->has_returned || theirs->is_paused || earlier->level < v->alert->level ||
-        theirs->round_ns >= e->round_ns || theirs->step < e->step || has_missed_step(v, e, theirs, steps))
+        theirs->round_ns >= e->round_ns || theirs->step < e->step || has_missed_step(v, theirs, steps))
         return;
     e->round_ns = theirs->round_ns;
     e->step = theirs->step;
@@ -572,4 +571,42 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
     }
     if (notifies)
         kap_contacts_send_updates(v);
+}
+
+/* --- Questions about recoveries --- */
+
+int64_t kap_escalation_get_repeat(struct kap_reconcile *v)
+{
+    int64_t shortest_ns = 0;
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
+        const struct kap_str schedule = kap_handler_get_schedule(h);
+        const struct kap_steps *steps = schedule.n ? kap_escalation_get_steps(v->ts, schedule, v->now_ns) : NULL;
+        const int64_t repeat_ns = !steps ? 0 : h->rules.repeat_ns ? h->rules.repeat_ns : steps->repeat_ns;
+        if (repeat_ns && (!shortest_ns || repeat_ns < shortest_ns))
+            shortest_ns = repeat_ns;
+    }
+    return shortest_ns;
+}
+
+static bool has_contact(const struct kap_step_people *step, const struct kap_sym *contact)
+{
+    for (size_t k = 0; k < step->n; k++)
+        for (size_t c = 0; c < step->v[k].n; c++)
+            if (step->v[k].contacts[c].handler->name == contact)
+                return true;
+    return false;
+}
+
+bool kap_escalation_has_reached(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_sym *contact,
+                                int64_t wall_ns)
+{
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        const struct kap_steps *steps = kap_escalation_get_steps(ts, kap_sym_str(e->schedule), wall_ns);
+        for (size_t k = 0; steps && k < steps->n && k <= e->step; k++)
+            if (has_contact(&steps->v[k], contact))
+                return true;
+    }
+    return false;
 }

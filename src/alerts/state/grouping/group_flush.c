@@ -4,6 +4,7 @@
  *
  * A message lists the open alerts that are not muted, and the recoveries that are due. It is sent if one of them has
  * news, or when `repeat` has passed. In detail:
+ * - An acknowledged alert is listed too, so that the group is firing as long as any of its alerts is open.
  * - An alert that began and ended between two messages is listed, unless the group has no other alert.
  * - An alert that a message left out because it was muted has news again afterwards.
  * - A *pinned* destination, such as PagerDuty, has one incident for the group. That is closed when all alerts that it
@@ -23,6 +24,8 @@ enum role {
     WITHHELD,
     /* The alert is listed as open. */
     FIRING,
+    /* The alert is listed as open, but causes no message, because somebody has acknowledged it. */
+    ACKNOWLEDGED,
     /* The alert is listed as resolved. */
     ENDED,
     /* The alert ended before the destination was sent it, and is listed as resolved. */
@@ -60,7 +63,7 @@ static bool is_to_be_repeated(const struct kap_due_group *g)
 {
     int64_t sent_ns = 0;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++)
-        if (m->entry->is_open && m->entry->result != KAP_RESULT_REFUSED)
+        if (m->entry->is_open)
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
     return g->h && g->h->rules.repeat_ns && sent_ns && g->now_ns - sent_ns >= g->h->rules.repeat_ns;
 }
@@ -97,10 +100,14 @@ static bool has_moved(const struct flush *f, struct kap_reconcile *v)
 static enum role find_open_role(const struct flush *f, struct kap_reconcile *v)
 {
     struct kap_handler *h = f->g->h;
-    if (!h || h->disabled || is_muted_or_off(f, v) || kap_rule_is_stopped(v->ts, v->alert->rule) ||
-        kap_reconcile_get_representative(v)->is_internal_only || kap_absence_defers_row(v))
+    if (!h || h->disabled || !f->is_on || kap_rule_is_stopped(v->ts, v->alert->rule) ||
+        kap_reconcile_get_representative(v)->is_internal_only || kap_absence_defers_row(v) ||
+        !kap_due_matches(v, h, KAP_LEVEL_OK) || has_moved(f, v))
         return WITHHELD;
-    return kap_due_matches(v, h, KAP_LEVEL_OK) && !has_moved(f, v) ? FIRING : WITHHELD;
+    if (!kap_due_is_muted(h, kap_reconcile_get_mutes(v)))
+        return FIRING;
+    /* A paging service is sent the acknowledgement itself, and would page for a message. */
+    return !f->is_pinned && kap_reconcile_get_mutes(v) == KAP_MUTED_ACKNOWLEDGED ? ACKNOWLEDGED : WITHHELD;
 }
 
 static enum role find_ended_role(const struct flush *f, struct kap_reconcile *v, const struct kap_nflog_entry *r)
@@ -128,10 +135,10 @@ static void assign_role(struct flush *f, size_t i)
     f->roles[i] = role;
     f->counts[role]++;
     f->has_news |= (role == FIRING || role == ENDED) && kap_group_member_has_news(m);
-    f->has_withheld_open |= role == WITHHELD &&
+    f->has_withheld_open |= (role == WITHHELD || role == ACKNOWLEDGED) &&
                             (f->is_pinned ? may_be_open_there(m->entry) : m->entry->is_open && !m->entry->is_uncertain);
     f->previous = KAP_MAX(f->previous, sent);
-    if (role == FIRING)
+    if (role == FIRING || role == ACKNOWLEDGED)
         f->level = KAP_MAX(f->level, level);
     else if (role == WITHHELD && f->is_pinned)
         f->level = KAP_MAX(f->level, sent);
@@ -149,6 +156,11 @@ static bool needs_message(const struct flush *f, bool repeats)
 }
 
 /* --- The message --- */
+
+static size_t count_open_alerts(const struct flush *f)
+{
+    return f->counts[FIRING] + f->counts[ACKNOWLEDGED];
+}
 
 /* Returns an event with the row's present and previous level. The caller owns it. */
 static struct kap_event *read_event(struct kap_topics *ts, const struct kap_active_alert *o)
@@ -187,15 +199,15 @@ static struct kap_event *make_event(const struct flush *f, const struct kap_grou
         kap_event_unref(ev);
     }
     b.ev->time_ns = g->due_ns;
-    b.ev->level = f->counts[FIRING] ? f->level : KAP_LEVEL_OK;
+    b.ev->level = count_open_alerts(f) ? f->level : KAP_LEVEL_OK;
     b.ev->previous = b.ev->level_before = f->previous;
-    return kap_group_finish_event(&b, f->counts[FIRING], n - b.ev->nrows);
+    return kap_group_finish_event(&b, count_open_alerts(f), n - b.ev->nrows);
 }
 
 /* Returns why the message is sent, in the words of Alertmanager. */
 static const char *find_reason(const struct flush *f)
 {
-    if (!f->counts[FIRING])
+    if (!count_open_alerts(f))
         return "all alerts resolved";
     for (size_t i = 0; i < f->g->n; i++)
         if (f->roles[i] == FIRING && kap_group_member_has_news(&f->g->members[i]))
@@ -255,6 +267,8 @@ static void update_unlisted(const struct flush *f, bool sends)
             kap_nflog_note_member_up_to_date(m->entry, m->alert->level);
         else if (sends && role == WITHHELD && !f->is_pinned && m->entry->is_open && !m->entry->is_uncertain)
             kap_nflog_note_unknown_level(m->entry);
+        else if (sends && role == WITHHELD && m->entry->is_acknowledged)
+            kap_nflog_note_acknowledgement_ended(m->entry); /* The message makes the incident page again. */
         else
             continue;
         kap_effects_add_change(f->g->ts, f->g->effects, m->alert);

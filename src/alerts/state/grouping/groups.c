@@ -34,6 +34,8 @@ struct group {
     int64_t due_ns;
     /* Wall-clock time at which the members' acknowledgements are checked, or INT64_MAX if that is not needed. */
     int64_t ack_check_ns;
+    /* The other side of a partition may have acknowledged the group's incident, for the members that it knew. */
+    bool may_be_acknowledged;
     /* Position in the heap of group timers. */
     size_t timer;
 };
@@ -244,6 +246,10 @@ void kap_groups_note_merge(struct kap_topics *ts, struct kap_active_alert *o)
             kap_nflog_note_unknown_level(r);
         if (r->level != o->level)
             kap_nflog_note_missed_event(r);
+        const struct kap_group_key key = { o->topic->name, r->handler, r->destination.address };
+        struct group *g = kap_map_get(ts->table.groups, get_key_bytes(&key));
+        if (g)
+            g->may_be_acknowledged |= r->was_acknowledged && !r->is_acknowledged;
         kap_row_note_change(ts, o);
     }
 }
@@ -336,8 +342,8 @@ static void join_group(struct kap_reconcile *v, struct kap_handler *h)
         kap_nflog_note_regrouped(kap_nflog_add(o, h->name, to), sent);
 }
 
-/* Sets whether the member's entry is out of date. After a refused message, another one follows only when the row or the
- * handler has changed. The refused one may have been meant to keep the incident open for other alerts, so a pinned
+/* Sets whether the member's entry is out of date. A refusal is forgotten when the row or the
+ * handler has changed. The refused message may have been meant to keep the incident open for other alerts, so a pinned
  * destination then gets this row's recovery in any case. */
 static void compare_entry(const struct kap_group_member *m, const struct kap_handler *h)
 {
@@ -425,7 +431,8 @@ static int64_t compute_due_time(const struct group *g, const struct kap_due_grou
     int64_t began_ns = due->now_ns, news_ns = began_ns, sent_ns = 0;
     for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
         began_ns = KAP_MIN(began_ns, m->alert->timestamps.began_ns);
-        if (!m->entry->is_uncertain) /* The message of an uncertain entry may have been lost. */
+        /* The message of an uncertain entry may have been lost, but not if it was refused. */
+        if (!m->entry->is_uncertain || m->entry->result == KAP_RESULT_REFUSED)
             sent_ns = KAP_MAX(sent_ns, m->entry->queued_ns);
         if (kap_group_member_has_news(m))
             news_ns = KAP_MIN(news_ns, kap_alert_timestamps_latest(&m->alert->timestamps));
@@ -454,6 +461,17 @@ static bool has_deferred_news(const struct kap_due_group *due)
     return false;
 }
 
+/* Records for all members that the incident may be acknowledged, so that it is replaced if one of them needs a page. */
+static void doubt_acknowledgement(const struct kap_due_group *due)
+{
+    for (const struct kap_group_member *m = due->members; m < due->members + due->n; m++) {
+        if (!m->entry->is_open)
+            continue;
+        kap_nflog_note_unknown_acknowledgement(m->entry);
+        kap_effects_add_change(due->ts, due->effects, m->alert);
+    }
+}
+
 size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct kap_effects *effects)
 {
     struct group *g = kap_heap_peek(&ts->table.group_timers);
@@ -462,6 +480,9 @@ size_t kap_groups_reconcile_first(struct kap_topics *ts, int64_t now_ns, struct 
     KAP_AUTO_FREE struct kap_group_member *members = KAP_ARRAY(struct kap_group_member, n + 1);
     struct kap_due_group due = { .ts = ts, .effects = effects, .key = g->key, .members = members, .now_ns = now_ns };
     collect_members(g, &due);
+    if (g->may_be_acknowledged)
+        doubt_acknowledgement(&due);
+    g->may_be_acknowledged = false;
     if (g->ack_check_ns != INT64_MAX) /* This comes first, because the flush drops the members that have ended. */
         set_ack_timer(ts, g, kap_acknowledgement_reconcile_group(&due) ? INT64_MAX : now_ns + ACK_CHECK_NS);
     int64_t next_ns = due.due_ns = g->due_ns ? g->due_ns : compute_due_time(g, &due);

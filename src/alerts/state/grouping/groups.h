@@ -78,10 +78,12 @@ bool kap_group_flush(const struct kap_due_group *g);
  * false if that has to be tried again, because a message is still pending. */
 bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g);
 
-/* Returns whether the destination lacks the member's present state, and has not refused it. */
+/* Returns whether the destination lacks the member's present state. What it has refused is sent again at the next
+ * interval, unless its handler is gone. */
 static inline bool kap_group_member_has_news(const struct kap_group_member *m)
 {
-    return (m->entry->is_out_of_date || m->entry->is_uncertain) && m->entry->result != KAP_RESULT_REFUSED;
+    const struct kap_nflog_entry *r = m->entry;
+    return r->result == KAP_RESULT_REFUSED ? !r->is_to_former_address : r->is_out_of_date || r->is_uncertain;
 }
 
 #endif

@@ -3,6 +3,7 @@
 #include "alerts/state/lifecycle/statements.h"
 
 #include "alerts/state/events/posted_event.h"
+#include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/evaluators.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/table/table_internal.h"
@@ -81,6 +82,19 @@ bool kap_statements_supersede(struct kap_topics *ts, const struct kap_event *the
     return is_superseded;
 }
 
+/* Returns whether a group's message lists the row as open. Such a message is not dropped, as it has other alerts too.
+ */
+static bool is_listed_in_group(struct kap_topics *ts, struct kap_row_name row)
+{
+    bool is_listed = false;
+    kap_lock(&ts->lock);
+    const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        is_listed |= o->nflog[i].is_open && kap_nflog_is_grouped(o, &o->nflog[i]);
+    kap_unlock(&ts->lock);
+    return is_listed;
+}
+
 /* The row has to be open. The alert of a heartbeat that has recovered on this side was true, and is still sent. */
 bool kap_statements_refute(struct kap_topics *ts, const struct kap_event *ours)
 {
@@ -89,5 +103,7 @@ bool kap_statements_refute(struct kap_topics *ts, const struct kap_event *ours)
     struct kap_event *latest = load_posted_event(ts, (struct kap_row_name){ ours->topic, ours->id });
     const bool is_still_open = latest && latest->level != KAP_LEVEL_OK && are_of_one_episode(ours, latest);
     kap_event_unref(latest);
-    return is_still_open && (ours->level == KAP_LEVEL_OK || kap_heartbeats_refute_alert(ts, ours));
+    return is_still_open &&
+           (ours->level == KAP_LEVEL_OK || (kap_heartbeats_refute_alert(ts, ours) &&
+                                            !is_listed_in_group(ts, (struct kap_row_name){ ours->topic, ours->id })));
 }

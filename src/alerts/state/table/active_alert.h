@@ -192,6 +192,8 @@ struct kap_active_alert {
     bool is_ended, has_pinned;
     /* The incident of the storm `indexed_storm_key` is acknowledged. */
     bool is_storm_acknowledged;
+    /* Only the sweep has set the row's timer (reconcile.c). */
+    bool is_swept;
 };
 
 /* Returns an empty active alert with the level OK. The caller owns it. */

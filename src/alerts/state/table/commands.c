@@ -43,6 +43,7 @@ enum command {
     REPEATED_CLOSE,
     ANNOTATE = 40,
     FORWARD,
+    MAY_HAVE_ARRIVED,
 };
 
 /* Appends the start of a command about a group of an alert node. */
@@ -564,6 +565,45 @@ static void execute_set_thread(struct kap_topics *ts, struct kap_reader *r, stru
     }
 }
 
+/* --- Attempts with an unknown outcome --- */
+
+struct failed_attempt {
+    const struct kap_event *ev;
+    unsigned levels;
+    struct kap_buf *out;
+};
+
+static void add_possible_arrival(void *attempt, const struct kap_notification_result *n)
+{
+    const struct failed_attempt *a = attempt;
+    const unsigned own = 1U << a->ev->level;
+    kap_add_str(a->out, n->row.topic);
+    kap_add_str(a->out, n->row.id);
+    kap_add_str(a->out, n->handler);
+    kap_add_u64(a->out, (a->levels & ~own) | (a->levels & own ? 1U << n->level : 0));
+}
+
+void kap_command_may_have_arrived(const struct kap_event *ev, struct kap_str handler, unsigned levels,
+                                  struct kap_buf *out)
+{
+    kap_add_u64(out, MAY_HAVE_ARRIVED);
+    kap_event_spread_result(ev, handler, KAP_RESULT_RETRYING, 0, add_possible_arrival,
+                            &(struct failed_attempt){ ev, levels, out });
+}
+
+static void execute_may_have_arrived(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_active_alert *o = get_row(ts, r);
+    const struct kap_str handler = kap_get_bytes(r, "handler");
+    const unsigned levels = (unsigned)kap_get_u64(r, "levels");
+    struct kap_nflog_entry *entry = o && !r->bad ? kap_nflog_find_latest(o, handler) : NULL;
+    if (!entry || (levels & ~kap_nflog_get_known_levels(entry)) == 0)
+        return;
+    kap_nflog_note_possible_levels(entry, levels);
+    kap_effects_add_change(ts, effects, o);
+    kap_row_set_timer(ts, o, 0);
+}
+
 /* --- Notifications of a former leader --- */
 
 static void add_arrived_late(void *out, const struct kap_notification_result *n)
@@ -721,6 +761,7 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
         [REPLAYED] = execute_replayed,
         [SET_THREAD] = execute_set_thread,
         [ARRIVED_LATE] = execute_arrived_late,
+        [MAY_HAVE_ARRIVED] = execute_may_have_arrived,
         [DELETE_TOPIC] = execute_delete_topic,
         [FORGET_TASK] = execute_forget_task,
         [TAKE_OVER] = execute_take_over,
@@ -732,8 +773,8 @@ void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
     kap_lock(&ts->lock);
     if (kind < KAP_COUNT(functions) && functions[kind])
         functions[kind](ts, &r, &effects);
-    /* For a grouped message, these two commands have one item for each further alert. */
-    while ((kind == REPLAYED || kind == ARRIVED_LATE) && r.in.n && !r.bad)
+    /* For a grouped message, these commands have one item for each further alert. */
+    while ((kind == REPLAYED || kind == ARRIVED_LATE || kind == MAY_HAVE_ARRIVED) && r.in.n && !r.bad)
         functions[kind](ts, &r, &effects);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);

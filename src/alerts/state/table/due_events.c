@@ -77,7 +77,7 @@ static bool decide_pinned_recovery(struct kap_topics *ts, struct kap_new_event *
     const bool sends = r && kap_due_needs_recovery(ts, e->alert, r, h, &ev);
     if (sends)
         kap_due_record_event(e, r, h);
-    else if (r)
+    else if (r && !kap_due_is_sharing_undecided(ts, e->alert, r, h))
         kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, e->alert->level);
     return sends;
 }
@@ -204,7 +204,7 @@ void kap_due_finish_event(struct kap_new_event *e)
         struct kap_nflog_entry *r = &o->nflog[i];
         if (e->ev->is_quiet) /* With noRecoveries(), the next alert counts as a new one for all destinations. */
             kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, o->level);
-        e->needs_reconcile |= r->is_open && (r->destination.options || !r->is_out_of_date);
+        e->needs_reconcile |= r->is_uncertain || (r->is_open && (r->destination.options || !r->is_out_of_date));
         /* Otherwise the orphaned entry would keep the active alert for ever. */
         e->needs_reconcile |= r->is_out_of_date && kap_nflog_is_orphan(o, r);
     }

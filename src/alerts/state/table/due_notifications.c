@@ -132,6 +132,22 @@ bool kap_due_is_refused(const struct kap_nflog_entry *r, const struct kap_handle
                    kap_service_get_retry_time(h->type) <= r->queued_ns));
 }
 
+/* A recovery is due within half of the time for which its row is kept. */
+bool kap_due_waits_after_refusal(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    if (!kap_due_is_refused(r, h))
+        return false;
+    int64_t pause_ns = !h ? 0 : kap_is_contact(h->id) ? kap_escalation_get_repeat(v) : h->rules.repeat_ns;
+    if (pause_ns == 0)
+        return true;
+    if (v->alert->level == KAP_LEVEL_OK)
+        pause_ns = KAP_MIN(pause_ns, KAP_LISTED_ENDED_S * KAP_S / 2);
+    if (v->now_ns >= r->queued_ns + pause_ns)
+        return false;
+    kap_reconcile_again(v, r->queued_ns + pause_ns);
+    return true;
+}
+
 /* --- Queueing notifications --- */
 
 uint32_t kap_notification_tag(int64_t time_ns, enum kap_level level, uint32_t nth)

@@ -8,8 +8,8 @@
  * 2. While the row is muted, or outside the handler's hours, the handler is sent nothing and becomes *out of date*.
  * 3. A handler is sent each new event that it matches, but not the recovery of an alert that it has missed. While
  * another source keeps the row open, only a handler that gets every event is sent a recovery.
- * 4. After its endpoint has refused a notification, a handler is sent nothing else until its definition or
- *    the configuration of its service changes.
+ * 4. After its endpoint has refused a notification, a handler is sent only new events until its next reminder is due,
+ *    or its definition or the configuration of its service changes.
  * 5. A handler that is out of date, and has or may have another level, is sent the present state.
  * 6. A handler with `repeat` is sent an open alert again after that time.
  *
@@ -57,6 +57,9 @@ bool kap_due_skips_partial_recovery(struct kap_reconcile *v, struct kap_handler 
 bool kap_due_follows_row(struct kap_reconcile *v, struct kap_handler *h);
 /* Returns the event that reconciling sends to the handler. It is valid until kap_reconcile_done(). */
 struct kap_event *kap_due_get_event_to_send(struct kap_reconcile *v, struct kap_handler *h);
+/* Returns whether a refusal still holds the destination back (rule 4), and sets the row's timer for its next reminder.
+ * `h` is NULL for a former destination, which gets none. */
+bool kap_due_waits_after_refusal(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Records that the new event was queued for the handler. */
 void kap_due_record_event(const struct kap_new_event *e, struct kap_nflog_entry *r, const struct kap_handler *h);
 
@@ -95,6 +98,10 @@ struct kap_destination kap_due_get_present_destination(struct kap_reconcile *v, 
  * active alert. */
 bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
                                uint64_t address);
+/* Returns whether the entry shares its incident with another open alert, and only further results will show which of
+ * them has to close it. `h` is NULL if the handler no longer exists. */
+bool kap_due_is_sharing_undecided(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                  const struct kap_nflog_entry *r, const struct kap_handler *h);
 /* Returns whether a pinned destination has to be sent the recovery `ev`. `h` is NULL if the handler no longer
  * exists. */
 bool kap_due_needs_recovery(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r,

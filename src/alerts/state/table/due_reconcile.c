@@ -10,10 +10,6 @@
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
-/* How often a new leader looks for lost notifications, and how far the former leader's clock may be ahead. */
-#define LOST_DELIVERY_POLL_NS (5 * KAP_S)
-#define CLOCK_MARGIN_NS KAP_S
-
 /* Sends the present level to a handler that is out of date, if it has another level and matches the alert. */
 static void update_handler(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_handler *h,
                            enum kap_level level)
@@ -52,8 +48,8 @@ static void repeat_if_due(struct kap_reconcile *v, struct kap_nflog_entry *r, st
 }
 
 /* Records that the handler was replaced since the entry's latest notification, so that a refusal of that is not final
- * (rule 4). This is done even while the row is muted, because a restart forgets the replacement. The caller has checked
- * that no refusal still applies. */
+ * (rule 4). This is done even while the row is muted, because a restart forgets the replacement. Also ends any
+ * refusal, of which the caller has checked that it holds the handler back no longer. */
 static void note_replacement(struct kap_nflog_entry *r, const struct kap_handler *h, enum kap_level level)
 {
     if (kap_nflog_is_pending(r) && h->replaces_ns > r->queued_ns &&
@@ -100,7 +96,7 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
                              !(h->match && kap_due_can_omit_entry(v->alert, h, kap_due_get_event_to_send(v, h), false));
     struct kap_nflog_entry *r = needs_entry ? kap_due_ensure_entry(v->alert, pass, h, to, true)
                                             : kap_due_find_entry(v->alert, pass, h, to);
-    if (!r || kap_due_is_refused(r, h))
+    if (!r || kap_due_waits_after_refusal(v, r, h) || (kap_due_is_refused(r, h) && !may_send_now(v, h, level)))
         return;
     kap_due_inherit_entry(v->alert, r);
     note_replacement(r, h, level);
@@ -116,8 +112,8 @@ static void reconcile_handler(struct kap_reconcile *v, struct kap_nflog_pass *pa
 }
 
 /* Finds entries whose pending notification the driver no longer has, and records that its outcome is unknown. A
- * notification from reconciling is missing in the next leader's outbox if its log entry was lost, or was made on the
- * other side of a partition. It is then sent again. New events reach the next leader in any case. */
+ * notification is missing in the next leader's outbox if its log entry was lost, or was made on the other side of a
+ * partition. It is then sent again. */
 static void detect_lost_deliveries(struct kap_reconcile *v)
 {
     const struct kap_alert_table_driver *driver = &v->ts->opts.driver;
@@ -129,13 +125,11 @@ static void detect_lost_deliveries(struct kap_reconcile *v)
             continue;
         if (kap_nflog_is_grouped(v->alert, r))
             sent_as.id = kap_group_write_id(r->destination.address, group);
-        if (driver->has_pending(driver->ctx, sent_as)) {
-            /* The pending delivery may be another handler's, so a notification of a former leader is checked again. */
-            if (r->is_from_reconcile && r->queued_ns < v->ts->table.leading_since_ns + CLOCK_MARGIN_NS)
-                kap_reconcile_again(v, v->now_ns + LOST_DELIVERY_POLL_NS);
-            continue;
-        }
-        kap_nflog_note_lost_delivery(r);
+        /* Another leader may have been sending it, or the alert before a recovery. */
+        if (r->queued_ns < v->ts->table.inherited_until_ns)
+            kap_nflog_note_possible_levels(r, 1U << (r->level != KAP_LEVEL_OK ? r->level : v->alert->previous));
+        if (!driver->has_pending(driver->ctx, sent_as))
+            kap_nflog_note_lost_delivery(r);
     }
 }
 

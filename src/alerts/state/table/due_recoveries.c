@@ -3,31 +3,45 @@
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/grouping/groups.h"
 #include "base/memory/mem.h"
 
-static bool is_of_same_alert(const struct kap_topics *ts, const struct kap_active_alert *o,
-                             const struct kap_active_alert *x)
+/* --- Rows that share an incident --- */
+
+/* Returns whether `x` is another row of the same alert that only mirrors `o`, as in a topic to which it is published.
+ */
+static bool is_mirror(const struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_active_alert *x)
 {
     const struct kap_active_alert *other;
     for (size_t at = 0; (other = kap_row_next_of_alert(ts, o, &at));)
         if (other == x)
-            return true;
+            return !kap_rows_are_parts(o, x);
     return false;
+}
+
+/* Iterates over the other open alerts that were sent to the address with this event ID. Set `*at` to 0 first. Returns
+ * the entry and stores its row in `ret_row`, or returns NULL at the end. `o` may be NULL. */
+static struct kap_nflog_entry *find_next_sharer(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                                struct kap_str id, uint64_t address, size_t *at,
+                                                struct kap_active_alert **ret_row)
+{
+    struct kap_active_alert *other;
+    while ((other = *ret_row = kap_table_match(&ts->table.pinned, kap_str_hash(id), at))) {
+        if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id))
+            continue;
+        for (size_t i = 0; i < other->nflog_count; i++)
+            if (other->nflog[i].is_open && other->nflog[i].destination.address == address &&
+                !(o && is_mirror(ts, o, other)))
+                return &other->nflog[i];
+    }
+    return NULL;
 }
 
 bool kap_due_is_open_elsewhere(const struct kap_topics *ts, const struct kap_active_alert *o, struct kap_str id,
                                uint64_t address)
 {
-    const struct kap_active_alert *other;
-    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
-        if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id))
-            continue;
-        for (size_t i = 0; i < other->nflog_count; i++)
-            if (other->nflog[i].is_open && other->nflog[i].destination.address == address &&
-                !(o && is_of_same_alert(ts, o, other)))
-                return true;
-    }
-    return false;
+    struct kap_active_alert *other;
+    return find_next_sharer(ts, o, id, address, &(size_t){ 0 }, &other);
 }
 
 /* Returns whether the entry's service has one incident for each event ID, which other rows may share. `h` is NULL if
@@ -45,6 +59,82 @@ static bool has_incidents(const struct kap_topics *ts, const struct kap_nflog_en
         return false;
     return !kap_is_contact(kap_sym_str(r->handler)) || (type && type->deliver == KAP_DELIVER_INCIDENT);
 }
+
+bool kap_due_is_sharing_undecided(const struct kap_topics *ts, const struct kap_active_alert *o,
+                                  const struct kap_nflog_entry *r, const struct kap_handler *h)
+{
+    struct kap_active_alert *other;
+    const struct kap_nflog_entry *theirs = find_next_sharer(ts, o, kap_state_id(o->state), r->destination.address,
+                                                            &(size_t){ 0 }, &other);
+    return theirs &&
+           (kap_nflog_is_pending(r) || (kap_nflog_is_pending(theirs) && theirs->confirmed_level == KAP_LEVEL_OK)) &&
+           has_incidents(ts, r, h);
+}
+
+void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    const struct kap_str id = kap_state_id(o->state);
+    struct kap_active_alert *other;
+    for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
+        if (other != o && !other->is_ended && (o->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK) &&
+            kap_str_eq(kap_state_id(other->state), id) && !is_mirror(ts, o, other))
+            kap_row_set_timer(ts, other, 0);
+}
+
+void kap_due_note_shared_arrival(struct kap_topics *ts, const struct kap_active_alert *o,
+                                 const struct kap_nflog_entry *r, const struct kap_notification_result *n)
+{
+    const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT;
+    struct kap_active_alert *other;
+    struct kap_nflog_entry *theirs;
+    for (size_t at = 0; (theirs = find_next_sharer(ts, o, n->row.id, r->destination.address, &at, &other));) {
+        const bool is_as_expected = is_acknowledgement ? theirs->is_acknowledged
+                                                       : n->level != KAP_LEVEL_OK && !theirs->is_acknowledged;
+        if (is_as_expected || kap_nflog_is_grouped(o, r) ||
+            !(kap_rows_are_parts(o, other) || has_incidents(ts, r, NULL)))
+            continue;
+        kap_nflog_note_acknowledgement_ended(theirs);
+        if (is_acknowledgement)
+            kap_nflog_note_unknown_acknowledgement(theirs);
+        else if (n->level == KAP_LEVEL_OK)
+            kap_nflog_note_unknown_level(theirs);
+        kap_row_note_change(ts, other);
+        kap_row_set_timer(ts, other, 0);
+    }
+}
+
+/* --- Pages that stand for several parts of an alert --- */
+
+/* Returns another open part of the alert that has paged the contact, or for which this row's page has stood. */
+static struct kap_active_alert *find_part_with_contact(struct kap_reconcile *v, const struct kap_nflog_entry *r)
+{
+    struct kap_active_alert *part;
+    for (size_t at = 0; (part = kap_row_next_of_alert(v->ts, v->alert, &at));) {
+        const struct kap_nflog_entry *theirs = kap_nflog_find(part, r->handler, r->destination.address);
+        if (part->level != KAP_LEVEL_OK && kap_rows_are_parts(v->alert, part) &&
+            ((theirs && theirs->is_open) || kap_escalation_has_reached(v->ts, part, r->handler, v->now_ns)))
+            return part;
+    }
+    return NULL;
+}
+
+/* Leaves the contact's page to a part that is still open, so that the person gets the recovery from the last one. */
+static void pass_page_on(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap_active_alert *part)
+{
+    struct kap_nflog_entry *theirs = kap_nflog_find(part, r->handler, r->destination.address);
+    if (!theirs)
+        theirs = kap_nflog_add(part, r->handler, r->destination);
+    if (r->is_open && !theirs->is_open && !kap_nflog_is_pending(theirs))
+        kap_nflog_inherit_incident(theirs, r);
+    if (r->is_uncertain)
+        kap_nflog_note_unknown_level(theirs);
+    kap_nflog_note_up_to_date(r, KAP_LEVEL_OK, v->alert->level);
+    kap_row_note_change(v->ts, part);
+    kap_effects_add_change(v->ts, v->effects, part);
+    kap_row_set_timer(v->ts, part, 0);
+}
+
+/* --- Recoveries --- */
 
 static bool is_phone_contact(const struct kap_handler *h)
 {
@@ -67,7 +157,7 @@ bool kap_due_needs_recovery(struct kap_topics *ts, const struct kap_active_alert
 {
     if ((!r->is_open && !r->is_uncertain) || (h && kap_handler_makes_calls(h)))
         return false;
-    if (is_phone_contact(h) && (r->confirmed_level == KAP_LEVEL_OK || is_recovery_queued_for(o, h)))
+    if (is_phone_contact(h) && (!kap_nflog_get_levels(r) || is_recovery_queued_for(o, h)))
         return false;
     if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
         return false;
@@ -107,11 +197,15 @@ void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry 
     if (h && r->destination.address == 0)
         r->destination = kap_due_get_present_destination(v, h);
     const bool is_present = h && kap_due_has_destination(v, h, r);
+    struct kap_active_alert *part = kap_is_contact(id) ? find_part_with_contact(v, r) : NULL;
     /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is
      * due. */
-    const bool waits = is_present &&
-                       ((is_phone_contact(h) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h));
-    if (!kap_due_is_refused(r, is_present ? h : NULL) && !waits) {
+    const bool waits = (is_present &&
+                        (((is_phone_contact(h) || part) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h))) ||
+                       kap_due_is_sharing_undecided(v->ts, v->alert, r, is_present ? h : NULL);
+    if (part && !waits) {
+        pass_page_on(v, r, part);
+    } else if (!waits && !kap_due_waits_after_refusal(v, r, is_present ? h : NULL)) {
         struct kap_event ev = kap_event_borrow(kap_reconcile_get_representative(v));
         ev.previous = ev.level_before = r->level;
         if ((h && h->disabled) || !kap_due_needs_recovery(v->ts, v->alert, r, is_present ? h : NULL, &ev) ||

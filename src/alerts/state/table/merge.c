@@ -4,7 +4,7 @@
 #include "alerts/state/table/active_alert.h"
 
 #include "alerts/notify/destination.h"
-#include "alerts/state/topics/topics_internal.h"
+#include "alerts/state/grouping/groups.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -12,7 +12,7 @@
  * notification. */
 static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
 {
-    return kap_nflog_get_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
+    return kap_nflog_get_known_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
 }
 
 /* Returns whether the destination ends up with their notification, if both sides have queued different ones. */
@@ -32,6 +32,21 @@ static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_
     return theirs->queued_ns > ours->queued_ns;
 }
 
+/* Records that a pinned or grouped destination may have whatever either side has sent or tried, since their order is
+ * unknown. A side that has not yet delivered the same notification as the other one adds only its own failed attempts.
+ */
+static void unite_results(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
+                          const struct kap_nflog_entry *theirs, bool is_same)
+{
+    const unsigned levels = is_same ? ours->possible_levels | theirs->possible_levels
+                                    : get_possible_levels(ours) | get_possible_levels(theirs);
+    kap_nflog_note_possible_levels(entry, levels);
+    if (ours->is_open != theirs->is_open || (ours->is_open && ours->level != theirs->level))
+        kap_nflog_note_unknown_level(entry);
+    if (ours->is_acknowledged != theirs->is_acknowledged || ours->was_acknowledged != theirs->was_acknowledged)
+        kap_nflog_note_unknown_acknowledgement(entry);
+}
+
 /* Merges the other version's entry into the notification log. With `prefer_theirs`, only the other version has changed,
  * and its entry wins. With `both_changed`, the later notification wins, and a pinned destination becomes uncertain if
  * the two sides have sent it different things. */
@@ -48,6 +63,7 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
     if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
                 : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
         kap_nflog_load(entry, theirs);
+    const bool is_grouped = kap_nflog_is_grouped(alert, entry);
     /* The destination is not pinned. The replicated log usually sends it the newest event again if that is needed.
      * Otherwise reconciling does, if the other side has left it with another level. That includes an alert that has
      * begun and ended in a silence on this side. If this side has no entry any more, it has sent the recovery. */
@@ -57,14 +73,11 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
         if ((may_be_due && entry->level != level && entry->result == KAP_RESULT_SENT) ||
             (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
             kap_nflog_note_missed_event(entry);
-        return;
+        if (!is_grouped)
+            return;
     }
-    if (both_changed && !is_same)
-        kap_nflog_note_possible_levels(entry, get_possible_levels(&ours) | get_possible_levels(theirs));
-    const bool both_notified = both_changed && !is_new && ours.queued_ns && theirs->queued_ns;
-    if ((both_notified && ours.is_open != theirs->is_open) ||
-        (both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level))
-        kap_nflog_note_unknown_level(entry);
+    if (both_changed && !is_new && ours.queued_ns && theirs->queued_ns)
+        unite_results(entry, &ours, theirs, is_same);
     if (entry->level != alert->level)
         kap_nflog_note_missed_event(entry);
 }

@@ -9,7 +9,7 @@
 #include <assert.h>
 
 #define RESULT_DELAY_UNIT_NS (100 * KAP_MS)
-enum { LEVELS_ABOVE_OK = 0xe, UNANSWERED_MAX = 7 };
+enum { ALL_LEVELS = 0xf, UNANSWERED_MAX = 7 };
 
 /* --- Reading --- */
 
@@ -38,7 +38,7 @@ bool kap_nflog_is_legal(const struct kap_nflog_entry *entry)
     return (!entry->is_acknowledged || entry->was_acknowledged) &&
            (!entry->is_to_former_address || entry->is_from_reconcile) &&
            (!entry->is_unanswered || may_be_unanswered(entry)) && entry->listed_result != KAP_RESULT_QUEUED &&
-           (!entry->nunanswered || is_contact(entry)) && !(entry->possible_levels & 1U << KAP_LEVEL_OK);
+           (!entry->nunanswered || is_contact(entry));
 }
 
 /* --- Creating and copying --- */
@@ -58,7 +58,6 @@ void kap_nflog_load(struct kap_nflog_entry *entry, const struct kap_nflog_entry 
     entry->is_unanswered &= may_be_unanswered(entry);
     if (entry->nunanswered && !is_contact(entry))
         entry->nunanswered = 0;
-    entry->possible_levels &= LEVELS_ABOVE_OK;
     assert(kap_nflog_is_legal(entry));
 }
 
@@ -109,7 +108,7 @@ bool kap_nflog_begin_episode(struct kap_nflog_entry *entry)
     const bool was_acknowledged = entry->was_acknowledged;
     kap_nflog_init(entry, entry->handler, entry->destination);
     entry->was_acknowledged = was_acknowledged;
-    entry->possible_levels = open_levels & LEVELS_ABOVE_OK;
+    entry->possible_levels = open_levels & ALL_LEVELS;
     /* An acknowledged incident that was not resolved, as with noRecoveries(), has to be replaced. */
     return was_acknowledged || (open_levels && !is_contact(entry));
 }
@@ -137,6 +136,8 @@ void kap_nflog_note_member_up_to_date(struct kap_nflog_entry *entry, enum kap_le
     entry->level = row_level;
     entry->is_out_of_date = entry->is_uncertain = false;
     entry->is_open = row_level != KAP_LEVEL_OK;
+    if (entry->result == KAP_RESULT_REFUSED)
+        kap_nflog_forget_refusal(entry);
 }
 
 void kap_nflog_note_renewal(struct kap_nflog_entry *entry, bool makes_calls)
@@ -217,29 +218,71 @@ bool kap_nflog_note_listed_result(struct kap_nflog_entry *entry, const struct ka
     return true;
 }
 
+/* The present `confirmed_level` is added too, so that it is remembered if it changes without a successful delivery. */
+static void add_possible_levels(struct kap_nflog_entry *entry, unsigned levels)
+{
+    entry->possible_levels = (kap_nflog_get_known_levels(entry) | levels) & ALL_LEVELS;
+}
+
+static bool may_have_other_level(const struct kap_nflog_entry *entry)
+{
+    return kap_nflog_get_known_levels(entry) != 1U << entry->confirmed_level;
+}
+
+/* Takes back what the latest notification was expected to change, because it has ended without a success. */
+static void fall_back_to_results(struct kap_nflog_entry *entry)
+{
+    set_arrived_level(entry, entry->confirmed_level);
+    entry->is_uncertain |= may_have_other_level(entry);
+}
+
+static void note_success(struct kap_nflog_entry *entry, const struct kap_notification_result *n)
+{
+    entry->confirmed_level = n->level;
+    entry->possible_levels = 0;
+    entry->was_acknowledged = entry->is_acknowledged = entry->is_acknowledged && n->level != KAP_LEVEL_OK;
+}
+
+static void note_refusal(struct kap_nflog_entry *entry, enum kap_level level)
+{
+    entry->is_unanswered = false;
+    fall_back_to_results(entry);
+    /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
+    entry->is_uncertain |= level == KAP_LEVEL_OK && entry->is_open && entry->destination.options;
+}
+
+/* A notification from reconciling may be a reminder, which is due again although the destination has its level. */
+static void note_drop(struct kap_nflog_entry *entry)
+{
+    if (entry->is_from_reconcile) {
+        entry->is_uncertain = true;
+        return;
+    }
+    fall_back_to_results(entry);
+    entry->is_out_of_date = true;
+}
+
 bool kap_nflog_note_result(struct kap_nflog_entry *entry, const struct kap_notification_result *n)
 {
-    const bool is_latest = entry->tag == n->tag && kap_nflog_is_pending(entry);
+    if (n->tag == KAP_TAG_ACKNOWLEDGEMENT) {
+        if (n->result == KAP_RESULT_NONE && entry->is_acknowledged)
+            kap_nflog_note_unknown_acknowledgement(entry);
+        return n->result == KAP_RESULT_NONE;
+    }
     if (n->result == KAP_RESULT_SENT)
-        entry->possible_levels = 0;
-    else
-        kap_nflog_note_possible_levels(entry, 1U << n->level);
-    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !entry->is_from_reconcile))
-        entry->confirmed_level = n->level;
-    if (n->result == KAP_RESULT_SENT && n->tag != KAP_TAG_ACKNOWLEDGEMENT)
-        entry->was_acknowledged = entry->is_acknowledged = entry->is_acknowledged && n->level != KAP_LEVEL_OK;
-    if (!is_latest)
-        return false;
+        note_success(entry, n);
+    /* After a merge or a change of the handler's address, a notification may succeed that the entry does not expect. */
+    const bool is_unexpected = n->result == KAP_RESULT_SENT && !kap_nflog_is_pending(entry) && n->level != entry->level;
+    entry->is_uncertain |= is_unexpected;
+    if (entry->tag != n->tag || !kap_nflog_is_pending(entry))
+        return is_unexpected;
     entry->result = n->result;
     if (kap_is_contact(n->handler) && n->result != KAP_RESULT_RETRYING)
         set_result_time(entry, n->wall_ns);
-    entry->is_uncertain |= n->result == KAP_RESULT_NONE && entry->is_from_reconcile;
-    if (n->result == KAP_RESULT_REFUSED) {
-        entry->is_unanswered = false;
-        set_arrived_level(entry, entry->confirmed_level);
-        /* Somebody else may close an incident whose recovery was refused, so the next alert has to be sent. */
-        entry->is_uncertain |= n->level == KAP_LEVEL_OK && entry->is_open && entry->destination.options;
-    }
+    if (n->result == KAP_RESULT_REFUSED)
+        note_refusal(entry, n->level);
+    else if (n->result == KAP_RESULT_NONE)
+        note_drop(entry);
     return entry->is_uncertain || n->result == KAP_RESULT_REFUSED || n->result == KAP_RESULT_NONE;
 }
 
@@ -254,7 +297,7 @@ void kap_nflog_note_accepted(struct kap_nflog_entry *entry, enum kap_level level
 
 void kap_nflog_note_late_arrival(struct kap_nflog_entry *entry, enum kap_level level)
 {
-    kap_nflog_note_possible_levels(entry, 1U << level);
+    add_possible_levels(entry, 1U << level);
     if (kap_nflog_is_pending(entry))
         return;
     set_arrived_level(entry, level);
@@ -274,18 +317,18 @@ void kap_nflog_note_unknown_level(struct kap_nflog_entry *entry)
     entry->is_uncertain = true;
 }
 
-/* The present `confirmed_level` is added too, so that it is remembered if it changes without a successful delivery. */
 void kap_nflog_note_possible_levels(struct kap_nflog_entry *entry, unsigned levels)
 {
-    entry->possible_levels = (kap_nflog_get_levels(entry) | levels) & LEVELS_ABOVE_OK;
+    add_possible_levels(entry, levels);
+    entry->is_uncertain |= !kap_nflog_is_pending(entry) && may_have_other_level(entry);
 }
 
 void kap_nflog_note_lost_delivery(struct kap_nflog_entry *entry)
 {
     assert(kap_nflog_is_pending(entry));
-    entry->is_uncertain |= entry->is_from_reconcile;
-    kap_nflog_note_possible_levels(entry, 1U << entry->level);
+    add_possible_levels(entry, 1U << entry->level);
     entry->result = KAP_RESULT_NONE;
+    note_drop(entry);
 }
 
 void kap_nflog_note_unknown_outcome(struct kap_nflog_entry *entry)
@@ -337,6 +380,12 @@ void kap_nflog_note_acknowledged(struct kap_nflog_entry *entry)
 void kap_nflog_note_acknowledgement_ended(struct kap_nflog_entry *entry)
 {
     entry->is_acknowledged = false;
+}
+
+void kap_nflog_note_unknown_acknowledgement(struct kap_nflog_entry *entry)
+{
+    entry->is_acknowledged = false;
+    entry->was_acknowledged = entry->is_uncertain = true;
 }
 
 void kap_nflog_note_stale_incident(struct kap_nflog_entry *entry)

@@ -18,9 +18,13 @@
  *    Both may be set, and both end when the destination is up to date.
  * 3. What became of the latest notification? `result` goes from NONE to QUEUED, perhaps to RETRYING, and then to SENT,
  *    to REFUSED, or back to NONE if the notification is dropped or lost. A new notification may replace one in any
- *    state. A refusal sets `level` back to `confirmed_level`.
+ *    state.
  * 4. Does the service regard its incident as acknowledged? `was_acknowledged` says so, and `is_acknowledged` adds that
  *    the acknowledgement still applies.
+ *
+ * `level` is what the destination will have if all goes well. What it is *known* to have follows from results alone:
+ * a success sets `confirmed_level`, and an attempt that may have arrived adds to `possible_levels`. A notification that
+ * is refused or dropped confirms nothing, and the entry then falls back to what is known.
  *
  * An entry is *legal* if these rules hold. Each function below keeps them, and the table asserts them whenever a row
  * has changed:
@@ -29,7 +33,6 @@
  * - `is_unanswered` requires that `listed_result` is REFUSED, or NONE after a change of the row's level.
  * - `listed_result` is never QUEUED, because only attempts are listed.
  * - `nunanswered` is 0 unless the entry is that of a contact.
- * - `possible_levels` never has the bit of OK.
  *
  * Threads: an entry belongs to its active alert, and has the same lock. */
 #ifndef KAP_ALERTS_STATE_NFLOG_ENTRY_H
@@ -109,6 +112,12 @@ static inline unsigned kap_nflog_get_levels(const struct kap_nflog_entry *entry)
     return (entry->possible_levels | 1U << entry->confirmed_level) & ~(1U << KAP_LEVEL_OK);
 }
 
+/* Returns the bits of all levels that the destination may have, including OK. Pending notifications do not count. */
+static inline unsigned kap_nflog_get_known_levels(const struct kap_nflog_entry *entry)
+{
+    return entry->possible_levels | 1U << entry->confirmed_level;
+}
+
 /* Returns when a contact's latest notification got its final result. The time is rounded down to a tenth of a second,
  * and is at most 54 minutes after `queued_ns`. */
 int64_t kap_nflog_get_result_time(const struct kap_nflog_entry *entry);
@@ -186,16 +195,17 @@ void kap_nflog_note_accepted(struct kap_nflog_entry *entry, enum kap_level level
 /* Records that a former leader's notification of `level` has arrived, perhaps after the entry's own. A pending one will
  * arrive later still, so the destination is then not out of date. */
 void kap_nflog_note_late_arrival(struct kap_nflog_entry *entry, enum kap_level level);
-/* Records that a refusal no longer holds the destination back, because the handler or the row has changed. */
+/* Records that a refusal no longer holds the destination back, because the handler or the row has changed, or
+ * the next reminder is due. */
 void kap_nflog_forget_refusal(struct kap_nflog_entry *entry);
 
 /* --- Unknown outcomes --- */
 /* Records that the destination may have another level than the entry says. */
 void kap_nflog_note_unknown_level(struct kap_nflog_entry *entry);
-/* Records that the levels with these bits (1 << level) may have reached the destination too. */
+/* Records that the levels with these bits (1 << level) may have reached the destination too. If one of them is not the
+ * confirmed level, and no notification is pending that will overwrite it, the entry becomes uncertain. */
 void kap_nflog_note_possible_levels(struct kap_nflog_entry *entry, unsigned levels);
-/* Records that the pending notification is in no outbox any more. One from reconciling is then due again, whereas a new
- * event reaches the next leader in any case. */
+/* Records that the pending notification is in no outbox any more. It may or may not have arrived. */
 void kap_nflog_note_lost_delivery(struct kap_nflog_entry *entry);
 /* Records that the result of the pending notification will never reach this entry. */
 void kap_nflog_note_unknown_outcome(struct kap_nflog_entry *entry);
@@ -215,6 +225,9 @@ void kap_nflog_forget_unanswered(struct kap_nflog_entry *entry);
 void kap_nflog_note_acknowledged(struct kap_nflog_entry *entry);
 /* Records that the acknowledgement no longer applies. The incident stays acknowledged at the service. */
 void kap_nflog_note_acknowledgement_ended(struct kap_nflog_entry *entry);
+/* Records that the service may or may not have an acknowledgement. It is sent the present one again, or else the alert
+ * in a new incident. */
+void kap_nflog_note_unknown_acknowledgement(struct kap_nflog_entry *entry);
 /* Records that somebody may have acknowledged the open incident at the service, so that it pages nobody. */
 void kap_nflog_note_stale_incident(struct kap_nflog_entry *entry);
 

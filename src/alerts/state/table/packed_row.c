@@ -236,7 +236,7 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
     const bool reports = o && o->worst &&
                          (l->had_active_alert ? o->level != l->old_level || o->open_ns != l->old_open_ns : is_recent) &&
                          kap_alert_table_describe_change(ts, o, l->ev, &change);
-    if (o && !o->is_ended)
+    if (o)
         kap_row_set_timer(ts, o, 0);
     if (l->old_level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK))
         st->end_count = (uint16_t)++ts->table.end_count;
@@ -295,6 +295,18 @@ void kap_topics_load_event(struct kap_topics *ts, struct kap_str topic, struct k
 
 /* --- Merging --- */
 
+/* Marks the acknowledgements that only the other side has queued as unknown, because the merge drops them if they are
+ * still pending. `ours` may be NULL. */
+static void doubt_their_acknowledgements(const struct kap_active_alert *ours, struct kap_active_alert *theirs)
+{
+    for (size_t i = 0; theirs && i < theirs->nflog_count; i++) {
+        struct kap_nflog_entry *r = &theirs->nflog[i];
+        const struct kap_nflog_entry *own = ours ? kap_nflog_find(ours, r->handler, r->destination.address) : NULL;
+        if (r->is_acknowledged && !(own && own->is_acknowledged))
+            kap_nflog_note_unknown_acknowledgement(r);
+    }
+}
+
 /* Merges the loaded row with this side's state `st`. The version with the later event becomes the row, and the other
  * one contributes its notification log and escalations. */
 static void merge_with_state(struct loading *l, struct kap_state *st, struct kap_row_merge how)
@@ -321,15 +333,21 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
     KAP_AUTO_BUF struct kap_buf ours = { 0 };
     struct loading l = { .ts = ts };
     const bool is_known = kap_topics_pack_row(ts, row, &ours);
-    if (kap_str_eq(kap_buf_str(&ours), packed) || (!is_known && !how.is_newer) || !begin_loading(&l, row, packed))
+    /* A row that this side has deleted stays deleted, unless its receivers still need its recovery. */
+    if (!is_known && !how.is_newer && !how.has_delivered)
+        return packed.n > 0;
+    if (kap_str_eq(kap_buf_str(&ours), packed) || !begin_loading(&l, row, packed))
         return false;
     struct kap_state *st = kap_state_find(l.t, row.id);
+    doubt_their_acknowledgements(st ? st->active_alert : NULL, l.alert);
     if (st && l.parts.is_complete)
         merge_with_state(&l, st, how);
     else if (!st || how.is_newer)
         replace_row(&l, wall_ns);
     if (how.has_delivered)
         kap_groups_note_merge(ts, kap_state_find(l.t, row.id)->active_alert);
+    ts->table.inherited_until_ns = wall_ns;
+    ts->table.heartbeats_check_ns = 0; /* The row may be a ping, which has to end its alert before that is sent. */
     finish_loading(&l, wall_ns);
     return true;
 }

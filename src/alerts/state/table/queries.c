@@ -307,7 +307,8 @@ static bool reaches_any_destination(const struct kap_topics *ts, const struct ka
     const struct kap_active_alert *row;
     for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));)
         for (size_t i = 0; i < row->nflog_count; i++)
-            if (row->nflog[i].confirmed_level == row->level || kap_nflog_is_pending(&row->nflog[i]))
+            if (row->nflog[i].confirmed_level == row->level ||
+                (kap_nflog_is_pending(&row->nflog[i]) && row->nflog[i].listed_result != KAP_RESULT_REFUSED))
                 return true;
     return false;
 }
@@ -317,8 +318,10 @@ static bool reaches_any_destination(const struct kap_topics *ts, const struct ka
 static bool has_refused(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_nflog_entry *r)
 {
     const struct kap_str id = kap_sym_str(r->handler);
+    /* The refusal lasts while a reminder tries again, or its problem would end and return with each one. */
+    const enum kap_send_result result = kap_nflog_is_pending(r) ? r->listed_result : r->result;
     const bool is_refused = r->is_unanswered ? r->is_undeliverable
-                                             : r->result == KAP_RESULT_REFUSED && r->confirmed_level != o->level;
+                                             : result == KAP_RESULT_REFUSED && r->confirmed_level != o->level;
     if (!is_refused)
         return false;
     struct kap_handler *contact = kap_is_contact(id) ? kap_topics_find_contact(ts, id) : NULL;

@@ -2,8 +2,9 @@
  * was sent, and to send the difference. This file decides when that happens, calls the files that make the decisions,
  * and passes the results to the table's driver as *effects*.
  *
- * Each row has at most one timer. Nothing is due for a row without a timer, until an event, the result of a delivery, a
- * command or a changed definition sets one. A new leader reconciles all rows that are open or have something due. */
+ * Each row has at most one timer, which an event, the result of a delivery, a command or a changed definition sets. A
+ * new leader reconciles all rows that are open or have something due. Timers only make notifications prompt: the
+ * *sweep* visits all these rows within 30 s, so a timer that nobody has set delays a page, but does not lose it. */
 #include "alerts/state/table/table_internal.h"
 
 #include "alerts/state/escalation/announcements.h"
@@ -11,11 +12,15 @@
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/no_data.h"
+#include "base/logging/log.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
 /* How often silences and schedules are checked for changes while any row is open. */
 #define DEFINITION_POLL_NS (250 * KAP_MS)
+/* The time in which the sweep visits all rows. It leaves out a row whose timer fires within the slack. */
+#define SWEEP_NS (25 * KAP_S)
+#define SWEEP_SLACK_NS (5 * KAP_S)
 enum {
     /* Number of rows that are reconciled before the driver gets to do other work. */
     BATCH_ROWS = 1000,
@@ -53,10 +58,12 @@ void kap_row_cancel_timer(struct kap_topics *ts, struct kap_active_alert *o)
     if (o->timer_slot)
         (void)kap_heap_remove(&ts->table.timers, o->timer_slot - 1);
     o->timer_slot = 0;
+    o->is_swept = false;
 }
 
 void kap_row_set_timer(struct kap_topics *ts, struct kap_active_alert *o, int64_t at_ns)
 {
+    o->is_swept = false;
     if (!ts->table.is_leader || at_ns == INT64_MAX || (o->timer_slot && o->wake_ns <= at_ns))
         return;
     kap_row_cancel_timer(ts, o);
@@ -293,6 +300,18 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     v->alert = kap_row_find(ts, kap_sym_str(topic), alert.id);
 }
 
+/* Reports a notification that only the sweep has found. That is a bug, unless a definition has just changed. */
+static void report_missed_wakeup(struct kap_topics *ts, const struct kap_effects *effects)
+{
+    for (const struct kap_effect *e = effects->v; e && e < effects->v + effects->n; e++) {
+        if (e->kind != KAP_EFFECT_NOTIFY)
+            continue;
+        ts->table.nmissed_wakeups++;
+        kap_log_often(KAP_LOG_WARN, "alert", "a notification was due without a timer, and may be up to 30 s late",
+                      kap_kv_n("topic", e->row.topic), kap_kv_n("id", e->row.id), kap_kv_n("handler", e->handler));
+    }
+}
+
 /* Reconciles the row with the earliest timer, and runs its effects. Returns how many rows of a batch that counts for,
  * or 0 if no timer has fired. */
 static size_t reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
@@ -305,11 +324,14 @@ static size_t reconcile_next(struct kap_topics *ts, struct kap_arena *arena)
     kap_lock(&ts->lock);
     v.alert = kap_heap_peek(&ts->table.timers);
     const bool is_due = v.alert && v.alert->wake_ns <= v.now_ns;
+    const bool is_swept = is_due && v.alert->is_swept;
     const size_t weight = is_due ? 1 + v.alert->topic->ndefined / HANDLERS_PER_ROW : 0;
     if (is_due)
         query_driver(&v, arena, earlier);
     if (is_due && v.alert)
         reconcile_row(&v);
+    if (is_swept && v.alert)
+        report_missed_wakeup(ts, &effects);
     kap_unlock(&ts->lock);
     kap_effects_run(ts, &effects);
     return weight;
@@ -340,6 +362,15 @@ struct causes {
     bool all, silences, inhibition, schedules;
 };
 
+/* Returns whether the row is open, has something due, or has ended with a refusal that may be tried again. */
+static bool may_have_work(const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count && o->is_ended; i++)
+        if (o->nflog[i].result == KAP_RESULT_REFUSED)
+            return true;
+    return !o->is_ended;
+}
+
 /* Returns whether muting or unmuting the row may change what is due. */
 static bool depends_on_muting(const struct kap_active_alert *o)
 {
@@ -368,7 +399,7 @@ static void schedule_affected_rows(struct kap_topics *ts, struct causes c, int64
         const bool is_affected_by_silences = c.silences && depends_on_muting(o);
         const bool has_people = c.schedules && (o->nescalations || o->has_pinned);
         if (is_affected_by_silences ||
-            (!o->is_ended && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
+            (may_have_work(o) && (c.all || has_people || o->topic->reconcile_in_scan == table->scan_count)))
             kap_row_set_timer(ts, o, 0);
         else if (c.inhibition && (o->has_category || kap_map_len(table->inhibitions) > 0) && depends_on_muting(o))
             kap_row_set_timer(ts, o, wall_ns + 2 * KAP_INHIBITOR_WAIT_NS);
@@ -392,6 +423,32 @@ static void on_silence_changed(void *ctx, struct kap_str topic, struct kap_str i
         kap_row_set_timer(ts, other, 0);
 }
 
+/* Sets the timers of the rows whose turn in the sweep has come, so that a whole pass takes SWEEP_NS. A row whose timer
+ * is about to fire keeps it, as that may be waiting for an inhibitor or another row. */
+static void sweep_rows(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    if (wall_ns < table->sweep.began_ns || (wall_ns - table->sweep.began_ns >= SWEEP_NS && table->sweep.is_complete))
+        table->sweep = (struct kap_sweep){ .began_ns = wall_ns };
+    const double share = (double)(wall_ns - table->sweep.began_ns) / (double)SWEEP_NS;
+    while (!table->sweep.is_complete &&
+           (share >= 1 || (double)(table->sweep.nvisited + 1) <= share * (double)table->by_alert.n)) {
+        struct kap_active_alert *o = kap_table_next(&table->by_alert, &table->sweep.position);
+        table->sweep.nvisited++;
+        table->sweep.is_complete = !o;
+        if (!o || !may_have_work(o) || (o->timer_slot && o->wake_ns <= wall_ns + SWEEP_SLACK_NS))
+            continue;
+        kap_row_set_timer(ts, o, wall_ns);
+        o->is_swept = true;
+    }
+}
+
+/* Returns whether the leader runs regularly, to look for changed definitions and to sweep. */
+static bool is_polling(const struct kap_topics *ts)
+{
+    return ts->table.is_leader && ts->table.by_alert.n > ts->table.nended && (ts->opts.silences || ts->schedules.steps);
+}
+
 /* Finds out what has changed since the leader's last run, and sets the timers of the affected rows. */
 static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
 {
@@ -402,7 +459,8 @@ static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
                         .inhibition = table->inhibition_changed,
                         .schedules = revision != table->scanned_revision };
     if (c.all) {
-        table->leading_since_ns = wall_ns;
+        table->inherited_until_ns = wall_ns;
+        table->sweep = (struct kap_sweep){ .began_ns = wall_ns };
         kap_escalation_forget_steps(ts);
         kap_groups_forget_all(ts);
     }
@@ -412,6 +470,8 @@ static void check_for_changes(struct kap_topics *ts, int64_t wall_ns)
     table->scanned_revision = revision;
     c.silences = ts->opts.silences && kap_silences_take_changes(ts->opts.silences, wall_ns, on_silence_changed, ts);
     schedule_affected_rows(ts, c, wall_ns);
+    if (is_polling(ts))
+        sweep_rows(ts, wall_ns);
 }
 
 void kap_topics_stop_leading(struct kap_topics *ts)
@@ -462,7 +522,7 @@ int64_t kap_topics_run(struct kap_topics *ts, bool decides)
         next_ns = KAP_MIN(KAP_MIN(next_ns, heartbeats_ns), kap_groups_get_deadline(ts));
     if (table->listed)
         next_ns = KAP_MIN(next_ns, wall_ns + KAP_S);
-    if (table->is_leader && table->by_alert.n > table->nended && (ts->opts.silences || ts->schedules.steps))
+    if (is_polling(ts))
         next_ns = KAP_MIN(next_ns, wall_ns + DEFINITION_POLL_NS);
     if (decides && (table->topics_changed || table->inhibition_changed))
         next_ns = wall_ns;

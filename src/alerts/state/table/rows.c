@@ -206,6 +206,8 @@ void kap_row_note_change(struct kap_topics *ts, struct kap_active_alert *o)
     for (size_t i = 0; i < o->nflog_count && o->has_pinned; i++)
         if (o->nflog[i].is_to_former_address && kap_nflog_is_pending(&o->nflog[i]))
             kap_alert_table_add_former(ts, &o->nflog[i], NULL);
+    if (o->has_pinned && ts->table.is_leader)
+        kap_due_wake_sharers(ts, o);
     if (o->level != KAP_LEVEL_OK || kap_active_alert_has_due(o))
         remove_from_ended(&ts->table, o);
     else if (!o->is_ended)

@@ -446,6 +446,16 @@ static struct kap_nflog_entry *find_entry_for_result(const struct kap_active_ale
     return found;
 }
 
+/* Returns whether the row has a pending notification from before the latest change of the leader or merge. The driver
+ * knows only whether the row has any deliveries, so the loss of one shows when all others have ended. */
+static bool may_have_lost_delivery(const struct kap_topics *ts, const struct kap_active_alert *o)
+{
+    for (size_t i = 0; i < o->nflog_count; i++)
+        if (kap_nflog_is_pending(&o->nflog[i]) && o->nflog[i].queued_ns < ts->table.inherited_until_ns)
+            return true;
+    return false;
+}
+
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *n)
 {
     kap_lock(&ts->lock);
@@ -461,24 +471,30 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
     if (r && (is_list_changed || n->result != KAP_RESULT_RETRYING)) {
         const bool needs_reconcile = kap_nflog_note_result(r, n);
         /* A recovery, or the next step of an escalation, may have waited for this result. */
-        if (needs_reconcile ||
+        if (needs_reconcile || may_have_lost_delivery(ts, o) ||
             (r->is_open && r->destination.options && (o->level == KAP_LEVEL_OK || kap_is_contact(n->handler))))
             kap_row_set_timer(ts, o, 0);
         kap_row_note_change(ts, o);
+        if (n->result == KAP_RESULT_SENT && r->destination.options)
+            kap_due_note_shared_arrival(ts, o, r, n);
     }
     kap_unlock(&ts->lock);
     return is_list_changed;
 }
 
-bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
+bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
 {
-    bool found = false;
     kap_lock(&ts->lock);
     const struct kap_active_alert *o = kap_row_find(ts, row.topic, row.id);
+    const struct kap_nflog_entry *latest = o ? kap_nflog_find_latest(o, handler) : NULL;
+    /* What became of the earlier attempts is unknown if the row was rebuilt from its event, or if another leader has
+     * made them. */
+    bool may_be_open = !latest || o->is_nflog_assumed || !kap_nflog_is_pending(latest) || !ts->table.is_leader ||
+                       latest->queued_ns < ts->table.inherited_until_ns;
     for (size_t i = 0; o && i < o->nflog_count; i++)
-        found |= o->nflog[i].confirmed_level != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
+        may_be_open |= kap_nflog_get_levels(&o->nflog[i]) && kap_str_eq(kap_sym_str(o->nflog[i].handler), handler);
     kap_unlock(&ts->lock);
-    return found;
+    return may_be_open;
 }
 
 bool kap_topics_is_queued_again(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)

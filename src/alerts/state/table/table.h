@@ -140,8 +140,9 @@ struct kap_notification_result {
  * after a failed attempt. Returns true if the list of alerts shows another result now. For a failed attempt the driver
  * must then log a change of the row. */
 bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notification_result *r);
-/* Returns whether the latest notification that the handler's endpoint accepted for the row had a level above OK. */
-bool kap_topics_is_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
+/* Returns false if the results show that no attempt has opened the alert at the endpoint of a handler that has a
+ * pending notification of it. */
+bool kap_topics_may_be_open_at_handler(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
 /* Returns whether the event was queued for a former address of the handler, and reconciling has queued it again for the
  * present one. A waiting delivery goes to the address that its handler has at the attempt, so the caller drops this
  * one, or both would arrive there. Any thread may call it. */
@@ -186,6 +187,10 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 /* Reports that an endpoint accepted a notification that this member began to send while it was still the leader. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
+/* Reports that a failed attempt at this event may have left these levels at the endpoint, as bits (1 << level). For a
+ * grouped message, the bit of the event's level stands for the level of each of its alerts. */
+void kap_command_may_have_arrived(const struct kap_event *ev, struct kap_str handler, unsigned levels,
+                                  struct kap_buf *out);
 /* Reports that a notification has not reached its person although the handler's service accepted it, as when nobody
  * answers a call. The command does nothing if the handler was notified again after `sent_ns`. */
 void kap_command_unanswered(struct kap_row_name row, struct kap_str handler, int64_t sent_ns, enum kap_miss miss,
@@ -230,8 +235,8 @@ struct kap_row_merge {
     bool both_changed;  /* This side has changed the row too. */
     bool has_delivered; /* The other side sent a notification for the row during the partition. */
 };
-/* Merges the packed row from the other side of a partition into the table. Returns false if it was ignored, as when
- * both rows are equal. */
+/* Merges the packed row from the other side of a partition into the table. Returns false if the other side needs no
+ * update, as when both rows are equal. */
 bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
                           struct kap_row_merge how);
 /* Updates a row from its last event at the start, for the case that the event was stored but the resulting row was

@@ -218,6 +218,13 @@ bool kap_due_decide_repetition(struct kap_topics *ts, struct kap_new_event *e, s
 /* Sends what is due to the handlers of the row's topic, and the recoveries that are due to contacts and former
  * destinations. */
 void kap_due_reconcile(struct kap_reconcile *v);
+/* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.
+ * The recovery of one waits for the results of the other, and its pages may have stood for the other's. */
+void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *o);
+/* Records for the open alerts that share the entry's incident that its notification `n` has arrived. Each row has a
+ * queue of its own, so that may have closed, replaced or acknowledged the incident after their own notifications. */
+void kap_due_note_shared_arrival(struct kap_topics *ts, const struct kap_active_alert *o,
+                                 const struct kap_nflog_entry *r, const struct kap_notification_result *n);
 /* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`. */
 void kap_due_assume_nflog(struct kap_reconcile *v);
 /* Returns the entry for the present destination of a handler or contact, and creates it if there is none. */
@@ -263,6 +270,11 @@ bool kap_row_was_sent_to(const struct kap_topics *ts, const struct kap_active_al
 void kap_escalation_reconcile(struct kap_reconcile *v);
 /* Returns the name of the handler's schedule, or an empty string if the handler does not escalate or is disabled. */
 struct kap_str kap_handler_get_schedule(const struct kap_handler *h);
+/* Returns the shortest `repeat` of the schedules that the row's topic sends to, or 0 if none repeats. */
+int64_t kap_escalation_get_repeat(struct kap_reconcile *v);
+/* Returns whether an escalation of the row has come to a step with this contact. */
+bool kap_escalation_has_reached(struct kap_topics *ts, const struct kap_active_alert *o, const struct kap_sym *contact,
+                                int64_t wall_ns);
 /* Returns whether reconciling the row needs the earlier alerts of its incident from the driver. */
 bool kap_escalation_needs_incident(const struct kap_active_alert *o, int64_t wall_ns);
 /* Takes the next step at once, at a user's request. Returns false if there is none, or if anything but an

@@ -168,8 +168,17 @@ struct kap_alert_table {
     uint64_t scanned_revision;
     /* Wall-clock times of the leader's last kap_topics_run(), and of the last poll of the tasks. */
     int64_t ran_ns, polled_ns;
-    /* Wall-clock time at which this member last became the leader. */
-    int64_t leading_since_ns;
+    /* Wall-clock time at which this member last became the leader or merged a row. Another leader may have queued the
+     * earlier notifications. */
+    int64_t inherited_until_ns;
+    /* The present pass of the sweep (reconcile.c): its start, and how far it has come in `by_alert`. */
+    struct kap_sweep {
+        int64_t began_ns;
+        size_t position, nvisited;
+        bool is_complete;
+    } sweep;
+    /* Number of notifications that only the sweep has found. Simulations require that it stays 0. */
+    uint64_t nmissed_wakeups;
     /* Scratch buffers that detect whether reconciling has changed a row. */
     struct kap_buf before, after;
 };

@@ -39,6 +39,9 @@ void alerts_note_result(struct kap_alerts *a, const struct kap_notification_resu
 /* Has the leader store the thread of a chat message, if it has one. Call it before the outcome is reported, which lets
  * the next message about the alert start. */
 void alerts_note_thread(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
+/* Has the leader record what a failed attempt may have changed at its endpoint. Call it before the outcome is reported,
+ * which may end the delivery. */
+void alerts_note_possible_arrival(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
 
 /* --- alerts_upgrade.c --- */
 /* Keeps a stored state for conversion if it is a record of the earlier format. Returns false for any other state. */

@@ -522,8 +522,10 @@ static inline int64_t run_due(struct world *w)
     for (int turns = 0;; turns++, w->now_ns += KAP_US) {
         assert_in_range(turns, 0, 100);
         const int64_t wait_ns = kap_topics_run(leader(w), true);
-        if (!deliver(w) && wait_ns > 0)
-            return KAP_MIN(wait_ns, kap_topics_run(follower(w), false));
+        if (deliver(w) || wait_ns == 0)
+            continue;
+        const int64_t follower_wait_ns = kap_topics_run(follower(w), false);
+        return KAP_MIN(wait_ns, follower_wait_ns);
     }
 }
 

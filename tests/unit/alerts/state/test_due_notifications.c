@@ -51,13 +51,17 @@ WORLD_TEST(only_the_level_that_has_arrived_is_ended_also_after_a_restart)
     assert_int_equal(find_levels_to_end(w, KAP_LEVEL_WARNING), 1U << KAP_LEVEL_CRITICAL);
 }
 
-WORLD_TEST(the_level_of_a_dropped_delivery_is_ended_until_one_succeeds)
+WORLD_TEST(the_level_of_a_dropped_delivery_that_may_have_arrived_is_ended_until_one_succeeds)
 {
     add_handler(w, "pager", "");
     raise_level(w, KAP_LEVEL_WARNING);
     w->is_stalled = true;
     raise_level(w, KAP_LEVEL_CRITICAL);
     const struct notification replaced = w->last;
+    const struct kap_event attempted = { .topic = KAP_STR("t"), .id = KAP_STR("x"), .level = KAP_LEVEL_CRITICAL };
+    struct kap_buf command = { 0 };
+    kap_command_may_have_arrived(&attempted, KAP_STR("pager"), 1U << KAP_LEVEL_CRITICAL, &command);
+    execute(w, &command);
     raise_level(w, KAP_LEVEL_INFO);
     report(w, &replaced, KAP_RESULT_NONE);
     restart(w, w->leader);
@@ -490,9 +494,42 @@ WORLD_TEST(the_end_of_a_missed_problem_is_not_sent)
 
 /* --- 4: refusals --- */
 
-WORLD_TEST(a_handler_that_refuses_is_left_alone_until_it_is_changed)
+WORLD_TEST(a_handler_that_refuses_is_tried_again_at_each_reminder)
 {
     add_handler(w, "chat", ", repeat: 10m");
+    w->refusing = "chat";
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    advance(w, 9 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL");
+    w->is_stalled = true;
+    advance(w, 2 * KAP_MINUTE);
+    UNREACHED(w, "handler chat has refused the open alert x in topic t");
+    w->is_stalled = false;
+    settle(w);
+    SENT(w, "chat:CRITICAL");
+    w->refusing = NULL;
+    change_leader(w);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL");
+    UNREACHED(w, "");
+}
+
+WORLD_TEST(a_refused_recovery_is_tried_again_for_an_hour)
+{
+    add_handler(w, "pager", ", repeat: 4h");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    w->refusing = "pager";
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "pager:CRITICAL pager:OK");
+    advance(w, 31 * KAP_MINUTE);
+    SENT(w, "pager:OK");
+    advance(w, 5 * KAP_HOUR);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_handler_without_reminders_that_refuses_is_left_alone_until_it_is_changed)
+{
+    add_handler(w, "chat", "");
     w->refusing = "chat";
     raise_level(w, KAP_LEVEL_CRITICAL);
     w->refusing = NULL;
@@ -500,7 +537,7 @@ WORLD_TEST(a_handler_that_refuses_is_left_alone_until_it_is_changed)
     change_leader(w);
     SENT(w, "chat:CRITICAL");
     UNREACHED(w, "handler chat has refused the open alert x in topic t");
-    add_handler(w, "chat", ", repeat: 10m");
+    add_handler(w, "chat", "");
     SENT(w, "chat:CRITICAL");
     UNREACHED(w, "");
 }

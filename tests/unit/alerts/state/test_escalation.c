@@ -413,7 +413,7 @@ WORLD_TEST(the_end_of_a_call_changes_nothing_after_the_key)
     miss_call(w, KAP_MISS_NO_KEY);
     advance(w, KAP_HOUR);
     SENT(w, "phone:CRITICAL");
-    assert_true(kap_topics_is_open_at_handler(leader(w), row_of("t", "x"), KAP_STR("ann/chat")));
+    assert_true(kap_topics_may_be_open_at_handler(leader(w), row_of("t", "x"), KAP_STR("ann/chat")));
 }
 
 WORLD_TEST(a_new_shift_is_called_about_an_acknowledged_alert_only_without_another_contact)

@@ -221,15 +221,19 @@ WORLD_TEST(a_message_that_the_log_has_lost_is_sent_again_with_its_key)
     assert_int_equal(w->last.tag, tag);
 }
 
-WORLD_TEST(a_refused_message_is_sent_again_when_the_handler_changes)
+WORLD_TEST(a_refused_message_is_sent_again_in_each_interval_until_it_is_accepted)
 {
     w->refusing = "chat";
-    begin_group(w, "chat", GROUP ", repeat: 5m");
-    advance(w, 2 * INTERVAL_NS);
-    SENT(w, "");
-    add_handler(w, "chat", GROUP);
+    begin_group(w, "chat", GROUP);
     advance(w, INTERVAL_NS);
     SENT(w, "chat:CRITICAL(x y)");
+    change_leader(w);
+    w->refusing = NULL;
+    SENT(w, "");
+    advance(w, INTERVAL_NS);
+    SENT(w, "chat:CRITICAL(x y)");
+    advance(w, 2 * INTERVAL_NS);
+    SENT(w, "");
 }
 
 WORLD_TEST(a_success_at_the_former_destination_does_not_count_for_the_new_one)

@@ -11,7 +11,7 @@
  *   - no pager is sent an end while an alert with that ID is open there
  *   - a new leader finds nothing that the previous one has missed
  *   - after the faults each destination has the level of its row, and at last no pager has an open incident
- *   - the message of a group lists exactly its open alerts that are not held, and comes no sooner than its interval
+ *   - the message of a group lists exactly its open alerts that are not held, for a chat also acknowledged ones, and comes no sooner than its interval
  *   - the incident of a group is closed with its last alert, and not before */
 #include "driver.h"
 #include "seeded.h"
@@ -140,7 +140,8 @@ static void check_bundle(const struct world *w, const struct notification *n)
     }
     for (size_t i = 0; i < IDS; i++) {
         const struct row *r = &m.rows[b->topic][i];
-        const bool is_free = r->level != KAP_LEVEL_OK && !r->acknowledged && !is_silenced(w, b->topic);
+        const bool is_free = r->level != KAP_LEVEL_OK && !(r->acknowledged && is_pager(n->url)) &&
+                             !is_silenced(w, b->topic);
         if (is_firing[i] || (n->level != KAP_LEVEL_OK && !*m.grouping[b->topic].by))
             assert_int_equal(is_firing[i], is_free);
         if (is_firing[i])
