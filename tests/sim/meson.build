@@ -4,9 +4,16 @@ cmocka_here = dependency('cmocka', required: get_option('tests'))
 if cmocka_here.found()
     sim_net = static_library('sim_net', 'net.c', 'cluster.c', 'members.c', 'members_input.c', 'members_tasks.c',
                              'members_writers.c', 'pager_server.c', dependencies: kap_for_tests)
-    foreach file : ['membership.c', 'catalog.c', 'delivery.c', 'input.c', 'calls.c', 'tasks.c', 'health.c', 'faults.c', 'pager.c']
-        name = file.split('.')[0]
-        sim = executable('sim_' + name, file, dependencies: [kap_for_tests, cmocka_here], link_with: sim_net)
+    simulators = {}
+    foreach name : ['membership', 'catalog', 'delivery', 'input', 'calls', 'tasks', 'health', 'faults', 'pager']
+        simulators += {name: name + '.c'}
+    endforeach
+    simulators += {'receivers': files('receivers/disk.c', 'receivers/http.c', 'receivers/main.c', 'receivers/oracle.c',
+        'receivers/people.c', 'receivers/process.c', 'receivers/receivers.c', 'receivers/site.c', 'receivers/sources.c')}
+    foreach name, sim_sources : simulators
+        # The symbols are exported, because `receivers` replaces functions of the libraries (receivers/process.h).
+        sim = executable('sim_' + name, sim_sources, dependencies: [kap_for_tests, cmocka_here], link_with: sim_net,
+                         export_dynamic: true)
         check_programs += sim
         if get_option('tests')
             test('sim/' + name, sim, suite: 'sim', timeout: 300,

@@ -1,0 +1,220 @@
+/* Simulates the whole path from the sources of alerts to their receivers, and checks that each receiver ends up with
+ * the true state (oracle.h). process.h says which parts are real.
+ *
+ * KAP_SEED and KAP_SEEDS select the random runs. KAP_TRACE= prints all that happens. */
+#include "oracle.h"
+
+#include "../../unit/seeded.h"
+#include "base/logging/log.h"
+#include "base/memory/mem.h"
+
+enum { ALL_RECEIVERS = (1 << RECEIVERS) - 1, FAULTS_MAX = 8 };
+
+static void run_seconds(struct site *s, int seconds)
+{
+    sim_run(s->sim, seconds * KAP_S);
+}
+
+/* Fails the test if a receiver does not get the true state, and frees the site. */
+static void judge_site(struct site *s)
+{
+    char verdict[256] = "";
+    char *difference = oracle_find_difference(s);
+    if (difference) {
+        if (!s->sim->only)
+            sim_print_history(s->sim);
+        snprintf(verdict, sizeof verdict, "%s", difference);
+    }
+    kap_free(difference);
+    site_free(s);
+    assert_string_equal(verdict, "");
+}
+
+/* --- Scenarios --- */
+
+static void refuse_for_seconds(struct site *s, int seconds)
+{
+    for (enum receiver r = 0; r < RECEIVERS; r++)
+        s->receivers.failing_percent[r][REFUSES] = 100;
+    run_seconds(s, seconds);
+    memset(s->receivers.failing_percent, 0, sizeof s->receivers.failing_percent);
+}
+
+TEST(a_refused_alert_is_sent_with_the_next_reminder)
+{
+    struct site *s = site_new(1, &(struct site_options){ 1, ALL_RECEIVERS, .has_reminders = true });
+    sources_set_level(s, DOWN_IN_DB, KAP_LEVEL_CRITICAL, NULL);
+    refuse_for_seconds(s, 3);
+    judge_site(s);
+}
+
+TEST(a_refused_recovery_is_sent_with_the_next_reminder)
+{
+    struct site *s = site_new(1, &(struct site_options){ 1, ALL_RECEIVERS, .has_reminders = true });
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 10);
+    sources_set_level(s, DISK_A, KAP_LEVEL_OK, NULL);
+    refuse_for_seconds(s, 8);
+    judge_site(s);
+}
+
+/* The job pings a member that is unplugged, so the others report it, and then it really dies. */
+TEST(a_merge_keeps_the_page_of_a_heartbeat_that_is_overdue)
+{
+    struct site *s = site_new(1, &(struct site_options){ 3, 1 << PAGER | 1 << CHAT });
+    s->receivers.failing_percent[PAGER][IS_UNAVAILABLE] = 100;
+    site_change_fault(s, 2, IS_UNPLUGGED, 1);
+    run_seconds(s, 20);
+    sources_set_level(s, BACKUP, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 15);
+    site_change_fault(s, 2, IS_UNPLUGGED, -1);
+    run_seconds(s, 10);
+    s->receivers.failing_percent[PAGER][IS_UNAVAILABLE] = 0;
+    judge_site(s);
+}
+
+/* Each side replaces the acknowledged incident by a resolve and a trigger, and the later side's trigger fails. */
+TEST(an_incident_that_one_side_has_resolved_is_open_after_the_merge)
+{
+    struct site *s = site_new(1, &(struct site_options){ 3, 1 << PAGER });
+    sources_set_level(s, DISK_A, KAP_LEVEL_WARNING, NULL);
+    run_seconds(s, 2);
+    people_respond(&s->members[0], DISK_A, false);
+    run_seconds(s, 3);
+    site_change_fault(s, 2, IS_PARTITIONED, 1);
+    s->receivers.member_without_triggers = 2 + 1;
+    run_seconds(s, 3);
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 20);
+    site_change_fault(s, 2, IS_PARTITIONED, -1);
+    run_seconds(s, 8);
+    s->receivers.member_without_triggers = 0;
+    judge_site(s);
+}
+
+TEST(a_page_for_two_parts_of_an_alert_does_not_end_with_the_first)
+{
+    struct site *s = site_new(1, &(struct site_options){ 1, 1 << PHONE });
+    sources_set_level(s, DOWN_IN_DB, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 2);
+    sources_set_level(s, DOWN_IN_WEB, KAP_LEVEL_CRITICAL, NULL);
+    run_seconds(s, 7);
+    sources_set_level(s, DOWN_IN_DB, KAP_LEVEL_OK, NULL);
+    judge_site(s);
+}
+
+TEST(a_group_is_firing_while_its_acknowledged_alert_is_open)
+{
+    struct site *s = site_new(1, &(struct site_options){ 1, 1 << WEBHOOK });
+    sources_set_level(s, DISK_A, KAP_LEVEL_CRITICAL, NULL);
+    sources_set_level(s, DISK_B, KAP_LEVEL_WARNING, NULL);
+    run_seconds(s, 5);
+    people_respond(&s->members[0], DISK_A, false);
+    sources_set_level(s, DISK_B, KAP_LEVEL_OK, NULL);
+    judge_site(s);
+}
+
+/* --- Random runs --- */
+
+/* A fault of a member, or if `percent` is set, a failure of a receiver. */
+struct fault {
+    int target, kind, percent;
+    /* The steps of the run at which it begins and ends. */
+    int from, until;
+};
+
+static int choose_below(struct kap_random *r, int n)
+{
+    return (int)kap_random_below(r, (uint64_t)n);
+}
+
+static struct fault choose_fault(struct kap_random *r, const struct site_options *options, int nsteps)
+{
+    struct fault f = { .from = choose_below(r, nsteps) };
+    const int length = 1 + choose_below(r, 500);
+    f.until = KAP_MIN(f.from + length, nsteps);
+    if (choose_below(r, 2)) {
+        f.target = choose_below(r, options->nmembers);
+        f.kind = choose_below(r, MEMBER_FAULTS);
+        return f;
+    }
+    do
+        f.target = choose_below(r, RECEIVERS);
+    while (!(options->receivers >> f.target & 1));
+    do /* Without reminders, a refusal is final until somebody corrects its cause. */
+        f.kind = choose_below(r, FAILURES);
+    while (f.kind == REFUSES && !options->has_reminders);
+    f.percent = choose_below(r, 2) ? 100 : 50;
+    return f;
+}
+
+static void change_fault(struct site *s, const struct fault *f, int by)
+{
+    if (f->percent)
+        s->receivers.failing_percent[f->target][f->kind] += by * f->percent;
+    else
+        site_change_fault(s, f->target, (enum member_fault)f->kind, by);
+}
+
+static void play_action(struct site *s, struct kap_random *r, enum alert alert)
+{
+    static const enum kap_level levels[] = { KAP_LEVEL_OK, KAP_LEVEL_OK, KAP_LEVEL_WARNING, KAP_LEVEL_CRITICAL };
+    struct member *m = &s->members[choose_below(r, s->options.nmembers)];
+    const int action = choose_below(r, 20), number = choose_below(r, 40);
+    if (action < 12)
+        sources_set_level(s, alert, levels[number % KAP_COUNT(levels)], m);
+    else if (!site_is_reachable(m))
+        return;
+    else if (action < 17)
+        people_respond(m, alert, action == 16);
+    else if (action == 17)
+        people_silence_topic(m, number % TOPICS, 1 + number);
+    else if (action == 18 && (alert == TICKET || alert == PAGE))
+        people_end_alert(m, alert);
+    else if (m->responses[alert].definition) {
+        sim_trace(s->sim, "Ann withdraws her response to %s at m%d", s->sources[alert].row.id.p, m->node);
+        site_put_response(m, alert, NULL);
+    }
+}
+
+/* Plays up to three minutes in steps of 100 ms. Each run uses only some of the alerts, so that these change often. */
+static void play_random_run(struct kap_random *r)
+{
+    static const int sizes[] = { 1, 2, 3, 3 };
+    struct site_options options = { .nmembers = sizes[choose_below(r, KAP_COUNT(sizes))] };
+    options.receivers = 1 + (unsigned)choose_below(r, ALL_RECEIVERS);
+    options.has_reminders = choose_below(r, 3) == 0;
+    const int nsteps = 300 + choose_below(r, 1500), nfaults = 1 + choose_below(r, FAULTS_MAX);
+    const int first_alert = choose_below(r, ALERTS), nalerts = 1 + choose_below(r, ALERTS);
+    struct fault faults[FAULTS_MAX];
+    for (int i = 0; i < nfaults; i++)
+        faults[i] = choose_fault(r, &options, nsteps);
+    struct site *s = site_new(kap_random_u64(r), &options);
+    for (int step = 0; step <= nsteps; step++) {
+        for (const struct fault *f = faults; f < faults + nfaults; f++)
+            if (step == f->from || step == f->until)
+                change_fault(s, f, step == f->from ? 1 : -1);
+        if (choose_below(r, 30) == 0)
+            play_action(s, r, (enum alert)((first_alert + choose_below(r, nalerts)) % ALERTS));
+        sim_run(s->sim, 100 * KAP_MS);
+    }
+    sim_trace(s->sim, "FAULT: all have ended");
+    for (int i = 0; i < options.nmembers; i++)
+        http_reset_connections(process_get_alerts(s->members[i].process)->dispatch);
+    for (size_t t = 0; t < TOPICS; t++)
+        site_put_response(&s->members[0], ALERTS + t, NULL);
+    judge_site(s);
+}
+
+TEST(random_runs)
+{
+    for_seeds(100, play_random_run);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    kap_log_set_level(getenv("KAP_TRACE") ? KAP_LOG_WARN : KAP_LOG_OFF);
+    return run_all_tests(NULL, NULL);
+}
