@@ -130,6 +130,23 @@ static void merge_timestamps(struct kap_alert_timestamps *m, const struct kap_al
             m->reached_ns[i] = KAP_MIN(m->reached_ns[i], theirs->reached_ns[i]);
 }
 
+/* A converted contact has no address until a leader has examined its row, so one version may lack the address that the
+ * other one has. Two entries for the contact would send it the recovery twice. Gives our entry their address, or
+ * returns false if theirs lacks the address, and so is older than ours. */
+static bool align_converted_contact(struct kap_active_alert *alert, const struct kap_nflog_entry *theirs)
+{
+    for (size_t i = 0; i < alert->nflog_count; i++) {
+        struct kap_nflog_entry *ours = &alert->nflog[i];
+        if (ours->handler != theirs->handler || !kap_is_contact(kap_sym_str(ours->handler)))
+            continue;
+        if (!ours->destination.address)
+            ours->destination = theirs->destination;
+        else if (!theirs->destination.address)
+            return false;
+    }
+    return true;
+}
+
 void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_active_alert *other,
                             const struct kap_active_alert *trusted)
 {
@@ -138,7 +155,8 @@ void kap_active_alert_merge(struct kap_active_alert *alert, const struct kap_act
     const bool is_other_episode = alert->level != KAP_LEVEL_OK && alert->open_ns != other->open_ns;
     const size_t nown = alert->nflog_count;
     for (size_t i = 0; i < other->nflog_count; i++)
-        merge_nflog_entry(alert, &other->nflog[i], trusted == other, !trusted);
+        if (align_converted_contact(alert, &other->nflog[i]))
+            merge_nflog_entry(alert, &other->nflog[i], trusted == other, !trusted);
     for (size_t i = nown; i < alert->nflog_count && is_other_episode; i++)
         reset_stale_page(&alert->nflog[i]);
     if (alert->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || alert->open_ns != other->open_ns)
