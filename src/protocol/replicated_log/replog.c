@@ -566,10 +566,11 @@ void kap_replog_load_position(struct kap_replog *replog, struct kap_str blob)
     const uint64_t last = get_number(&r);
     struct term terms[TERMS_MAX];
     const size_t n = get_terms(&r, terms);
-    if (r.bad)
+    /* The oldest stored form ends here, and is not used. Its position also covers the pending events that the member
+     * gave up when it stopped. They would count as delivered when another member brings them. */
+    if (r.bad || r.in.n == 0)
         return;
-    /* The oldest stored form has neither this flag nor the time that follows it. */
-    const bool incomplete = r.in.n > 0 && get_number(&r) > 0;
+    const bool incomplete = get_number(&r) > 0;
     log_note_stop(replog, r.in.n > 0 ? get_signed(&r) : 0);
     log_restart_at(replog, last);
     log_set_terms(replog, terms, n, incomplete);
