@@ -142,7 +142,7 @@ static const struct kap_group_member *find_member_to_report(const struct kap_due
     const struct kap_group_member *open = NULL;
     bool is_paging = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!m->entry->is_open || !kap_nflog_get_levels(m->entry))
+        if (!m->entry->is_open || !(kap_nflog_get_levels(m->entry) || m->entry->is_uncertain))
             continue;
         is_paging |= !m->entry->is_acknowledged;
         if (m->alert->level != KAP_LEVEL_OK &&
