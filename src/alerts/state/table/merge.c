@@ -33,13 +33,13 @@ static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_
 }
 
 /* Records that a pinned or grouped destination may have whatever either side has sent or tried, since their order is
- * unknown. A side that has not yet delivered the same notification as the other one adds only its own failed attempts.
- */
+ * unknown. If both have queued the same notification and it has arrived, only their failed attempts count. */
 static void unite_results(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
                           const struct kap_nflog_entry *theirs, bool is_same)
 {
-    const unsigned levels = is_same ? ours->possible_levels | theirs->possible_levels
-                                    : get_possible_levels(ours) | get_possible_levels(theirs);
+    const unsigned levels = is_same && entry->result == KAP_RESULT_SENT
+                                ? ours->possible_levels | theirs->possible_levels
+                                : get_possible_levels(ours) | get_possible_levels(theirs);
     kap_nflog_note_possible_levels(entry, levels);
     if (ours->is_open != theirs->is_open || (ours->is_open && ours->level != theirs->level))
         kap_nflog_note_unknown_level(entry);
@@ -60,7 +60,7 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
     const struct kap_nflog_entry ours = *entry;
     const bool is_same = !is_new && ours.tag == theirs->tag && ours.level == theirs->level;
     /* If both entries describe the same notification, the one that has its result is kept. */
-    if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs)
+    if (is_same ? kap_nflog_is_pending(&ours) && !kap_nflog_is_pending(theirs) && theirs->result != KAP_RESULT_NONE
                 : is_new || prefer_theirs || (both_changed && is_theirs_last(&ours, theirs)))
         kap_nflog_load(entry, theirs);
     const bool is_grouped = kap_nflog_is_grouped(alert, entry);
