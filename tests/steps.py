@@ -21,7 +21,8 @@ PYTHON = sys.executable
 RELEASE, DEBUG = 'build/programs', 'build/sanitizers'
 ASSERTIONS = 'build/assertions'  # the step and the folder of the build on which the soak runs simulators and judges
 NETWORKS = ('namespaces', 'virtual networks')
-SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30, 'health': 8, 'pager': 20}  # random runs in `make check`
+SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30, 'tasks': 30, 'health': 8, 'pager': 20,
+              'receivers': 100}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check-all`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
 # so seed 8 runs with the default.

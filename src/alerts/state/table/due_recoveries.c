@@ -200,8 +200,8 @@ void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry 
     struct kap_active_alert *part = kap_is_contact(id) ? find_part_with_contact(v, r) : NULL;
     /* A waiting call or SMS is dropped unless the alert comes back first. Its result shows whether a recovery is
      * due. */
-    const bool waits = (is_present &&
-                        (((is_phone_contact(h) || part) && kap_nflog_is_pending(r)) || kap_storm_keeps_page(v, r, h))) ||
+    const bool waits = (is_present && (((is_phone_contact(h) || part) && kap_nflog_is_pending(r)) ||
+                                       kap_storm_keeps_page(v, r, h))) ||
                        kap_due_is_sharing_undecided(v->ts, v->alert, r, is_present ? h : NULL);
     if (part && !waits) {
         pass_page_on(v, r, part);
