@@ -3,7 +3,7 @@
  * crash has left half written does not count as damage.
  *
  * A report consists of a line in the server's log, a copy of the file in DATA_DIR/damaged, and a text note beside the
- * copy. `kapacitor-ctl status` shows the notes until an operator deletes them. The same content of a file is kept only
+ * copy. `kapacitor status` shows the notes until an operator deletes them. The same content of a file is kept only
  * once. The functions are thread-safe after kap_damage_begin(). */
 #ifndef KAP_STORAGE_DAMAGE_H
 #define KAP_STORAGE_DAMAGE_H

@@ -1,6 +1,6 @@
 /* Monitors the file system of the data directory, and tells the operator when nothing can be written there. The server
  * then continues, and keeps points and alerts in memory. The condition is shown in the server's log (at once, then
- * every ten minutes, and when it ends), in `kapacitor-ctl status`, and in the statistics.
+ * every ten minutes, and when it ends), in `kapacitor status`, and in the statistics.
  *
  * Create, close and free the monitor on the control loop. Any thread may call the other functions. */
 #ifndef KAP_STORAGE_DISK_H

@@ -127,6 +127,13 @@ static void mark_acknowledged(struct kap_topics *ts, const struct incident *in, 
     }
 }
 
+/* Returns whether the entry's incident may be open at the service. An uncertain one may have been opened by another
+ * row. */
+static bool may_be_paging(const struct kap_nflog_entry *r)
+{
+    return r->is_open && (kap_nflog_get_levels(r) || r->is_uncertain);
+}
+
 /* Returns the level that an acknowledgement for the open entry names. */
 static enum kap_level get_open_level(const struct kap_nflog_entry *r)
 {
@@ -142,7 +149,7 @@ static const struct kap_group_member *find_member_to_report(const struct kap_due
     const struct kap_group_member *open = NULL;
     bool is_paging = false;
     for (const struct kap_group_member *m = g->members; m < g->members + g->n; m++) {
-        if (!m->entry->is_open || !(kap_nflog_get_levels(m->entry) || m->entry->is_uncertain))
+        if (!may_be_paging(m->entry))
             continue;
         is_paging |= !m->entry->is_acknowledged;
         if (m->alert->level != KAP_LEVEL_OK &&
@@ -176,7 +183,11 @@ bool kap_acknowledgement_reconcile_group(const struct kap_due_group *g)
     const struct incident in = { .v = g->members, .n = g->n };
     if (!g->h || !kap_handler_takes_acknowledgements(g->h) || !are_all_acknowledged(g->ts, &in, g->now_ns))
         return true;
-    if (has_pending(&in))
+    /* The alerts of a pending message may have ended, and so have left the group. */
+    const struct kap_alert_table_driver *driver = &g->ts->opts.driver;
+    char id[KAP_GROUP_ID_BYTES];
+    const struct kap_row_name name = { kap_sym_str(g->key.topic), kap_group_write_id(g->key.address, id) };
+    if (has_pending(&in) || (driver->has_pending && driver->has_pending(driver->ctx, name)))
         return false;
     const struct kap_group_member *m = find_member_to_report(g);
     if (m) {
@@ -193,7 +204,7 @@ static void send_acknowledgement(struct kap_reconcile *v, const struct kap_nflog
 {
     const struct incident in = find_incident(v->ts, v->alert, r->destination.address);
     const bool waits = has_pending(&in) || !are_all_acknowledged(v->ts, &in, v->now_ns);
-    const bool sends = !waits && kap_nflog_get_levels(r);
+    const bool sends = !waits && may_be_paging(r);
     if (waits)
         kap_reconcile_again(v, v->now_ns + POLL_NS);
     if (sends)

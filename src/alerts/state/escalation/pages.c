@@ -56,7 +56,8 @@ static enum kap_page_state check_contact_page(struct kap_reconcile *v, const str
     /* With noRecoveries(), a rule reports things that have happened. A brief alert has no other chance to be sent. */
     if (v->alert->level == KAP_LEVEL_OK)
         return is_call || (ev->recoverable && waited_ns > GATHERING_NS) ? KAP_PAGE_OBSOLETE : KAP_PAGE_DUE;
-    const unsigned mutes = kap_reconcile_get_mutes(v);
+    /* A follower may see the end of a silence later than the leader, and could not report the page as dropped. */
+    const unsigned mutes = v->ts->table.is_leader ? kap_reconcile_get_mutes(v) : 0;
     const bool is_muted = mutes & KAP_MUTED_INHIBITED ||
                           (mutes & KAP_MUTED_SILENCE && !escalates_despite_silences(v->alert->topic)) ||
                           (is_call && r && kap_nflog_is_acknowledged(v->ts, v->alert, r, v->now_ns));

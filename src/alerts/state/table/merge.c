@@ -171,8 +171,8 @@ void kap_active_alert_mark_uncertain(struct kap_active_alert *alert, const struc
     for (size_t i = 0; i < other->nflog_count; i++) {
         const struct kap_nflog_entry *theirs = &other->nflog[i];
         struct kap_nflog_entry *entry = kap_nflog_find(alert, theirs->handler, theirs->destination.address);
-        if (!entry || !entry->destination.options || !kap_nflog_is_pending(theirs) ||
-            theirs->confirmed_level == entry->level)
+        if (!entry || !(entry->destination.options || kap_nflog_is_grouped(alert, entry)) ||
+            !kap_nflog_is_pending(theirs) || theirs->confirmed_level == entry->level)
             continue;
         kap_nflog_note_unknown_level(entry);
         kap_nflog_note_possible_levels(entry, get_possible_levels(theirs));
