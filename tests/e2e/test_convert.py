@@ -191,6 +191,12 @@ def make_site(receivers, routes=(), **more):
 
 
 class Forms(Converting):
+    def test_the_second_kind_of_teams_gets_adaptive_cards_beside_the_first(self):
+        self.convert({'route': {'receiver': 'a'}, 'receivers': [
+            {'name': 'a', 'msteams_configs': [{'webhook_url': URL + '/1'}], 'msteamsv2_configs': [{'webhook_url': URL + '/2'}]}]})
+        site = self.read_site()
+        self.assertIs(site['config/teams']['adaptive-card'], True)
+
     def test_the_files_of_kubernetes_are_read_or_explained(self):
         config = yaml.safe_load(SMALL)
         secret = {'kind': 'Secret', 'data': {'alertmanager.yaml.gz': base64.b64encode(gzip.compress(SMALL.encode())).decode()}}

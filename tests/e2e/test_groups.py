@@ -87,7 +87,7 @@ class Groups(Case):
         self.assertEqual(chat['channel'], '#ops')
         self.assertIn(f'[FIRING:{count}] Down (Ops)', json.dumps(chat))
         self.assertNotIn('<!channel>', json.dumps(chat).lower())
-        self.assertLessEqual(len(chat['attachments'][0]['text']), 40000)
+        self.assertLessEqual(len(chat['attachments'][0]['text'].encode()), 8000)
         self.assertEqual(page['payload']['summary'], f'CRITICAL: Down ({count} alerts)')
         self.assertLess(len(json.dumps(page)), 512000)
         wait_delivered(self.cluster.members)

@@ -377,6 +377,12 @@ static const struct key_mapping teams2_keys[] = {
     { 0 },
 };
 
+/* Workflows need Adaptive Cards, whatever their URL is. The older connectors share the section, and accept them too. */
+static void convert_teams(struct destination *d)
+{
+    json_object_set_new(d->to[TO_SECTION], "adaptive-card", json_true());
+}
+
 static const struct key_mapping mattermost_keys[] = {
     { "webhook_url", TO_OPTIONS, "url", REQUIRED_URL },
     { "channel", TO_OPTIONS, "channel", KEY_TEMPLATE },
@@ -519,8 +525,8 @@ const struct service convert_services[] = {
     { "email_configs", "smtp", "smtp_", mail_keys, convert_mail, .omits_resolved = true },
     { "telegram_configs", "telegram", "telegram_", telegram_keys, convert_telegram },
     { "discord_configs", "discord", NULL, discord_keys, convert_tls, .has_workspaces = true },
-    { "msteams_configs", "teams", NULL, teams_keys, .required_section_option = "channel-url" },
-    { "msteamsv2_configs", "teams", NULL, teams2_keys, .required_section_option = "channel-url" },
+    { "msteams_configs", "teams", NULL, teams_keys, convert_teams, .required_section_option = "channel-url" },
+    { "msteamsv2_configs", "teams", NULL, teams2_keys, convert_teams, .required_section_option = "channel-url" },
     { "mattermost_configs", "mattermost", "mattermost_", mattermost_keys },
     { "pagerduty_configs", "pagerduty2", "pagerduty_", pagerduty_keys, convert_pagerduty },
     { "opsgenie_configs", "opsgenie2", "opsgenie_", opsgenie_keys, convert_opsgenie },

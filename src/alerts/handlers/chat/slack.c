@@ -16,8 +16,8 @@
 #include "alerts/state/escalation/announcement_event.h"
 #include "alerts/state/table/threads.h"
 
-/* Maximum length of a message, in characters. */
-#define TEXT_CHARS 40000
+/* Slack shows only so many bytes of an attachment's text. */
+#define TEXT_BYTES 8000
 /* Slack identifies a message by a "ts" such as "1503435956.000247". Its digits are stored as one number. */
 #define TS_FRACTION 1000000ULL
 
@@ -97,6 +97,17 @@ static const struct kap_markup_escape escapes[] = {
 
 static const char *const markup_options[] = { "pretext", "footer", "preview", NULL };
 
+/* Returns the text with its links, shortened so that Slack shows all of it. */
+static struct kap_str fit_text_with_links(const struct kap_handler_env *env, const struct kap_event *ev,
+                                          struct kap_str body, struct kap_arena *arena)
+{
+    for (size_t max_chars = TEXT_BYTES;; max_chars = max_chars * 3 / 4) {
+        const struct kap_str text = kap_with_links(env, ev, body, KAP_LINKS_ANGLES, max_chars, arena);
+        if (text.n <= TEXT_BYTES)
+            return text;
+    }
+}
+
 /* Writes the attachment with the event's text. Its `fallback` is what a phone's notification shows. Links do not work
  * there, so it has none. A report (the generated default text) is sent without Slack's formatting, mrkdwn, because that
  * has no escape for `*` and `_`. Sets `*ret_fallback`. */
@@ -104,18 +115,18 @@ static enum kap_status write_attachment(struct kap_json *j, const struct options
                                         const struct kap_event *ev, struct kap_arena *arena,
                                         struct kap_str *ret_fallback, struct kap_error *err)
 {
-    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_CHARS, arena);
+    const struct kap_chat_text text = kap_chat_text_make(env, ev, KAP_STYLE_SLACK, escapes, TEXT_BYTES, arena);
     const struct kap_group_data *titled = !text.is_report && ev->group_data && ev->group_data->title.n ? ev->group_data
                                                                                                        : NULL;
     const struct kap_str body = titled ? kap_event_escape_text(ev, env, titled->text, escapes, arena) : text.whole;
     const struct kap_str preview = kap_or(o->preview, text.title);
-    *ret_fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_CHARS, KAP_MARKDOWN, arena);
+    *ret_fallback = kap_cut_markup(kap_or(preview, text.whole), TEXT_BYTES, KAP_MARKDOWN, arena);
     kap_json_object(j);
     kap_json_member_str(j, "fallback", *ret_fallback);
     kap_json_member_str(j, "color", kap_or(kap_str_trim(o->color), kap_str(get_level_color(ev->level))));
     if (titled)
         kap_json_member_str(j, "title", kap_event_escape_text(ev, env, titled->title, escapes, arena));
-    kap_json_member_str(j, "text", kap_with_links(env, ev, body, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    kap_json_member_str(j, "text", fit_text_with_links(env, ev, body, arena));
     kap_json_member_array(j, "mrkdwn_in");
     if (!text.is_report)
         kap_json_cstr(j, "text");

@@ -12,8 +12,10 @@
 
 #define SUMMARY_BYTES 70 /* Length of a MessageCard's summary. */
 
-#define CARD_BYTES 28000 /* Maximum size of a whole request. */
-#define BUTTONS 4        /* Maximum number of buttons. Teams hides further ones in a menu, or rejects them. */
+/* Maximum size of a whole request. Teams allows 28,672 bytes for the larger message that a workflow makes of it, and
+ * refuses that only after the workflow has accepted the request. */
+#define CARD_BYTES 20000
+#define BUTTONS 4 /* Maximum number of buttons. Teams hides further ones in a menu, or rejects them. */
 
 /* The options of one handler, from TICKscript or a handler definition. The table `props` describes them. */
 struct options {
