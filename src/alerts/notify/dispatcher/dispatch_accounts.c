@@ -28,7 +28,8 @@ static unsigned get_priority(const struct id_queue *q, const struct kap_handler 
 
 void dispatch_note_rate_limit(struct kap_dispatch *d, const struct id_queue *q, const struct kap_handler *h)
 {
-    const struct send_queue *sq = q->handler_queue->send_queue;
+    struct send_queue *sq = q->handler_queue->send_queue;
+    sq->is_rate_limited |= h->rules.deliver == KAP_DELIVER_INCIDENT;
     const int64_t retry_ns = KAP_MAX(KAP_MAX(q->wakeup.at_ns, q->track->retry_at_ns), sq->retry_after_ns);
     const int64_t until_ns = KAP_MIN(retry_ns + ATTEMPT_NS, q->first->arrived_ns + WAIT_MAX_NS);
     if (until_ns <= dispatch_now(d) || (q->urgency == KAP_LEVEL_OK && q->first->ev->level != KAP_LEVEL_CRITICAL))

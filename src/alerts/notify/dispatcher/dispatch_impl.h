@@ -111,7 +111,8 @@ struct id_queue {
     /* The first delivery was cancelled during its attempt. It is removed when the job ends, and its event is not
      * sent. */
     bool is_cancelled;
-    /* In a shared send queue, the highest level that waits for the first delivery. Otherwise it is OK. */
+    /* In a shared or rate-limited send queue, the highest level that waits for the first delivery. Otherwise it is OK.
+     */
     enum kap_level urgency;
     /* The track in which the queue is ready, or from which its latest attempt started. */
     struct track *track;
@@ -163,6 +164,9 @@ struct send_queue {
     bool sends_in_order;
     /* So many attempts have failed in a row that the handler is presumed down. The next success clears the flag. */
     bool is_down;
+    /* A paging service has answered with 429, and deliveries have been waiting ever since. The worst alerts go first
+     * meanwhile, and the handler counts as failing. */
+    bool is_rate_limited;
     /* No attempt starts before this time, for example because the endpoint has asked for that with Retry-After. */
     int64_t retry_after_ns;
     /* Decides when alerts are combined into one message, if the handler notifies people. */
@@ -171,6 +175,8 @@ struct send_queue {
     double tokens;
     /* When `tokens` was last refilled, or 0 if it never was. */
     int64_t refilled_ns;
+    /* When the urgency of the ready ID queues was last updated. */
+    int64_t sorted_ns;
     /* Set while a ready ID queue has to wait, for example for the rate limit. */
     struct wakeup wakeup;
 
@@ -181,8 +187,6 @@ struct send_queue {
     unsigned nreplacement_waits;
     /* When the latest call counts as over, and when the latest critical alert was sent. */
     int64_t call_ends_ns, last_critical_ns;
-    /* When the urgency of the ready ID queues was last updated. */
-    int64_t sorted_ns;
 };
 
 /* All deliveries of one handler of one topic, with their statistics. */

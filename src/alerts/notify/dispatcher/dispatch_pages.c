@@ -48,12 +48,17 @@ struct send_queue *dispatch_choose_send_queue(struct kap_dispatch *d, struct han
 
 /* --- Order and time --- */
 
+static bool is_sorted_by_urgency(const struct send_queue *sq)
+{
+    return sq->is_shared || sq->is_rate_limited;
+}
+
 /* The caller queues the next event of an alert only when the previous one has ended. So a recovery is urgent if its
  * alert is critical again. */
 enum kap_level dispatch_get_urgency(const struct kap_dispatch *d, const struct id_queue *q)
 {
     const struct kap_event *ev = q->first->ev;
-    if (!q->handler_queue->send_queue->is_shared)
+    if (!is_sorted_by_urgency(q->handler_queue->send_queue))
         return KAP_LEVEL_OK;
     if (ev->level == KAP_LEVEL_CRITICAL)
         return ev->level;
@@ -79,7 +84,7 @@ static void sort_track(const struct kap_dispatch *d, struct track *t)
 
 int64_t dispatch_sort_pages(const struct kap_dispatch *d, struct send_queue *sq)
 {
-    if (!sq->is_shared)
+    if (!is_sorted_by_urgency(sq))
         return INT64_MAX;
     if (dispatch_now(d) - sq->sorted_ns >= SORT_INTERVAL_NS) {
         sort_track(d, &sq->first_attempts);

@@ -82,7 +82,9 @@ static void note_success(struct kap_dispatch *d, struct handler_queue *hq)
     struct send_queue *sq = hq->send_queue;
     hq->sent++;
     sq->progress_ns = sq->last_success_ns = dispatch_now(d);
-    hq->failing_since_ns = 0;
+    sq->is_rate_limited &= sq->pending > sq->running + 1;
+    if (!sq->is_rate_limited)
+        hq->failing_since_ns = 0;
     if (sq->is_down)
         kap_log(KAP_LOG_INFO, "alert", "handler works again", kap_kv_s("topic", hq->topic),
                 kap_kv_s("handler", hq->handler), kap_kv_i("pending", (int64_t)hq->pending));

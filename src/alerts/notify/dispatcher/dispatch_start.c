@@ -209,7 +209,7 @@ static int64_t get_earliest_start(const struct send_queue *sq, const struct trac
         return INT64_MAX;
     int64_t at = t->failures >= THROTTLE_AFTER_FAILURES ? t->retry_at_ns : 0;
     const struct id_queue *next = kap_heap_peek(&t->ready);
-    const bool has_few_waiting = sq->pending - sq->running <= BACKLOG;
+    const bool has_few_waiting = sq->pending - sq->running <= BACKLOG && !sq->is_rate_limited;
     if (has_few_waiting && t == &sq->first_attempts && (t->running || next->handler_queue->unconfirmed))
         at = KAP_MAX(at, sq->first_attempt_ns + HEAD_START_NS);
     if (awaits_earlier_event(sq, t))
