@@ -235,6 +235,14 @@ enum kap_reach kap_contacts_notify_person(struct kap_reconcile *v, const struct 
     return of_person;
 }
 
+void kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, struct kap_turn turn)
+{
+    if (turn.start_ns > v->now_ns)
+        kap_reconcile_again(v, turn.start_ns);
+    else
+        (void)notify_contact(v, h, turn, turn.start_ns);
+}
+
 /* How much a contact disturbs its person. */
 enum intrusion { MESSAGE, PAGING_SERVICE, CALL };
 

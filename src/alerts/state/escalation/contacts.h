@@ -38,6 +38,8 @@ struct kap_turn {
 /* Notifies the person's contacts that are due. If a call follows a message, the outcome of the call counts. */
 enum kap_reach kap_contacts_notify_person(struct kap_reconcile *v, const struct kap_step_person *p,
                                           struct kap_turn turn);
+/* Notifies a single contact at the start of the turn, whatever its delay is. */
+void kap_contacts_notify_one(struct kap_reconcile *v, struct kap_handler *h, struct kap_turn turn);
 /* Informs the person of an alert that somebody else works on, at the least intrusive contact that works. */
 void kap_contacts_inform_person(struct kap_reconcile *v, const struct kap_step_person *p, struct kap_turn turn);
 /* Returns whether a contact of the person applies to the alert, and has a `repeat` of its own. */

@@ -422,11 +422,33 @@ static void begin_round(struct kap_reconcile *v, struct kap_escalation *e)
     e->is_paused = false;
 }
 
+static int64_t get_repeat(const struct kap_steps *steps, const struct handler_settings *s)
+{
+    return s->repeat_ns ? s->repeat_ns : steps->repeat_ns;
+}
+
+/* Notifies the contacts whose time in an earlier round falls into this one. A new round starts all delays again, so
+ * such a contact would never have its turn. */
+static void notify_contacts_of_earlier_rounds(struct kap_reconcile *v, const struct kap_escalation *e,
+                                              const struct kap_steps *steps, int64_t repeat_ns)
+{
+    const int64_t length_ns = steps->v[steps->n - 1].after_ns + repeat_ns;
+    for (size_t i = 0; i < steps->n; i++)
+        for (const struct kap_step_person *p = steps->v[i].v; p && p < steps->v[i].v + steps->v[i].n; p++)
+            for (size_t c = 0; c < p->n; c++) {
+                const int64_t delay_ns = kap_step_get_contact_delay(p, c), offset_ns = steps->v[i].after_ns + delay_ns;
+                const int64_t at_ns = e->round_ns + offset_ns % length_ns;
+                const bool is_new_person = e->shifted_steps >> i & 1 && e->shift_ns + delay_ns > at_ns;
+                if (offset_ns >= length_ns && offset_ns / length_ns < e->round && !is_new_person)
+                    kap_contacts_notify_one(v, p->contacts[c].handler, (struct kap_turn){ at_ns, e->round_ns });
+            }
+}
+
 /* Returns when the next round begins, or INT64_MAX if the last step is not reached or rounds do not repeat. */
 static int64_t get_next_round_time(const struct kap_escalation *e, const struct kap_steps *steps,
                                    const struct handler_settings *s)
 {
-    const int64_t repeat_ns = s->repeat_ns ? s->repeat_ns : steps->repeat_ns;
+    const int64_t repeat_ns = get_repeat(steps, s);
     return repeat_ns && (size_t)e->step + 1 == steps->n ? get_step_start(e, steps, e->step) + repeat_ns : INT64_MAX;
 }
 
@@ -488,6 +510,8 @@ static bool escalate(struct kap_reconcile *v, struct kap_escalation *e, const st
     }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     take_steps(v, e, steps);
+    if (e->round > 1 && get_repeat(steps, s))
+        notify_contacts_of_earlier_rounds(v, e, steps, get_repeat(steps, s));
     const int64_t next_round_ns = get_next_round_time(e, steps, s);
     e->is_exhausted = next_round_ns == INT64_MAX && has_run_out(v, e, steps);
     kap_reconcile_again(v, next_round_ns);

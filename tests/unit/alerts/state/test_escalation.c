@@ -296,6 +296,22 @@ WORLD_TEST(a_schedule_with_repeat_never_runs_out)
     assert_false(has_run_out(w));
 }
 
+/* Dan's pager is due after 22 minutes, but the second round begins after 21. */
+WORLD_TEST(a_later_contact_is_notified_at_its_time_although_the_next_round_has_begun)
+{
+    w->rounds_ns = KAP_MINUTE;
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, 22 * KAP_MINUTE - KAP_S);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL dan/chat:CRITICAL "
+            "ann/chat:CRITICAL");
+    change_leader(w);
+    advance(w, 2 * KAP_S);
+    SENT(w, "dan/pager:CRITICAL");
+    advance(w, 21 * KAP_MINUTE);
+    SENT(w, "ann/pager:CRITICAL bob/chat:CRITICAL bob/pager:CRITICAL dan/chat:CRITICAL ann/chat:CRITICAL "
+            "dan/pager:CRITICAL");
+}
+
 WORLD_TEST(an_alert_in_two_topics_pages_each_contact_once)
 {
     w->rounds_ns = 5 * KAP_MINUTE;
