@@ -104,11 +104,14 @@ static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int
 {
     const bool differs = !t->since_ns || facts.status != t->facts.status || facts.run_ns != t->facts.run_ns;
     const bool was_stopped = t->is_stopped;
+    /* Otherwise each restart would let a disabled task page for a moment. */
+    const bool is_found_disabled = !t->since_ns && facts.status == KAP_TASK_IS_DISABLED;
     if (differs || wall_ns < t->since_ns)
         t->since_ns = wall_ns;
     t->has_nodes &= !differs;
     t->facts = facts;
-    t->is_stopped = facts.status != KAP_TASK_RUNS && (was_stopped || wall_ns - t->since_ns >= STOPPED_NS);
+    t->is_stopped = facts.status != KAP_TASK_RUNS &&
+                    (was_stopped || is_found_disabled || wall_ns - t->since_ns >= STOPPED_NS);
     return t->is_stopped != was_stopped || (differs && facts.status == KAP_TASK_IS_DELETED);
 }
 
