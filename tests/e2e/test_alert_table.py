@@ -245,6 +245,67 @@ class Ends(Table):
         for sink in self.sinks.values():
             wait_for('the ends', lambda s=sink: [[d.event['level'] for d in s.all() if d.event['id'] == host] for host in 'ab'] == [['CRITICAL', 'OK']] * 2)
 
+    def test_a_dead_letter_goes_when_its_receiver_has_the_state(self):
+        """The group is tried again each second. The log keeps its letter, as it needs every event."""
+        self.begin(('serverA', 'serverB'))
+        self.handler('t', 'log', 'post', {'url': self.url('log')})
+        self.handler('t', 'group', 'post', {'url': self.url('group')}, group={'by': [], 'wait': '1s', 'interval': '1s'})
+        self.rule()
+        member = self.members[0]
+
+        def list_letters():
+            return sorted(letter['handler'] for letter in member.get('/alerts/dead-letters')['dead-letters'])
+        for sink in self.sinks.values():
+            sink.status = 404
+        self.write('a', 99)
+        wait_for('five refusals', lambda: sum(m.stats('kapacitor_alerts')['gave_up'] for m in self.members) >= 5)
+        self.assertIn(list_letters(), (['group', 'log'], ['group', 'group', 'log']))  # Each member keeps one at most.
+        for sink in self.sinks.values():
+            sink.status = 200
+        self.write('a', 0)
+        self.write('a', 99)
+        wait_for('both have the alert', lambda: self.sinks['group'].all() and self.levels('log')[-1:] == ['CRITICAL'])
+        wait_for("only the log's letter is left", lambda: list_letters() == ['log'])
+
+    def test_under_a_rate_limit_the_worst_alert_goes_first_and_recoveries_last(self):
+        self.begin(('serverA',))
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident', concurrency=1)
+        member, pager = self.members[0], self.sinks['pager']
+        member.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': RULE % '' + '.warn(lambda: "v" > 5)'})
+        for n in range(10):
+            self.write(f'ended{n}', 7)
+        wait_for('the first warnings', lambda: len(pager.all()) == 10)
+        pager.status = 429
+        for host, value in [(f'ended{n}', 0) for n in range(10)] + [(f'web{n}', 7) for n in range(20)] + [('db', 99)]:
+            self.write(host, value)
+        wait_for('all wait', lambda: member.stats('kapacitor_alerts')['pending'] == 31 and member.stats('kapacitor_alerts')['retries'] >= 10)
+        pager.status = 200
+        wait_for('all are sent', lambda: len(pager.all()) == 41)
+        # The first request may be the retry of any alert, whose success ends the pauses of the others.
+        rest = self.levels('pager')[11:]
+        self.assertEqual(rest, sorted(rest, key=['CRITICAL', 'WARNING', 'OK'].index))
+
+    def test_a_disabled_rule_pages_nobody_at_a_restart(self):
+        """Ben's step falls due while the rule is disabled, and he is paged once it runs again."""
+        self.begin(('serverA',))
+        member = self.members[0]
+        for person in 'ann', 'ben':
+            member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.url(person)}}]})
+        member.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [
+            {'notify': 'on-call'}, {'notify': ['ben'], 'after': '8s'}]})
+        self.handler('t', 'page', 'oncall', {'schedule': 'db'})
+        self.rule()
+        self.write('a', 99)
+        wait_for('ann is paged', lambda: self.levels('ann'))
+        member.client('kapacitor', 'disable', 't')
+        time.sleep(9)
+        member.stop()
+        member.start()
+        time.sleep(3)
+        self.assertEqual(self.levels('ben'), [])
+        member.client('kapacitor', 'enable', 't')
+        wait_for('ben is paged', lambda: self.levels('ben') == ['CRITICAL'])
+
     def test_the_end_of_a_shared_id_outlasts_an_outage(self):
         """The pager misses the whole problem of disk 2, but it was sent that of disk 1."""
         self.begin(('serverA',))

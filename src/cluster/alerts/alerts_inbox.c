@@ -43,8 +43,10 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
     }
     if (o->verdict == KAP_RETRY)
         kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
-    if (o->verdict == KAP_GIVE_UP)
+    if (o->verdict == KAP_GIVE_UP) {
+        kap_dead_letters_delete_outdated(a->dead_letters, a->topics, o->ev, o->handler);
         kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
+    }
     /* Only a failed attempt is recorded in the alert table here. Final results come from the replicated log. */
     if (o->verdict == KAP_RETRY && kap_replog_may_decide(a->replog))
         kap_event_spread_result(o->ev, o->handler, KAP_RESULT_RETRYING, kap_clock_wall(a->opts.clock), note_failure, a);

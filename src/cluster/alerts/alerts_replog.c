@@ -359,6 +359,15 @@ static bool note_group_result(struct kap_alerts *a, const struct kap_replog_even
     return is_group;
 }
 
+/* Deletes the dead letters that a successful delivery replaces. The log does not have the time of a group's message. */
+static void delete_outdated_letters(struct kap_alerts *a, const struct kap_replog_event *e, struct kap_str handler)
+{
+    struct kap_event *ev = e->decoded ? kap_event_ref(e->decoded) : decode_event(a, e);
+    if (ev)
+        kap_dead_letters_delete_outdated(a->dead_letters, a->topics, ev, handler);
+    kap_event_unref(ev);
+}
+
 /* Records the final result of a delivery in the alert table. It is called on every member. */
 static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struct kap_str handler,
                               enum kap_delivery_verdict verdict, int64_t wall_ns)
@@ -370,6 +379,8 @@ static void on_delivery_ended(void *ctx, const struct kap_replog_event *e, struc
     const struct kap_alerts *a = ctx;
     if (a->dispatch)
         kap_dispatch_note_ended(a->dispatch, e->topic, handler, e->id);
+    if (a->dispatch && verdict == KAP_DELIVERY_SENT && kap_dead_letters_len(a->dead_letters))
+        delete_outdated_letters(ctx, e, handler);
     if (note_group_result(ctx, e, handler, results[verdict], wall_ns))
         return;
     alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },

@@ -10,6 +10,8 @@
 
 struct letter {
     uint64_t id;
+    /* A hash of the event ID and the handler, which keeps the search after each delivery short. */
+    uint64_t hash;
     /* Wall-clock time at which the delivery was given up. */
     int64_t time_ns;
     /* Time of the event's data. */
@@ -87,6 +89,11 @@ static struct kap_event *copy_event(const struct kap_event *ev)
     return kap_event_decode(kap_buf_str(&encoded), &copy, NULL) == KAP_OK ? copy : NULL;
 }
 
+static uint64_t hash_delivery(const struct kap_event *ev, struct kap_str handler)
+{
+    return kap_str_hash(ev->id) + 3 * kap_str_hash(handler);
+}
+
 /* Appends a letter to the list in memory. If the list is full, the oldest letter is deleted. */
 static void append_letter(struct kap_dead_letters *d, const struct kap_event *ev, uint64_t id, int64_t time_ns,
                           struct kap_str handler, struct kap_str error)
@@ -100,6 +107,7 @@ static void append_letter(struct kap_dead_letters *d, const struct kap_event *ev
     KAP_GROW(d->v, d->cap, d->n + 1);
     d->v[d->n++] = (struct letter){
         .id = id,
+        .hash = hash_delivery(ev, handler),
         .time_ns = time_ns,
         .event_ns = ev->time_ns,
         .topic = kap_strndup(ev->topic.p, ev->topic.n),
@@ -142,6 +150,30 @@ void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev
                                            .blob = kap_buf_str(&encoded) };
     kap_alert_db_put_dead(d->db, &letter);
     append_letter(d, ev, letter.id, wall_ns, handler, letter.error);
+}
+
+/* A handler that gets every event needs each of them, so only a reminder of the same event replaces its letter. */
+static bool is_outdated(const struct letter *l, const struct kap_handler *h, int64_t event_ns)
+{
+    if (h->rules.deliver >= KAP_DELIVER_NEWEST || kap_handler_has_groups(h))
+        return l->event_ns <= event_ns;
+    return h->rules.repeat_ns && l->event_ns == event_ns;
+}
+
+void kap_dead_letters_delete_outdated(struct kap_dead_letters *d, struct kap_topics *ts, const struct kap_event *ev,
+                                      struct kap_str handler)
+{
+    const uint64_t hash = hash_delivery(ev, handler);
+    for (size_t i = ev->nth == KAP_NTH_ACKNOWLEDGEMENT ? 0 : d->n; i-- > 0;) {
+        struct letter *l = &d->v[i];
+        if (l->hash != hash || l->replaying || !kap_str_is(ev->topic, l->topic) || !kap_str_is(ev->id, l->event) ||
+            !kap_str_is(handler, l->handler))
+            continue;
+        struct kap_handler *h = kap_topics_find_handler(ts, ev->topic, handler);
+        if (h && is_outdated(l, h, ev->time_ns))
+            delete_letter(d, l);
+        kap_handler_unref(h);
+    }
 }
 
 static struct letter *find_letter(const struct kap_dead_letters *d, uint64_t id)

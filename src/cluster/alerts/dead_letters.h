@@ -1,7 +1,7 @@
 /* Dead letters are deliveries that this member has given up, typically because a retry cannot succeed: the endpoint
  * rejects the request, a template fails, or the handler was removed. Operators list, replay and delete them through the
- * API. A letter is kept in the outbox, the database of alert events on disk, until it is replayed successfully or
- * deleted, or is the oldest of more than KAP_DEAD_LETTERS_MAX.
+ * API. A letter is kept in the outbox, the database of alert events on disk, until it is replayed successfully, deleted
+ * or outdated, or is the oldest of more than KAP_DEAD_LETTERS_MAX.
  *
  * Threads: the control loop. Ownership: the alert service (alerts.c) owns the list, which borrows the arguments of
  * kap_dead_letters_new(). */
@@ -25,6 +25,10 @@ void kap_dead_letters_load(struct kap_dead_letters *d, const struct kap_alert_de
 /* Adds and stores a letter for a delivery that was given up at `wall_ns`. */
 void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                           const char *error, int64_t wall_ns);
+/* Deletes the handler's letters that the notification `ev` of the same event ID replaces. An acknowledgement replaces
+ * none. */
+void kap_dead_letters_delete_outdated(struct kap_dead_letters *d, struct kap_topics *ts, const struct kap_event *ev,
+                                      struct kap_str handler);
 /* Reads the event of a letter from the disk. The caller owns the reference. Returns KAP_ENOTFOUND if there is no such
  * letter. It blocks, so call it on any thread but the control loop. */
 enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,

@@ -189,7 +189,7 @@ enum kap_delivery_keeps {
 struct kap_replog_merge {
     /* The joining member's state has the later event. */
     bool is_newer;
-    /* The leader's state has changed too since the two logs diverged. */
+    /* The leader has changed the state too since the two logs diverged, or has delivered one of its events. */
     bool both_changed;
     /* The joining member has not restarted, and has delivered an event of this alert since the logs diverged. */
     bool has_delivered;

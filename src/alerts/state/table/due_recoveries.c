@@ -64,8 +64,9 @@ bool kap_due_is_sharing_undecided(const struct kap_topics *ts, const struct kap_
                                   const struct kap_nflog_entry *r, const struct kap_handler *h)
 {
     struct kap_active_alert *other;
-    const struct kap_nflog_entry *theirs = find_next_sharer(ts, o, kap_state_id(o->state), r->destination.address,
-                                                            &(size_t){ 0 }, &other);
+    size_t at = 0;
+    const struct kap_nflog_entry *theirs = find_next_sharer(ts, o, kap_state_id(o->state), r->destination.address, &at,
+                                                            &other);
     return theirs &&
            (kap_nflog_is_pending(r) || (kap_nflog_is_pending(theirs) && theirs->confirmed_level == KAP_LEVEL_OK)) &&
            has_incidents(ts, r, h);
