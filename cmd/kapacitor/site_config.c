@@ -9,6 +9,27 @@
 #include <stdio.h>
 #include <unistd.h>
 
+/* Returns false if the previous warning was about this file too, since each rule of a site reads the same one. */
+static bool is_new_to_warn_of(const char *file)
+{
+    static char reported[PATH_MAX];
+    const bool is_new = strcmp(reported, file) != 0;
+    snprintf(reported, sizeof reported, "%s", file);
+    return is_new;
+}
+
+/* Prints the probable mistakes of the configuration, such as a misspelt key. */
+static void print_warnings(const struct kap_config *config, const char *path)
+{
+    const struct kap_config_note *notes;
+    const size_t n = kap_config_notes(config, &notes);
+    if (n == 0 || !is_new_to_warn_of(path))
+        return;
+    for (size_t i = 0; i < n; i++)
+        if (notes[i].level == KAP_LOG_WARN)
+            fprintf(stderr, "warning: %.*s\n", KAP_STR_ARG(notes[i].text));
+}
+
 enum kap_status site_config_read(const char *path, struct site_config *ret, struct kap_error *err)
 {
     static const char *const names[] = { "edition", "task", "alert", NULL };
@@ -17,6 +38,7 @@ enum kap_status site_config_read(const char *path, struct site_config *ret, stru
     const char *const env[] = { variable, NULL };
     struct kap_config *config;
     KAP_TRY(kap_config_load(&(struct kap_config_args){ .path = path, .env = env, .only_names = names }, &config, err));
+    print_warnings(config, path);
     const struct kap_config_alert *alert = kap_config_section(config, "alert");
     *ret = (struct site_config){ .defaults = kap_node_defaults_from_config(config),
                                  .single_messages = (unsigned)KAP_MIN(KAP_MAX(alert->single_messages, 0), INT32_MAX) };
@@ -45,7 +67,6 @@ static char *find_nearest_file(const char *path)
 static bool check_syntax(const char *file)
 {
     static const char *const nothing[] = { NULL };
-    static char reported[PATH_MAX];
     struct kap_config *config;
     struct kap_error err;
     if (kap_config_load(&(struct kap_config_args){ .path = file, .env = nothing, .only_names = nothing }, &config,
@@ -53,10 +74,9 @@ static bool check_syntax(const char *file)
         kap_config_free(config);
         return true;
     }
-    if (strcmp(reported, file) != 0)
+    if (is_new_to_warn_of(file))
         fprintf(stderr, "warning: %s; the default settings apply instead of this file, and -config names another\n",
                 err.msg);
-    snprintf(reported, sizeof reported, "%s", file);
     return false;
 }
 

@@ -151,6 +151,11 @@ class Commands(InFolder):
         warnings = self.run_program('kapacitor', 'check', 'site', 'site/tasks/url.tick').stderr
         self.assertEqual(len(re.findall(r'warning: .*site/kapacitor.conf:1:.*the default settings apply', warnings)), 1, warnings)
 
+    def test_a_misspelt_key_gets_one_warning(self):
+        self.save('site/kapacitor.conf', '[task]\nkeep-level-on-eror = true\n')
+        warnings = self.run_program('kapacitor', 'check', 'site', 'site/tasks/url.tick').stderr
+        self.assertEqual(len(re.findall(r'warning: .*site/kapacitor.conf:2:.*keep-level-on-eror', warnings)), 1, warnings)
+
     def test_each_test_file_and_checked_script_uses_its_own_site(self):
         for site in 'site', 'old':
             self.save(f'{site}/tasks/url.tick', RULE)

@@ -453,9 +453,8 @@ static int run_check(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &options.config,
-      "A kapacitor.conf: warn of services and of options of [task] that it lacks. Without it, the [task] of the "
-      "nearest "
-      "kapacitor.conf applies." },
+      "A kapacitor.conf: warn of services and of options of [task] that it lacks. Without it, the edition, "
+      "[task] and [alert] of the nearest kapacitor.conf apply." },
     { KAP_FLAG_STRING, "pipeline", &options.pipeline, "Show the pipeline of each valid file: dot or json." },
     { KAP_FLAG_BOOL, "strict", &options.strict, "Warnings are errors." },
     { KAP_FLAG_BOOL, "template", &options.is_template, "The files are templates: vars need no values." },
