@@ -139,6 +139,7 @@ def list_remaining_steps(b: Builds, seed: int) -> list[Step]:
             Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
             Step('sim/faults', Load.COMPUTES, f'{b.release}/tests/sim/sim_faults', (RELEASE,)),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs', (DEBUG,)),
+            Step('sim/receivers.sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=10 {b.debug}/tests/sim/sim_receivers', (DEBUG,)),
             Step('judges/site.verdict', Load.COMPUTES, f'{PYTHON} tests/judges/test_site.py'),
             Step('judges/year.verdict', Load.COMPUTES, f'{PYTHON} tests/judges/test_year.py'),
             Step('checks', Load.COMPUTES, f'{PYTHON} tests/test_checks.py'),
