@@ -60,6 +60,22 @@ static size_t count_silent_sources(const struct kap_active_alert *o)
     return count;
 }
 
+/* Returns whether the event begins the alert of a task in a row that only other tasks have kept open, and has the
+ * default ID, "NAME:GROUP". Such tasks share the ID only because they read the same series. */
+static bool is_unrelated_problem(const struct kap_active_alert *o, const struct kap_event *ev)
+{
+    if (ev->duration_ns != 0 || ev->task.n == 0 || ev->from_labels)
+        return false;
+    const struct kap_str group = ev->group.n ? ev->group : KAP_STR("nil");
+    KAP_AUTO_FREE char *default_id = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(ev->name), KAP_STR_ARG(group));
+    if (!kap_str_is(ev->id, default_id))
+        return false;
+    size_t nown = 0;
+    for (size_t i = 0; i < o->nsources; i++)
+        nown += kap_str_eq(kap_rule_read(o->sources[i].rule).task, ev->task);
+    return nown == 1;
+}
+
 void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, const struct kap_event *ev,
                             bool is_new_source, int64_t wall_ns)
 {
@@ -71,7 +87,8 @@ void kap_no_data_note_event(struct kap_topics *ts, struct kap_active_alert *o, c
     struct kap_alert_source *s = kap_alert_source_find(o, ev->rule, kap_alert_source_make_key(ev->task, ev->group));
     if (!s)
         return;
-    if (is_new_source ? count_silent_sources(o) + 1 == o->nsources : s->status >= KAP_SOURCE_SILENT) {
+    if (is_new_source ? count_silent_sources(o) + 1 == o->nsources || is_unrelated_problem(o, ev)
+                      : s->status >= KAP_SOURCE_SILENT) {
         set_status(ts, s, KAP_SOURCE_REPORTS, s->status_s);
         kap_row_renew(ts, o, wall_ns);
     } else if (is_new_source) {

@@ -2,9 +2,9 @@
  *
  * An alert node reports when its open alert falls silent, and when it has data again
  * (stream/nodes/alert/alert_silence.c). The alert stays open. It is *renewed* if the node begins it anew after an
- * outage, or if another group fails while only silent ones have kept the row open. A renewal ends the
- * acknowledgement, and sends the alert again without a recovery. A silent group also stops inhibiting other alerts
- * an hour after its last data.
+ * outage, if another group fails while only silent ones have kept the row open, or if a further task fails under a
+ * default ID. A renewal ends the acknowledgement, and sends the alert again without a recovery. A silent group also
+ * stops inhibiting other alerts an hour after its last data.
  *
  * Threads: the caller holds the lock of the topics, except where noted. */
 #ifndef KAP_ALERTS_STATE_NO_DATA_H

@@ -25,6 +25,36 @@ WORLD_TEST(it_is_sent_once_for_each_acknowledgement)
     SENT(w, "duty:acknowledged");
 }
 
+/* Raises an event of the task for the series "disk" of the host a. */
+static void raise_in_task(struct world *w, const char *task, const char *id, enum kap_level level)
+{
+    struct kap_event *ev = event_now(w, "t", id, level);
+    ev->task = kap_str(task);
+    ev->name = KAP_STR("disk");
+    ev->group = KAP_STR("host=a");
+    submit(w, ev);
+}
+
+WORLD_TEST(it_ends_when_a_further_task_fails_under_a_default_id)
+{
+    add_handler(w, "chat", "");
+    raise_in_task(w, "space", "disk:host=a", KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("t", "disk:host=a"), "ann", (struct kap_silence_alert){ 0 });
+    raise_in_task(w, "space", "disk:host=a", KAP_LEVEL_CRITICAL);
+    SENT(w, "chat:CRITICAL");
+    raise_in_task(w, "inodes", "disk:host=a", KAP_LEVEL_CRITICAL);
+    SENT(w, "chat:CRITICAL");
+}
+
+WORLD_TEST(it_covers_a_further_task_that_shares_the_id_on_purpose)
+{
+    add_handler(w, "chat", "");
+    raise_in_task(w, "space", "x", KAP_LEVEL_CRITICAL);
+    acknowledge_in(w, "t");
+    raise_in_task(w, "inodes", "x", KAP_LEVEL_CRITICAL);
+    SENT(w, "chat:CRITICAL");
+}
+
 WORLD_TEST(it_waits_for_the_problem_and_its_refusal_does_not_keep_the_end)
 {
     add_handler(w, "duty", "");
