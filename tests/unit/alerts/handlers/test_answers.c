@@ -333,8 +333,9 @@ TEST(limits_are_kept)
         { &kap_handler_googlechat, "{}", "text", "thread.threadKey", 4096, 128 },
         { &kap_handler_mattermost, "{}", "text", NULL, 16383 },
         { &kap_handler_ntfy, "{\"topic\":\"t\"}", "message", NULL, 4096 },
-        { &kap_handler_teams, "{}", "text", NULL, 20000 / 2 },
-        { &kap_handler_slack, "{}", "attachments.0.text", NULL, 8000 / 2 },
+        /* These two limits are in bytes, and the text has 7 of them for every 4 units of UTF-16. */
+        { &kap_handler_teams, "{}", "text", NULL, 20000 * 4 / 7 },
+        { &kap_handler_slack, "{}", "attachments.0.text", NULL, 8000 * 4 / 7 },
     };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     for (int i = 0; i < 20000; i++)
