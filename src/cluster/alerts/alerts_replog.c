@@ -213,7 +213,8 @@ static bool merge_row(void *ctx, struct kap_str topic, struct kap_str id, struct
 {
     const struct kap_alerts *a = ctx;
     return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, encoded,
-                                (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered });
+                                (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered,
+                                                        how.has_member_sent, how.has_leader_sent });
 }
 
 static int compare_rows(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str encoded)

@@ -193,6 +193,8 @@ struct kap_replog_merge {
     bool both_changed;
     /* The joining member has not restarted, and has delivered an event of this alert since the logs diverged. */
     bool has_delivered;
+    /* Whether the joining member, even before a restart, and whether the leader have delivered such an event. */
+    bool has_member_sent, has_leader_sent;
 };
 
 /* The start of a partition, as seen by a member that has lost it. */

@@ -79,7 +79,7 @@ static void add_entries(struct incident *in, struct kap_active_alert *o, uint64_
 }
 
 /* Returns the incident of the row at this address. The service has one for an event ID, whichever rows and handlers
- * report it. */
+ * report it. That includes a row whose recovery is still due. */
 static struct incident find_incident(const struct kap_topics *ts, struct kap_active_alert *o, uint64_t address)
 {
     const struct kap_str id = kap_state_id(o->state);
@@ -87,7 +87,7 @@ static struct incident find_incident(const struct kap_topics *ts, struct kap_act
     struct incident ret = { 0 };
     add_entries(&ret, o, address);
     for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));)
-        if (other != o && other->level != KAP_LEVEL_OK && kap_str_eq(kap_state_id(other->state), id))
+        if (other != o && !other->is_ended && kap_str_eq(kap_state_id(other->state), id))
             add_entries(&ret, other, address);
     return ret;
 }

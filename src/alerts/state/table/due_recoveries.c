@@ -82,14 +82,14 @@ void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *
             kap_row_set_timer(ts, other, 0);
 }
 
-void kap_due_note_shared_arrival(struct kap_topics *ts, const struct kap_active_alert *o,
-                                 const struct kap_nflog_entry *r, const struct kap_notification_result *n)
+void kap_due_note_shared_result(struct kap_topics *ts, const struct kap_active_alert *o,
+                                const struct kap_nflog_entry *r, const struct kap_notification_result *n)
 {
     const bool is_acknowledgement = n->tag == KAP_TAG_ACKNOWLEDGEMENT;
     struct kap_active_alert *other;
     struct kap_nflog_entry *theirs;
     for (size_t at = 0; (theirs = find_next_sharer(ts, o, n->row.id, r->destination.address, &at, &other));) {
-        const bool is_as_expected = is_acknowledgement ? theirs->is_acknowledged
+        const bool is_as_expected = is_acknowledgement ? theirs->is_acknowledged == (n->result == KAP_RESULT_SENT)
                                                        : n->level != KAP_LEVEL_OK && !theirs->is_acknowledged;
         if (is_as_expected || kap_nflog_is_grouped(o, r) ||
             !(kap_rows_are_parts(o, other) || has_incidents(ts, r, NULL)))

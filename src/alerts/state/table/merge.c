@@ -12,7 +12,7 @@
  * notification. */
 static unsigned get_possible_levels(const struct kap_nflog_entry *entry)
 {
-    return kap_nflog_get_known_levels(entry) | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
+    return entry->possible_levels | (kap_nflog_is_pending(entry) ? 1U << entry->level : 0);
 }
 
 /* Returns whether the destination ends up with their notification, if both sides have queued different ones. */
@@ -33,14 +33,11 @@ static bool is_theirs_last(const struct kap_nflog_entry *ours, const struct kap_
 }
 
 /* Records that a pinned or grouped destination may have whatever either side has sent or tried, since their order is
- * unknown. If both have queued the same notification and it has arrived, only their failed attempts count. */
+ * unknown. */
 static void unite_results(struct kap_nflog_entry *entry, const struct kap_nflog_entry *ours,
-                          const struct kap_nflog_entry *theirs, bool is_same)
+                          const struct kap_nflog_entry *theirs)
 {
-    const unsigned levels = is_same && entry->result == KAP_RESULT_SENT
-                                ? ours->possible_levels | theirs->possible_levels
-                                : get_possible_levels(ours) | get_possible_levels(theirs);
-    kap_nflog_note_possible_levels(entry, levels);
+    kap_nflog_note_possible_levels(entry, get_possible_levels(ours) | get_possible_levels(theirs));
     if (ours->is_open != theirs->is_open || (ours->is_open && ours->level != theirs->level))
         kap_nflog_note_unknown_level(entry);
     if (ours->is_acknowledged != theirs->is_acknowledged || ours->was_acknowledged != theirs->was_acknowledged)
@@ -73,11 +70,15 @@ static void merge_nflog_entry(struct kap_active_alert *alert, const struct kap_n
         if ((may_be_due && entry->level != level && entry->result == KAP_RESULT_SENT) ||
             (entry->level != alert->level && (ours.is_out_of_date || theirs->is_out_of_date)))
             kap_nflog_note_missed_event(entry);
+        /* The log repeats only events, and not what reconciling has sent. */
+        if (!is_grouped && (ours.is_from_reconcile || theirs->is_from_reconcile) && ours.possible_levels &&
+            theirs->possible_levels)
+            kap_nflog_note_possible_levels(entry, ours.possible_levels | theirs->possible_levels);
         if (!is_grouped)
             return;
     }
     if (both_changed && !is_new && ours.queued_ns && theirs->queued_ns)
-        unite_results(entry, &ours, theirs, is_same);
+        unite_results(entry, &ours, theirs);
     if (entry->level != alert->level)
         kap_nflog_note_missed_event(entry);
 }

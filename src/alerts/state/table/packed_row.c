@@ -307,6 +307,23 @@ static void doubt_their_acknowledgements(const struct kap_active_alert *ours, st
     }
 }
 
+/* Turns the confirmed levels of a side that has sent something during the partition into possible ones, which the merge
+ * unites. Those of a side that has sent nothing are outdated by any result of the other. `o` may be NULL. */
+static void doubt_order_of_arrivals(struct kap_active_alert *o)
+{
+    for (size_t i = 0; o && i < o->nflog_count; i++)
+        kap_nflog_note_possible_levels(&o->nflog[i], 0);
+}
+
+/* Makes sure that a destination which has missed events here is sent the present level, even if it has had that from
+ * this side. The other side may have sent it a recovery since, and has no entry for it then. */
+static void doubt_missed_events(struct kap_active_alert *ours)
+{
+    for (size_t i = 0; ours && i < ours->nflog_count; i++)
+        if (ours->nflog[i].is_out_of_date && ours->nflog[i].is_open)
+            kap_nflog_note_unknown_level(&ours->nflog[i]);
+}
+
 /* Merges the loaded row with this side's state `st`. The version with the later event becomes the row, and the other
  * one contributes its notification log and escalations. */
 static void merge_with_state(struct loading *l, struct kap_state *st, struct kap_row_merge how)
@@ -340,6 +357,12 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
         return false;
     struct kap_state *st = kap_state_find(l.t, row.id);
     doubt_their_acknowledgements(st ? st->active_alert : NULL, l.alert);
+    if (st && how.has_delivered)
+        doubt_missed_events(st->active_alert);
+    if (st && how.have_we_sent)
+        doubt_order_of_arrivals(st->active_alert);
+    if (st && how.have_they_sent)
+        doubt_order_of_arrivals(l.alert);
     if (st && l.parts.is_complete)
         merge_with_state(&l, st, how);
     else if (!st || how.is_newer)

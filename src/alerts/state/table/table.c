@@ -475,8 +475,9 @@ bool kap_topics_record_result(struct kap_topics *ts, const struct kap_notificati
             (r->is_open && r->destination.options && (o->level == KAP_LEVEL_OK || kap_is_contact(n->handler))))
             kap_row_set_timer(ts, o, 0);
         kap_row_note_change(ts, o);
-        if (n->result == KAP_RESULT_SENT && r->destination.options)
-            kap_due_note_shared_arrival(ts, o, r, n);
+        const bool is_dropped_acknowledgement = n->result == KAP_RESULT_NONE && n->tag == KAP_TAG_ACKNOWLEDGEMENT;
+        if (r->destination.options && (n->result == KAP_RESULT_SENT || is_dropped_acknowledgement))
+            kap_due_note_shared_result(ts, o, r, n);
     }
     kap_unlock(&ts->lock);
     return is_list_changed;

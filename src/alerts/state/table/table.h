@@ -234,6 +234,8 @@ struct kap_row_merge {
     bool is_newer;      /* The other side's row has the later event. */
     bool both_changed;  /* This side has changed the row too. */
     bool has_delivered; /* The other side sent a notification for the row during the partition. */
+    /* Whether the other side did so, even before a restart, and whether this side did. */
+    bool have_they_sent, have_we_sent;
 };
 /* Merges the packed row from the other side of a partition into the table. Returns false if the other side needs no
  * update, as when both rows are equal. */

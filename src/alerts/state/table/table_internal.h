@@ -221,10 +221,11 @@ void kap_due_reconcile(struct kap_reconcile *v);
 /* Sets the timers of the rows that may share an incident or a page with this changed row, if one of the two has ended.
  * The recovery of one waits for the results of the other, and its pages may have stood for the other's. */
 void kap_due_wake_sharers(struct kap_topics *ts, const struct kap_active_alert *o);
-/* Records for the open alerts that share the entry's incident that its notification `n` has arrived. Each row has a
- * queue of its own, so that may have closed, replaced or acknowledged the incident after their own notifications. */
-void kap_due_note_shared_arrival(struct kap_topics *ts, const struct kap_active_alert *o,
-                                 const struct kap_nflog_entry *r, const struct kap_notification_result *n);
+/* Records for the open alerts that share the entry's incident that its notification `n` has arrived, or that the
+ * acknowledgement for all of them was dropped. Each row has a queue of its own, so an arrival may have closed, replaced
+ * or acknowledged the incident after their own notifications. */
+void kap_due_note_shared_result(struct kap_topics *ts, const struct kap_active_alert *o,
+                                const struct kap_nflog_entry *r, const struct kap_notification_result *n);
 /* Creates the notification log of a row with `is_nflog_assumed`, as if each handler had been sent `assumed_level`. */
 void kap_due_assume_nflog(struct kap_reconcile *v);
 /* Returns the entry for the present destination of a handler or contact, and creates it if there is none. */
