@@ -102,6 +102,14 @@ class PlantedFaults(unittest.TestCase):
             other.holds.append(Span(0, 80, what='silence'))
             self.assertEqual(night.list_promises(), promises)
 
+    def test_a_group_lists_an_acknowledged_alert_only_with_the_news_of_another(self):
+        for silenced_until, promises in (80, []), (5, [5, 6]):
+            night = Night().add(Message(80.5, 'post-groups', CRITICAL, 80))
+            night.alert.holds.append(Span(60, 89, 'ben', CRITICAL))
+            other = night.record.alerts['h2.cpu'] = Alert('h2.cpu', night.alert.rule, 'h2')
+            other.holds.append(Span(0, silenced_until, what='silence'))
+            self.assertEqual([fault.promise for fault in judge(night.record, END) if fault.to == 'post-groups'], promises)
+
     def test_an_old_event_after_a_newer_one(self):
         self.assert_always_found({9}, lambda night, to: night.add(make_message(to, 10, 52), make_message(to, 50, 12.5)))
 
