@@ -16,6 +16,10 @@
 #define SWEEP_NS KAP_HOUR
 /* A table may always grow to SERIES_MIN series, and never beyond SERIES_MAX. */
 enum { SERIES_MIN = 512, SERIES_MAX = 1 << 21, FIRST_SLOTS = 8 };
+/* The clock of a series was set back if its old points advance with the server's clock for this many reports. */
+enum { SET_BACK_REPORTS = 3 };
+/* Old points that arrive within this time belong to one report, as those do that an agent sends together. */
+#define REPORT_SPAN_NS (500 * KAP_MS)
 
 /* A series, identified by its hash, with the time of its newest point. */
 struct entry {
@@ -23,7 +27,16 @@ struct entry {
     int64_t newest_ns;
 };
 
-/* The hash table. Its three arrays share one allocation.
+/* The latest run of old points of a series. Snapshots do not have it, so it begins again after a restart. */
+struct old_run {
+    /* The newest time of the series when the run began. A newer point shows that the clock is right, and ends it. */
+    int64_t newest_ns;
+    /* The time of the first point of the latest report, and when it arrived. */
+    int64_t time_ns, arrival_ns;
+    int reports;
+};
+
+/* The hash table. Its first three arrays share one allocation.
  *
  * Entries and groups are both numbered in the order of their arrival, and hosts keep writing in about that order. So a
  * look-up by the group's index (`predictions`) reads neighbouring memory, whereas one by the hash would miss the
@@ -36,6 +49,8 @@ struct table {
     uint32_t slots, n;
     /* The index of the entry that each group has used last, at the group's index modulo the capacity of `v`. */
     uint32_t *predictions;
+    /* The run of each entry of `v`. It is NULL until a point is old. */
+    struct old_run *runs;
     /* The time at which silent series were last deleted. */
     int64_t swept_ns;
 };
@@ -85,6 +100,12 @@ static size_t count_bytes(uint32_t slots)
     return slots / 2 * sizeof(struct entry) + ((size_t)slots + slots / 2) * sizeof(uint32_t);
 }
 
+/* Returns the size of the runs of a table. */
+static size_t count_run_bytes(const struct table *t)
+{
+    return t->runs ? t->slots / 2 * sizeof *t->runs : 0;
+}
+
 /* Adds an entry with a new key to a table that has space for it. */
 static struct entry *append_entry(struct table *t, struct entry e)
 {
@@ -99,10 +120,17 @@ static void rebuild_table(struct kap_node *n, struct table *t, uint32_t slots, i
     struct table next = { .v = kap_calloc(1, count_bytes(slots)), .slots = slots, .swept_ns = t->swept_ns };
     next.index = (uint32_t *)(void *)(next.v + slots / 2);
     next.predictions = next.index + slots;
-    for (uint32_t i = 0; i < t->n; i++)
-        if (t->v[i].newest_ns >= from_ns)
-            (void)append_entry(&next, t->v[i]);
-    kap_node_charge(n, (int64_t)count_bytes(slots) - (int64_t)count_bytes(t->slots));
+    next.runs = t->runs ? KAP_ARRAY(struct old_run, slots / 2) : NULL;
+    for (uint32_t i = 0; i < t->n; i++) {
+        if (t->v[i].newest_ns < from_ns)
+            continue;
+        if (next.runs)
+            next.runs[next.n] = t->runs[i];
+        (void)append_entry(&next, t->v[i]);
+    }
+    kap_node_charge(n, (int64_t)(count_bytes(slots) + count_run_bytes(&next)) -
+                           (int64_t)(count_bytes(t->slots) + count_run_bytes(t)));
+    kap_free(t->runs);
     kap_free(t->v);
     *t = next;
 }
@@ -164,6 +192,33 @@ static inline bool exceeds_max_age(const struct kap_series_times *t, const struc
     return time_ns < e->newest_ns && (uint64_t)e->newest_ns - (uint64_t)time_ns > (uint64_t)t->age_ns;
 }
 
+/* Returns whether a point continues the run: its time has advanced at least half and at most twice as far as the clock.
+ * Data that are written again advance much faster. */
+static bool advances_with_clock(const struct old_run *run, int64_t time_ns, int64_t now_ns)
+{
+    const uint64_t advanced_ns = (uint64_t)time_ns - (uint64_t)run->time_ns;
+    const uint64_t waited_ns = (uint64_t)now_ns - (uint64_t)run->arrival_ns;
+    return time_ns > run->time_ns && now_ns > run->arrival_ns && advanced_ns >= waited_ns / 2 &&
+           advanced_ns / 2 <= waited_ns;
+}
+
+/* Records an old point of a series. Returns whether it shows that the clock of the series was set back. */
+static bool note_old_point(struct kap_node *n, struct table *t, const struct entry *e, int64_t time_ns)
+{
+    if (!t->runs) {
+        t->runs = KAP_ARRAY(struct old_run, t->slots / 2);
+        kap_node_charge(n, (int64_t)count_run_bytes(t));
+    }
+    struct old_run *run = &t->runs[e - t->v];
+    const int64_t now_ns = kap_node_now(n);
+    const bool is_open = run->reports > 0 && run->newest_ns == e->newest_ns;
+    if (is_open && (uint64_t)now_ns - (uint64_t)run->arrival_ns < REPORT_SPAN_NS)
+        return false;
+    const int reports = is_open && advances_with_clock(run, time_ns, now_ns) ? run->reports + 1 : 1;
+    *run = (struct old_run){ e->newest_ns, time_ns, now_ns, reports % SET_BACK_REPORTS };
+    return reports == SET_BACK_REPORTS;
+}
+
 void kap_series_times_prefetch(const struct kap_series_times *t, uint32_t group_index)
 {
     const struct table *table = &t->table;
@@ -185,9 +240,9 @@ bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, con
         e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns);
         return false;
     }
-    if (!kap_node_is_far_ahead(n, e->newest_ns))
+    if (!kap_node_is_far_ahead(n, e->newest_ns) && !note_old_point(n, table, e, p->time_ns))
         return true;
-    /* The newest time came from a wrong clock. Reset it, or all further points of the host would count as old. */
+    /* The clock of the series was set back. Reset it, or all further points of the host would count as old. */
     e->newest_ns = p->time_ns;
     return false;
 }
@@ -250,6 +305,7 @@ void kap_series_times_free(struct kap_series_times *t)
 {
     if (!t)
         return;
+    kap_free(t->table.runs);
     kap_free(t->table.v);
     kap_free(t);
 }

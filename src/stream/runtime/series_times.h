@@ -2,6 +2,9 @@
  * recognize *old* points, such as those that are written again much later. A series is identified by a hash, and its
  * entry takes 16 bytes.
  *
+ * If a series has only old points, and they advance with the server's clock for three reports, its own clock was set
+ * back. The table then follows it, so that the third report is no longer old.
+ *
  * Ownership: the node owns its table, whose memory is charged to it. Threads: the worker of the task. */
 #ifndef KAP_STREAM_RUNTIME_SERIES_TIMES_H
 #define KAP_STREAM_RUNTIME_SERIES_TIMES_H

@@ -7,9 +7,10 @@
  * - If there is none, and the reset expression of the present level is false, the level does not change.
  * - Otherwise it is the highest lower level whose condition is true, or OK.
  *
- * A level whose condition fails is skipped. A point for which all conditions fail is OK, or is ignored with
- * keepLevelOnError(). The first message of a group takes its initial state from the topic, by its event ID. Each group
- * has its own state of the expressions (sigma, count, spread). */
+ * A level whose condition fails is skipped. But with keepLevelOnError, a point is ignored if all conditions fail, or if
+ * that of the present level fails while neither its reset expression nor a higher condition is true. The first message
+ * of a group takes its initial state from the topic, by its event ID. Each group has its own state of the expressions
+ * (sigma, count, spread). */
 #include "alerts/notify/content/event_template.h"
 #include "base/time/duration.h"
 #include "base/error.h"
@@ -151,8 +152,9 @@ static const struct kap_prop props[] = {
       .name = "keepLevelOnError",
       .signature = "(keep ...bool)",
       .set = set_keep_level,
-      .doc = "A point for which no condition can be evaluated, for example because it has other fields, leaves the "
-             "level as it is. Otherwise it counts as OK, unless it has the time of the group's previous point. The "
+      .doc = "A level ends only when its own condition is false or its reset expression is true, not when they fail, "
+             "for example because the point has other fields. With FALSE a condition that fails counts as false, "
+             "unless all fail for a point with the time of the group's previous one. The "
              "default is [task] keep-level-on-error." },
     { .kind = KAP_PROP_CALL,
       .name = "flapping",

@@ -341,7 +341,8 @@ static inline enum kap_level alert_current_level(const struct group *g)
     return g->kind == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->newest] : KAP_LEVEL_OK;
 }
 /* Evaluates the conditions for a point of a group whose level is `current`, and stores the new level in *ret. Returns
- * false, with the level OK, if no condition can be evaluated. */
+ * false, with the level OK, if no condition can be evaluated. With keepLevelOnError it also returns false if the level
+ * would fall although its own condition has failed. */
 bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
                           enum kap_level *ret);
 /* Returns the extra state of the ID, and first makes the ID ALERTED if it is not. alert_shrink_if_recovered() frees

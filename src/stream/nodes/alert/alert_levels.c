@@ -30,6 +30,9 @@ struct evaluation {
     const struct compiled *compiled;
     const struct kap_point *point;
     bool has_result, has_failure; /* At least one expression has given a result; at least one has failed. */
+    /* Has a bit for each level whose condition has failed. That of the present level is cleared if its reset expression
+     * is true. */
+    unsigned failed_levels;
 };
 
 /* Evaluates one expression into *ret. If that fails, it reports a node error that names `what` and `level`, and returns
@@ -63,10 +66,12 @@ static enum kap_level find_matching_level(struct evaluation *e, int from, int to
     const struct compiled *c = e->compiled;
     for (int l = from; l > KAP_MAX(to, (int)KAP_LEVEL_OK); l--) {
         bool match;
-        if (c->levels[l] &&
-            evaluate_condition(e, c->levels[l], get_state(e, c->level_states[l], CONDITION_STATES + l),
-                               (enum kap_level)l, "expression", &match) &&
-            match)
+        if (!c->levels[l])
+            continue;
+        if (!evaluate_condition(e, c->levels[l], get_state(e, c->level_states[l], CONDITION_STATES + l),
+                                (enum kap_level)l, "expression", &match))
+            e->failed_levels |= 1U << l;
+        else if (match)
             return (enum kap_level)l;
     }
     return KAP_LEVEL_OK;
@@ -79,13 +84,17 @@ static enum kap_level compute_next_level(struct evaluation *e, enum kap_level cu
     const enum kap_level higher = find_matching_level(e, KAP_LEVEL_CRITICAL, (int)current - 1);
     if (higher != KAP_LEVEL_OK)
         return higher;
-    bool reset = true;
-    if (c->resets[current] &&
-        evaluate_condition(e, c->resets[current], get_state(e, c->reset_states[current], RESET_STATES + (int)current),
-                           current, "reset expression", &reset) &&
-        !reset)
+    bool reset;
+    const bool has_reset = c->resets[current] &&
+                           evaluate_condition(e, c->resets[current],
+                                              get_state(e, c->reset_states[current], RESET_STATES + (int)current),
+                                              current, "reset expression", &reset);
+    if (has_reset && !reset)
         return current;
-    return find_matching_level(e, current, KAP_LEVEL_OK);
+    const enum kap_level lower = find_matching_level(e, current, KAP_LEVEL_OK);
+    if (has_reset)
+        e->failed_levels &= ~(1U << current);
+    return lower;
 }
 
 bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
@@ -95,6 +104,8 @@ bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_
     *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : compute_next_level(&e, current);
     if (e.has_result && !e.has_failure)
         kap_node_note_success_after_failure(n);
+    if (s->keeps_level && *ret < current && (e.failed_levels & 1U << current))
+        return false;
     return e.has_result || !e.has_failure;
 }
 

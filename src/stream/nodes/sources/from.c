@@ -578,7 +578,8 @@ static const struct kap_prop props[] = {
       .set = set_max_age,
       .doc = "Drops points that are older by more than this than the newest point of their series, and counts them as "
              "errors. So data "
-             "that are written again change no alert and end no deadman. 0s: no limit, the default unless [task] "
+             "that are written again change no alert and end no deadman. A series whose clock was set back is followed "
+             "again from its third report. 0s: no limit, the default unless [task] "
              "max-point-age applies." },
     { .kind = KAP_PROP_CALL,
       .name = "rare",

@@ -37,6 +37,44 @@ TEST(a_point_far_ahead_of_the_clock_makes_none_old)
     kap_runner_free(rig);
 }
 
+/* Returns how many of 20 reports pass, which begin two hours before the newest point. One arrives every `wait_s`, and has
+ * `points` points that are `step_s` apart. With `is_live`, a point with the right time follows each. */
+static size_t count_old_reports(int64_t wait_s, int64_t step_s, int points, bool is_live)
+{
+    struct kap_runner *rig = script_rig("stream|from().maxAge(1h)|log()");
+    long long now_s = 1800000000, old_s = now_s - 7200;
+    size_t n = 0;
+    for (int report = -1; report < 20; report++, now_s += wait_s) {
+        KAP_AUTO_BUF struct kap_buf lines = { 0 };
+        KAP_AUTO_FREE char *live = kap_asprintf("m v=1 %lld000000000\n", now_s);
+        kap_runner_advance(rig, now_s * KAP_S);
+        for (int i = 0; report >= 0 && i < points; i++, old_s += step_s)
+            kap_buf_addf(&lines, "m v=1 %lld000000000\n", old_s);
+        n += lines.n && passed(rig, lines.p) > 0;
+        if (report < 0 || is_live)
+            assert_int_equal(passed(rig, live), 1);
+    }
+    kap_runner_free(rig);
+    return n;
+}
+
+TEST(a_clock_that_was_set_back_is_followed_from_the_third_report)
+{
+    assert_int_equal(count_old_reports(10, 10, 1, false), 18);
+    assert_int_equal(count_old_reports(1, 1, 1, false), 18);
+    assert_int_equal(count_old_reports(60, 10, 6, false), 18); /* The agent sends its points once a minute. */
+}
+
+TEST(data_that_are_written_again_are_not_followed)
+{
+    assert_int_equal(count_old_reports(0, 10, 6, false), 0);
+    assert_int_equal(count_old_reports(1, 10, 1, false), 0);
+    assert_int_equal(count_old_reports(10, 10, 6, false), 0);
+    assert_int_equal(count_old_reports(10, 0, 1, false), 0);
+    assert_int_equal(count_old_reports(10, -10, 1, false), 0);
+    assert_int_equal(count_old_reports(10, 10, 1, true), 0);
+}
+
 TEST(the_times_survive_restarts)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 }, old = { 0 }, saved = { 0 };
