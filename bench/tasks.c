@@ -339,10 +339,6 @@ static void count_alert(void *count, struct kap_event *ev)
  * A: the number of alerts that must have been raised. */
 static void run_site(const char *path)
 {
-    /* These are the defaults of the edition 0.6. */
-    registry.defaults = (struct kap_node_defaults){
-        .max_point_age_ns = KAP_HOUR, .keep_level_on_error = true, .fill_absent_counts = true, .follow_hosts = true
-    };
     int64_t alerts = 0, expected = -1;
     struct kap_services services = kap_services_none;
     services.ctx = &alerts;

@@ -72,12 +72,12 @@ class Sample:
 
 
 class Site:
-    """The members have the defaults of the edition. As a context manager it stops them, and removes their folders."""
+    """The members have the default settings. As a context manager it stops them, and removes their folders."""
 
     def __init__(self, build: Path, hosts: int, members: int = 1, spread: float = 9) -> None:
         if not LEAST_HOSTS <= hosts <= allow_hosts(hosts):
             raise ValueError(f'a site has {LEAST_HOSTS} hosts or more, and the limit of open files must allow a connection for each')
-        self.cluster = cluster.Cluster(build, [f'server{letter}' for letter in 'ABCDE'[:members]], edition=cluster.EDITION)
+        self.cluster = cluster.Cluster(build, [f'server{letter}' for letter in 'ABCDE'[:members]])
         self.cluster.ends_by_kill = True
         self.members, self.folder = self.cluster.members, self.cluster.folder
         settings = f'max-connections = {max(DEFAULT_CONNECTIONS, hosts + SPARE_FILES)}'

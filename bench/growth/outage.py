@@ -205,7 +205,7 @@ class Outage:
 
 def play_outage(build: Path, site: Site, meter: Meter) -> Result:
     config = RARE_CHECKPOINTS + ('' if site.is_combined else SINGLE_MESSAGES)
-    with contextlib.closing(Receiver()) as receiver, library.Cluster(build, ('first', 'second'), config, library.EDITION) as cluster:
+    with contextlib.closing(Receiver()) as receiver, library.Cluster(build, ('first', 'second'), config) as cluster:
         cluster.ends_by_kill = True
         try:
             return Outage(site, cluster, receiver, meter).play()

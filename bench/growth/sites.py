@@ -25,7 +25,7 @@ class Site:
     handlers: int = 1  # of each topic. If there are several, each has a `match` for one service.
     has_one_destination: bool = False
     deliver: str = 'all'  # Chats and mail have 'newest', which makes the server keep more state.
-    is_combined: bool = False  # Bursts for handlers with 'newest' become one message, as in the edition.
+    is_combined: bool = False  # Bursts for handlers with 'newest' become one message, as by default.
     grouped_topics: int = 0  # The handlers of the first so many topics send one message for each rack.
     people: int = 0  # If there are any, each handler pages a schedule of its own.
     people_in_schedule: int = 1

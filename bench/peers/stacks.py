@@ -101,8 +101,7 @@ class Kapacitor(Stack):
 
     def programs(self, node: int, folder: Path) -> Programs:
         here = address(node)
-        config = f'''edition = "0.6"
-hostname = "{here}"
+        config = f'''hostname = "{here}"
 data_dir = "{folder}/data"
 [http]
 bind-address = "{here}:9092"

@@ -32,10 +32,8 @@ static void print_warnings(const struct kap_config *config, const char *path)
 
 enum kap_status site_config_read(const char *path, struct site_config *ret, struct kap_error *err)
 {
-    static const char *const names[] = { "edition", "task", "alert", NULL };
-    const char *edition = getenv("KAPACITOR_EDITION");
-    KAP_AUTO_FREE char *variable = kap_asprintf("KAPACITOR_EDITION=%s", edition ? edition : "");
-    const char *const env[] = { variable, NULL };
+    static const char *const names[] = { "task", "alert", NULL };
+    static const char *const env[] = { NULL };
     struct kap_config *config;
     KAP_TRY(kap_config_load(&(struct kap_config_args){ .path = path, .env = env, .only_names = names }, &config, err));
     print_warnings(config, path);

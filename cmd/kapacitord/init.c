@@ -15,7 +15,6 @@
 #include "client/command_line/flags.h"
 #include "config/config.h"
 #include "config/definitions/users.h"
-#include "config/editions.h"
 #include "config/toml.h"
 #include "init_certificates.h"
 
@@ -352,24 +351,22 @@ static const char *list_members(const struct init *in, const char *before, const
     return kap_arena_str(in->arena, kap_buf_str(&list)).p;
 }
 
-/* Returns the edition of the former members, which is empty if they have none. A new site gets the latest one. */
-static const char *choose_edition(const struct init *in)
-{
-    const char *edition = in->former_config ? find_text(in, in->former_config, NULL, "edition")
-                                            : kap_edition_names[KAP_EDITIONS - 1];
-    return edition ? edition : "";
-}
-
-/* Appends the keys of the editions that the former members set in a section, because a new member must raise the same
- * alerts as they do. */
+/* Appends the keys of a section that the former members set, and in which a new member should agree with them. */
 static void write_former_keys(const struct init *in, const char *section, struct kap_buf *out)
 {
+    static const struct {
+        const char *section, *key;
+    } shared[] = { { "task", "fill" },
+                   { "task", "forget-groups-after" },
+                   { "alert", "single-messages" },
+                   { "http", "log-accepted-writes" },
+                   { "logging", "level" } };
     const struct kap_toml *table = in->former_config ? kap_toml_get(in->former_config, kap_str(section)) : NULL;
-    for (const struct kap_edition_default *row = kap_edition_defaults; table && row->key; row++) {
-        const struct kap_toml *value = kap_toml_get(table, kap_str(row->key));
-        if (!value || strcmp(row->section, section) != 0)
+    for (size_t i = 0; table && i < KAP_COUNT(shared); i++) {
+        const struct kap_toml *value = kap_toml_get(table, kap_str(shared[i].key));
+        if (!value || strcmp(shared[i].section, section) != 0)
             continue;
-        kap_buf_addf(out, "  %s = ", row->key);
+        kap_buf_addf(out, "  %s = ", shared[i].key);
         kap_config_print_value(out, value);
         kap_buf_addc(out, '\n');
     }
@@ -402,7 +399,6 @@ static const char *make_configuration(const struct init *in, const char *member)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const char *console_url = in->console_url ? in->console_url : list_members(in, "https://", ":9092", ",");
     const struct setting settings[] = {
-        { "", "edition", quote_toml(in, choose_edition(in)) },
         { "", "hostname", quote_toml(in, member) },
         { "", "data_dir", quote_toml(in, in->data_dir) },
         { "http", "auth-enabled", "true" },

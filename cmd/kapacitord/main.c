@@ -12,7 +12,6 @@
 #include "base/memory/mem.h"
 #include "base/version.h"
 #include "config/config.h"
-#include "config/editions.h"
 #include "environment.h"
 #include "init.h"
 #include "server/admin_reset.h"
@@ -212,23 +211,6 @@ static void log_config_notes(const struct kap_config *config)
         kap_log(notes[i].level, "config", notes[i].text.p);
 }
 
-/* Logs the edition and the keys that override it. Raises a problem if the lack of an edition can lose alerts. */
-static void report_edition(const struct kap_config *config)
-{
-    const struct kap_config_root *top = kap_config_section(config, "");
-    KAP_AUTO_BUF struct kap_buf overrides = { 0 };
-    kap_config_list_edition_overrides(config, &overrides);
-    if (top->edition.n)
-        kap_log(KAP_LOG_INFO, "config", "using the defaults of an edition", kap_kv_n("edition", top->edition),
-                kap_kv_n("except", overrides.n ? kap_buf_str(&overrides) : KAP_STR("none")));
-    else
-        kap_log(KAP_LOG_INFO, "config", "no edition is set, so each key has its own default");
-    if (kap_config_ends_alerts_unasked(config))
-        kap_problem_raise(KAP_PROBLEM_SILENT_ALERTS_END, KAP_STR(""),
-                          "an alert ends when its data stop for an hour, even if the cause is a failure: add the line "
-                          "`end-vanished-alerts = false` to [task] on all members");
-}
-
 /* Loads the configuration again and reopens the log. The daemon calls this at SIGHUP. */
 static enum kap_status reload_config(void *ctx, struct kap_config **ret, struct kap_error *err)
 {
@@ -259,7 +241,6 @@ static enum kap_status run_server(int argc, char **argv, struct kap_error *err)
         kap_log(KAP_LOG_INFO, "run", "kapacitor starting", kap_kv_s("version", KAP_VERSION),
                 kap_kv_s("commit", KAP_COMMIT));
         log_config_notes(config);
-        report_edition(config);
         kap_environment_log_warnings(config);
         kap_crash_signals_install(KAP_VERSION " (" KAP_COMMIT ")");
         status = kap_daemon_run(config, reload_config, &a, err);

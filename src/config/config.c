@@ -6,7 +6,6 @@
 #include "base/memory/mem.h"
 #include "base/network/address.h"
 #include "base/text/text.h"
-#include "config/editions.h"
 #include "config/internal.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
@@ -242,7 +241,6 @@ static enum kap_status load_sections(struct kap_config *c, const struct kap_conf
     if (c->path == NULL)
         use_home_directories(c);
     KAP_TRY(kap_config_apply_environment(c, err));
-    KAP_TRY(kap_config_apply_edition(c, err));
     apply_flags(c, args);
     isolate_shadow_server(c);
     kap_config_note_bad_hostname(c);

@@ -1,5 +1,5 @@
 /* The server's configuration (kapacitor.conf). It is loaded at the start and at SIGHUP from these sources, of which the
- * later ones win: the defaults, the edition (editions.h), the TOML file, environment variables, and the command line.
+ * later ones win: the defaults, the TOML file, environment variables, and the command line.
  * Changes made through the API ("overrides") are applied on top of that, and result in a new configuration.
  *
  * Terms:
@@ -169,7 +169,6 @@ void kap_config_advertised_address(struct kap_str advertise, struct kap_str bind
 /* The keys before the first section. Here and in the structs below, each field holds the key of the same name, and an
  * unset string is empty instead of NULL. */
 struct kap_config_root {
-    struct kap_str edition;
     /* Name under which others reach this server. */
     struct kap_str hostname;
     /* Directory of all data. The server does not start if it is empty. */
@@ -304,8 +303,6 @@ struct kap_config_task {
     int64_t snapshot_interval_ns;
     int64_t memory_budget; /* Bytes from which a task refuses new groups. With 0, tasks share the machine's memory. */
     bool fill;             /* Stream tasks are backfilled with past points from the input log and InfluxDB. */
-    int64_t max_point_age_ns;
-    bool keep_level_on_error, fill_absent_counts, follow_hosts, end_vanished_alerts;
     int64_t forget_groups_after_ns; /* Time without data after which a group's state is deleted; 0 means never. */
 };
 

@@ -2,7 +2,6 @@ sources += files(
     'certificates.c',
     'check.c',
     'config.c',
-    'editions.c',
     'environment.c',
     'http_client.c',
     'override.c',

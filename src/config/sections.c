@@ -18,16 +18,11 @@
 
 static void root_init(void *config)
 {
-    *(struct kap_config_root *)config = (struct kap_config_root){ .edition = KAP_STR(""),
-                                                                  .hostname = KAP_STR("localhost"),
+    *(struct kap_config_root *)config = (struct kap_config_root){ .hostname = KAP_STR("localhost"),
                                                                   .data_dir = KAP_STR(""),
                                                                   .default_retention_policy = KAP_STR("") };
 }
 static const struct kap_prop root_props[] = {
-    /* Upgrades replace the packaged file, so its edition must stay the same in all later releases. */
-    SET(STRING, struct kap_config_root, edition, "edition", "\"0.6\"",
-        "Selects the recommended defaults of that release, which single keys override. No upgrade changes them. Give "
-        "all members the same edition."),
     SET(STRING, struct kap_config_root, hostname, "hostname", "\"localhost\"",
         "Name or address under which clients, InfluxDB and other members reach this server."),
     SET(STRING, struct kap_config_root, data_dir, "data_dir", "\"/var/lib/kapacitor\"",
@@ -63,7 +58,6 @@ static void http_init(void *config)
         .console_url = KAP_STR(""),
         .user_header = KAP_STR(""),
         .log_enabled = true,
-        .log_accepted_writes = true,
         .https_certificate = KAP_STR("/etc/ssl/kapacitor.pem"),
         .https_private_key = KAP_STR(""),
         .shared_secret = KAP_STR(""),
@@ -328,6 +322,7 @@ static void alert_init(void *config)
                                                                     .forget_after_ns = 7 * 24 * KAP_HOUR,
                                                                     .resolve_timeout_ns = 5 * KAP_MINUTE,
                                                                     .new_outage_after_ns = 12 * KAP_HOUR,
+                                                                    .single_messages = 3,
                                                                     .answer_links = true,
                                                                     .default_texts = KAP_STR(""),
                                                                     .mentions_in_data = KAP_STR(""),
@@ -424,7 +419,7 @@ static void task_init(void *config)
 {
     *(struct kap_config_task *)config = (struct kap_config_task){ .dir = KAP_STR("./tasks"),
                                                                   .snapshot_interval_ns = KAP_MINUTE,
-                                                                  .end_vanished_alerts = true };
+                                                                  .fill = true };
 }
 static const struct kap_prop task_props[] = {
     KEY(STRING, struct kap_config_task, dir, "dir", "Accepted, without effect."),
@@ -436,22 +431,9 @@ static const struct kap_prop task_props[] = {
     KEY(DURATION, struct kap_config_task, forget_groups_after_ns, "forget-groups-after",
         "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
         "never."),
-    KEY(BOOL, struct kap_config_task, follow_hosts, "follow-hosts", "Alerts follow a host whose tags change."),
-    KEY(BOOL, struct kap_config_task, end_vanished_alerts, "end-vanished-alerts",
-        "With follow-hosts, an alert ends when its volume, unit or URL has had no data for an hour while its host "
-        "reports. That also ends the alert of a thing that is silent because it is broken."),
     KEY(BOOL, struct kap_config_task, fill, "fill",
         "Fill the windows of stream tasks that begin, or have missed data, with the past from the input log and "
         "InfluxDB."),
-    KEY(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error",
-        "A point for which no condition of an alert can be evaluated leaves its level as it is: the default of "
-        "keepLevelOnError()."),
-    KEY(DURATION, struct kap_config_task, max_point_age_ns, "max-point-age",
-        "A point that is older by this than the newest of its series changes no alert: the default of maxAge() of from "
-        "nodes that serve only alerts. 0s: no limit."),
-    KEY(BOOL, struct kap_config_task, fill_absent_counts, "fill-absent-counts",
-        "A series that a query no longer returns counts as 0: the default of fillAbsent() of queries that count, and "
-        "serve only alerts. Queries that find nothing are also checked for the problems NoData and LateRows."),
     END,
 };
 static const struct kap_section task_section = {
@@ -502,7 +484,7 @@ static const struct kap_section load_section = { .name = "load",
 static void logging_init(void *config)
 {
     *(struct kap_config_logging *)config = (struct kap_config_logging){ .file = KAP_STR("STDERR"),
-                                                                        .level = KAP_STR("DEBUG"),
+                                                                        .level = KAP_STR("INFO"),
                                                                         .format = KAP_STR("logfmt") };
 }
 static const struct kap_prop logging_props[] = {

@@ -35,7 +35,8 @@ const char *kap_config_describe_key(const struct kap_config *c, const struct kap
 }
 
 /* Keys that are ignored without a note. Files that date from Kapacitor 0.x or 1.0 still have them, and its later
- * versions ignore them silently too. The last one is in files that `kapacitord config` of 0.7.0 has printed. */
+ * versions ignore them silently too. Those from "edition" on are in files that `kapacitord config` of 0.7.0 has
+ * printed. */
 static const struct {
     const char *section, *key;
 } outdated_keys[] = {
@@ -43,7 +44,13 @@ static const struct {
     { "", "reporting-disabled" },
     { "reporting", "enterprise-url" },
     { "reporting", "stats-interval" },
+    { "", "edition" },
     { "cluster", "select-measurements" },
+    { "task", "follow-hosts" },
+    { "task", "end-vanished-alerts" },
+    { "task", "keep-level-on-error" },
+    { "task", "fill-absent-counts" },
+    { "task", "max-point-age" },
 };
 
 static bool is_outdated(const struct kap_section *def, struct kap_str key)
@@ -59,12 +66,6 @@ void kap_config_note_unknown_key(struct kap_config *c, const struct kap_section 
 {
     if (is_outdated(def, pair->key))
         return;
-    /* A line that is appended to a file lands in its last section. */
-    if (kap_str_is_nocase(pair->key, "edition")) {
-        kap_config_add_note(c, KAP_LOG_WARN, "%s:%d:%d: %s has no effect: write it before the first section", c->path,
-                            pair->line, pair->column, kap_config_describe_key(c, def, pair->key));
-        return;
-    }
     const char *names[256];
     size_t n = 0;
     for (const struct kap_prop *p = def->props; p->kind != KAP_PROP_END && n < KAP_COUNT(names); p++) {

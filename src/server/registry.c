@@ -35,8 +35,7 @@ const struct kap_section *const kap_daemon_sections[] = {
 struct kap_node_defaults kap_node_defaults_from_config(const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
-    struct kap_node_defaults d = { task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts,
-                                   task->follow_hosts,     task->end_vanished_alerts, task->forget_groups_after_ns };
+    struct kap_node_defaults d = { .forget_groups_ns = task->forget_groups_after_ns };
     d.prometheus = kap_config_elements(config, "prometheus", &d.nprometheus);
     return d;
 }

@@ -3,7 +3,6 @@
  *     docs_config PAGE SAMPLE              writes docs/reference/configuration.md and etc/kapacitor.conf
  *     docs_config PAGE SAMPLE --check      fails when one of them differs from the tables */
 #include "base/memory/mem.h"
-#include "config/editions.h"
 #include "config/internal.h"
 #include "config/section.h"
 #include "server/registry.h"
@@ -29,25 +28,14 @@ static const char page_start[] =
     "- Sections marked with \"at run time\" can be changed by the API: see "
     "[operation/server.md](../operation/server.md#changing-the-configuration-while-the-server-runs).\n"
     "- `kapacitord config` prints the configuration in effect. Unknown keys, and changed keys without an effect, are "
-    "logged at the start.\n";
-
-static const char editions_start[] =
-    "\n## Editions\n\n"
-    "An edition turns on the recommended behaviour with one line. Write it before the first section, or set "
-    "`KAPACITOR_EDITION`:\n\n"
-    "```toml\nedition = \"0.6\"\n```\n\n"
-    "The packaged file, the container and `kapacitord init` have this line. The edition changes the defaults below, "
-    "and a key that you set "
-    "overrides it. A released edition never changes, and an upgrade never selects another one for you. "
-    "The output of `kapacitord config` sets every key, so delete these keys if your file began as that output.\n\n"
-    "`kapacitor test`, `check` and `backtest -data` look for a `kapacitor.conf` in the folder of each rule and above "
-    "it. They use the edition, `[task]` and `[alert]` of the nearest one, or warn if it is not valid TOML. `-config` "
-    "names another file.\n\n";
+    "logged at the start.\n"
+    "- `kapacitor test`, `check` and `backtest -data` use `[task]` and `[alert]` of the nearest `kapacitor.conf`, in "
+    "the folder of each rule or above it, or warn if it is not valid TOML. `-config` names another file.\n";
 
 static const char sample_start[] =
     "# Configuration of kapacitord, in TOML\n"
     "#\n"
-    "# A line such as \"#log-enabled = true\" shows a key with its default in this edition. To change it, remove the\n"
+    "# A line such as \"#log-enabled = true\" shows a key with its default. To change it, remove the\n"
     "# \"#\" in front of the key, and in front of its section if there is one (\"#[slack]\").\n"
     "# Sections in "
     "double brackets may occur several times.\n"
@@ -75,15 +63,6 @@ static void *new_element(const struct kap_section *s)
     return element;
 }
 
-/* Returns the default of a key in the sample's edition, or NULL if it does not depend on the edition. */
-static const char *find_edition_value(const struct kap_section *s, const struct kap_prop *p)
-{
-    for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++)
-        if (strcmp(row->section, s->name) == 0 && strcmp(row->key, p->option) == 0)
-            return row->values[KAP_EDITION_0_6];
-    return NULL;
-}
-
 static void put_header(struct kap_buf *b, const struct kap_section *s)
 {
     kap_buf_addf(b, s->is_keyed ? "[%s.NAME]" : s->is_repeatable ? "[[%s]]" : "[%s]", s->name);
@@ -97,7 +76,7 @@ static void put_cell(struct kap_buf *b, const char *text)
         kap_buf_addf(b, *p == '|' ? "\\%c" : "%c", *p);
 }
 
-static void put_row(struct kap_buf *b, const struct kap_section *s, const struct kap_prop *p, const void *element)
+static void put_row(struct kap_buf *b, const struct kap_prop *p, const void *element)
 {
     KAP_AUTO_BUF struct kap_buf value = { 0 };
     value_of(&value, p, element);
@@ -105,7 +84,7 @@ static void put_row(struct kap_buf *b, const struct kap_section *s, const struct
     const bool is_empty = kap_str_is(text, "\"\"") || kap_str_is(text, "[]") || kap_str_is(text, "{}");
     kap_buf_addf(b, is_empty ? "| `%s` | " : "| `%s` | `", p->option);
     kap_buf_add(b, is_empty ? KAP_STR("") : text);
-    kap_buf_adds(b, is_empty ? " | " : find_edition_value(s, p) ? "`, or by [edition](#editions) | " : "` | ");
+    kap_buf_adds(b, is_empty ? " | " : "` | ");
     put_cell(b, p->doc);
     kap_buf_adds(b, p->secret ? " (secret) |\n" : " |\n");
 }
@@ -125,33 +104,7 @@ static void put_page_section(struct kap_buf *b, const struct kap_section *s)
     kap_buf_adds(b, "\n\n| key | default | |\n|---|---|---|\n");
     for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
         if (p->option)
-            put_row(b, s, p, element);
-}
-
-static void put_edition_row(struct kap_buf *b, const struct kap_edition_default *row)
-{
-    const struct kap_section *const *s = kap_config_sections;
-    while (strcmp((*s)->name, row->section) != 0)
-        s++;
-    KAP_AUTO_FREE void *element = new_element(*s);
-    kap_buf_addf(b, "| [`[%s] %s`](#%s) | `", row->section, row->key, row->section);
-    value_of(b, kap_config_find_prop(*s, kap_str(row->key)), element);
-    for (int i = 0; i < KAP_EDITIONS; i++)
-        kap_buf_addf(b, "` | `%s", row->values[i]);
-    kap_buf_adds(b, "` |\n");
-}
-
-static void put_editions(struct kap_buf *b)
-{
-    kap_buf_addf(b, "%s| key | without an edition |", editions_start);
-    for (int i = 0; i < KAP_EDITIONS; i++)
-        kap_buf_addf(b, " edition %s |", kap_edition_names[i]);
-    kap_buf_adds(b, "\n|---|---|");
-    for (int i = 0; i < KAP_EDITIONS; i++)
-        kap_buf_adds(b, "---|");
-    kap_buf_addc(b, '\n');
-    for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++)
-        put_edition_row(b, row);
+            put_row(b, p, element);
 }
 
 /* --- the sample --- */
@@ -176,14 +129,11 @@ static void put_comment(struct kap_buf *b, struct kap_str text, size_t at, size_
     }
 }
 
-static void put_sample_key(struct kap_buf *b, const struct kap_section *s, const struct kap_prop *p,
-                           const void *element)
+static void put_sample_key(struct kap_buf *b, const struct kap_prop *p, const void *element)
 {
     const size_t start = b->n;
     kap_buf_addf(b, p->sample ? "%s = %s" : "#%s = ", p->option, p->sample);
-    if (find_edition_value(s, p))
-        kap_buf_adds(b, find_edition_value(s, p));
-    else if (!p->sample)
+    if (!p->sample)
         value_of(b, p, element);
     if (b->n - start >= DOC_COLUMN)
         kap_buf_addc(b, '\n');
@@ -203,7 +153,7 @@ static void put_sample_section(struct kap_buf *b, const struct kap_section *s)
 {
     bool is_set = false, is_used = false;
     for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++) {
-        is_set = is_set || p->sample || (p->option && find_edition_value(s, p));
+        is_set = is_set || p->sample;
         is_used = is_used || has_effect(p);
     }
     if (!is_used)
@@ -218,7 +168,7 @@ static void put_sample_section(struct kap_buf *b, const struct kap_section *s)
     }
     for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)
         if (has_effect(p))
-            put_sample_key(b, s, p, element);
+            put_sample_key(b, p, element);
 }
 
 /* --- both --- */
@@ -255,7 +205,6 @@ static void put_handler(struct kap_buf *page, struct kap_buf *sample, const stru
 static void put_all(struct kap_buf *page, struct kap_buf *sample)
 {
     kap_buf_adds(page, page_start);
-    put_editions(page);
     kap_buf_adds(sample, sample_start);
     for (const struct kap_section *const *s = kap_config_sections; *s; s++)
         put_section(page, sample, *s);

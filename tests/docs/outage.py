@@ -7,7 +7,7 @@ import contextlib
 import math
 import time
 
-from cluster import EDITION, Cluster, Feeder, Sink, wait_for
+from cluster import Cluster, Feeder, Sink, wait_for
 from twilio_service import Twilio
 
 RULE = '''dbrp "telegraf"."autogen"
@@ -107,7 +107,7 @@ class Telegraf:
 def run_outage(build):
     """Yields a cluster of three members, of which the last is down."""
     with (contextlib.closing(Sink()) as slack, contextlib.closing(Twilio()) as twilio,
-          Cluster(build, config=f'{twilio.config}[[slack]]\nenabled = true\nurl = "{slack.url}"\n', edition=EDITION) as cluster):
+          Cluster(build, config=f'{twilio.config}[[slack]]\nenabled = true\nurl = "{slack.url}"\n') as cluster):
         first, _, last = cluster.start().join().members
         define(cluster)
         start = int(time.time()) + 20  # The quiet hours are written before that.

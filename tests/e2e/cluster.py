@@ -22,7 +22,6 @@ from endpoint import Endpoint
 from sanitizers import has_sanitizers
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
-EDITION = '0.6'  # what the manual recommends
 HANG = '|where(lambda: cbrt("v") > -1.0)'  # see Member.plant_hang()
 SOAK = bool(os.environ.get('KAP_SOAK'))
 SEED = int(os.environ.get('KAP_SEED') or (random.SystemRandom().randrange(1 << 32) if SOAK else 1))
@@ -134,8 +133,7 @@ def require_preloaded_libraries(command):
 class Member:
     """One kapacitord process with its own folder, ports and hostname."""
 
-    def __init__(self, build, folder, hostname, config='', ports=None, edition=''):
-        self.edition = edition
+    def __init__(self, build, folder, hostname, config='', ports=None):
         self.build, self.hostname = pathlib.Path(build).resolve(), hostname
         self.folder = pathlib.Path(folder) / hostname
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -148,8 +146,7 @@ class Member:
 
     def write_config(self, extra=''):
         """`extra` is TOML appended after the sections that every member needs."""
-        edition = f'edition = "{self.edition}"\n' if self.edition else ''
-        self.config.write_text(f'''{edition}hostname = "{self.hostname}"
+        self.config.write_text(f'''hostname = "{self.hostname}"
 data_dir = "{self.folder}/data"
 
 [http]
@@ -361,9 +358,9 @@ class Cluster:
     ends_by_kill = False  # Saves the time of the last stops. See search_leaks_once() for the exception.
     has_searched_leaks = False  # in this process
 
-    def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config='', edition=''):
+    def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config=''):
         self.build, self.folder = build, pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
-        self.members = [Member(build, self.folder, name, config, edition=edition) for name in names]
+        self.members = [Member(build, self.folder, name, config) for name in names]
 
     def __enter__(self):
         return self

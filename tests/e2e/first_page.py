@@ -7,7 +7,7 @@ import time
 import types
 import urllib.request
 
-from cluster import EDITION, ROOT, Cluster, Failed, Feeder, wait_equal, wait_for
+from cluster import ROOT, Cluster, Failed, Feeder, wait_equal, wait_for
 from mailbox_server import Mailbox
 from prometheus_site import NodeExporter, Prometheus
 from telegraf import Host
@@ -23,7 +23,7 @@ class Reader:
     def __init__(self, stack: contextlib.ExitStack, build, browser, look, names=('serverA', 'serverB', 'serverC')):
         self.stack, self.browser, self.look, self.clicks = stack, browser, look, 0
         self.mailbox = stack.enter_context(Mailbox())
-        self.cluster = stack.enter_context(Cluster(build, names, self.mailbox.config + '[backtest]\nlow-priority = false\n', EDITION))
+        self.cluster = stack.enter_context(Cluster(build, names, self.mailbox.config + '[backtest]\nlow-priority = false\n'))
         self.member = self.cluster.members[-1]
 
     def start_members(self, sections=''):

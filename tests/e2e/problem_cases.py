@@ -338,7 +338,7 @@ def answer_only_for_old_ranges(scene):
     store = Endpoint(respond)
     store.delay_s = 20
     scene.callback(store.close)
-    scene.first.write_config(f'[task]\nfill-absent-counts = true\n[[influxdb]]\nenabled = true\nname = "db"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
+    scene.first.write_config(f'[[influxdb]]\nenabled = true\nname = "db"\nurls = ["{store.url}"]\ndisable-subscriptions = true\n')
     scene.start()
     scene.define('t', """batch|query('SELECT v FROM machine.autogen.m').cluster('db').period(1s).every(1s).fillAbsent('none')
                          |alert().crit(lambda: "v" > 1).topic('t')""")
@@ -871,15 +871,6 @@ def change_the_password_of_a_writer(scene):
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'another'})
     yield {'user': 'root'}
     first.request('PATCH', '/kapacitor/v1/users/root', {'password': 'password'})
-
-
-@case('SilentAlertsEnd', is_quick=True)
-def follow_hosts_without_an_edition(scene):
-    scene.first.write_config('[task]\nfollow-hosts = true\n')
-    scene.start()
-    yield {}
-    scene.first.write_config('[task]\nfollow-hosts = true\nend-vanished-alerts = false\n')
-    restart(scene.first)
 
 
 @case('APIIsOpen', is_quick=True)

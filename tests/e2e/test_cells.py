@@ -119,7 +119,7 @@ class Site(unittest.TestCase):
 
     def add_cell(self, cells, members=1):
         number = len(self.cells)
-        self.cells.append(self.enterContext(Cluster(BUILD, [f'cell{number}-{i}' for i in range(members)], edition='0.6')))
+        self.cells.append(self.enterContext(Cluster(BUILD, [f'cell{number}-{i}' for i in range(members)])))
         if members > 1:  # They join before they have an admin, who would have to consent.
             for member in self.cells[number].start().join().members:
                 member.stop()

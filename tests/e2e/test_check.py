@@ -53,7 +53,7 @@ class Test(Scripts):
         self.assertEqual((done.returncode, done.stdout), (1, 'FAILED: 1 file could not be tried\n'))
         self.assertIn('unknown key "scrpt", did you mean "script"?', done.stderr)
 
-    def test_the_defaults_of_a_configuration_apply(self):
+    def test_the_defaults_for_missing_and_old_data_apply(self):
         self.script("dbrp \"d\".\"r\"\nstream|from()|alert().id('a').message('m').crit(lambda: \"v\" > 1).stateChangesOnly()\n", 'old.tick')
         self.script("batch|query('SELECT count(v) FROM d.r.m').period(1m).every(1m)|alert().id('a').message('m').crit(lambda: \"count\" > 2)\n", 'count.tick')
         cases = [{'script': 'old.tick', 'cases': [{
@@ -64,12 +64,12 @@ class Test(Scripts):
                 'data': 'batch 2020-01-01T00:01:00Z\nm count=3i 2020-01-01T00:00:00Z\nbatch 2020-01-01T00:02:00Z\n'}]}]
         cases[0]['cases'][0]['expect']['errors'] = (
             'alert2: error evaluating expression for level CRITICAL: left reference value "v" is missing value\n' * 2 +
-            'from1: dropped a point that is older than maxAge() or [task] max-point-age allows\n')
+            'from1: dropped a point that is older than maxAge() allows\n')
         for case in cases:
             path = self.script(json.dumps(case), 'x.test.yaml')
-            done = self.run_client('test', '-config', PACKAGED, path)
-            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-            self.assertEqual(self.run_client('test', path).returncode, 1)
+            for args in (), ('-config', PACKAGED):
+                done = self.run_client('test', *args, path)
+                self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
 
 class BacktestFiles(Scripts):
@@ -84,21 +84,16 @@ class BacktestFiles(Scripts):
 
 
 class Check(Scripts):
-    def test_options_that_an_alert_lacks_are_warnings(self):
+    def test_an_alert_that_gets_old_points_is_a_warning(self):
         def options(text, *args):
             done = self.run_client('check', '-strict', *args, self.script(text))
             self.assertEqual(done.returncode, 0, done.stderr)
-            return re.findall(r'warning: .*; use \.(\w+)', done.stderr)
-        rule = "stream|from().measurement('%s')|alert().crit(lambda: \"load1\" > 4)"
-        count = "batch|query('SELECT count(v) FROM d.r.m').period(1m).every(1m)%s|alert().crit(lambda: \"count\" > 2)"
-        self.assertEqual(options(rule % 'cpu'), [])
-        self.assertEqual(options(rule % 'system'), ['keepLevelOnError'])
-        self.assertEqual(options(rule % 'system' + '.keepLevelOnError(FALSE)'), [])
-        self.assertEqual(options(count % ''), ['fillAbsent'])
-        self.assertEqual(options(count % '.fillAbsent(0)'), [])
-        self.assertEqual(options(rule % 'cpu', '-config', self.script('', 'empty.conf')), ['maxAge', 'keepLevelOnError'])
-        for text in (rule % 'system', count % ''):
-            self.assertEqual(options(text, '-config', PACKAGED), [])
+            return re.findall(r'warning: .*; \.(\w+)', done.stderr)
+        rule = "var s = stream|from()%s\ns|alert().crit(lambda: \"load1\" > 4)\n"
+        output = "s|influxDBOut().database('d')"
+        self.assertEqual(options(rule % '', '-config', PACKAGED), [])
+        self.assertEqual(options(rule % '' + output, '-config', PACKAGED), ['maxAge'])
+        self.assertEqual(options(rule % '.maxAge(1h)' + output, '-config', PACKAGED), [])
 
     def test_a_right_script_says_nothing(self):
         done = self.run_client('check', self.script(GOOD))

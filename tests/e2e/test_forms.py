@@ -5,7 +5,6 @@ usage: test_forms.py DEBUG_BUILD [unittest arguments]
 """
 import datetime
 import json
-import os
 import pathlib
 import random
 import re
@@ -15,7 +14,7 @@ import unittest
 import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import EDITION, Cluster, wait_equal  # noqa: E402
+from cluster import Cluster, wait_equal  # noqa: E402
 from proposals import proposed_scripts  # noqa: E402
 from telegraf import Host  # noqa: E402
 
@@ -126,7 +125,7 @@ class Forms(unittest.TestCase):
             host.tags = f',host=a,team={"web" if minute < 20 else "db"}'
             return 'silent' if 48 <= minute < 68 else None
         script = self.scripts['silent'].replace("groupBy('host')", "groupBy('host', 'team')")
-        with unittest.mock.patch.dict(self.scripts, silent=script), unittest.mock.patch.dict(os.environ, KAPACITOR_EDITION=EDITION):
+        with unittest.mock.patch.dict(self.scripts, silent=script):
             self.assertEqual(self.alerts('silent', change, 90), [('CRITICAL', 55, 70)])
 
     def test_share(self):

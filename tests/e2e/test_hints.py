@@ -16,7 +16,7 @@ import time
 import unittest
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ('e2e', 'judges')]
-from cluster import EDITION, ROOT, Cluster, Sink, make_random, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Sink, make_random, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from problem_scene import edit_config, restart  # noqa: E402
 from telegraf_site import data, native, tasks  # noqa: E402
@@ -264,8 +264,8 @@ SOUND_RULES = [
 
 
 class Scene(unittest.TestCase):
-    def start(self, config='', edition=EDITION):
-        self.cluster = Cluster(BUILD, ('serverA',), config, edition=edition)
+    def start(self, config=''):
+        self.cluster = Cluster(BUILD, ('serverA',), config)
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.member = self.cluster.start().members[0]
 
@@ -328,12 +328,12 @@ class Rules(Scene):
             (join(select('a') + WINDOW + '.align()', select('b') + WINDOW + '.align()'), 'join: no point has passed', 0),
             (select('a', where='"limit" > 1') + HIGH, r'has 9 errors.*"limit" is missing', 0),
         ]:
-            root = self.write_files({'t.tick': DBRP + script, 'points': ''.join(f'a v=1 {i}0000000000\nb v=1 {i}5000000000\n' for i in range(1, 10))})
+            root = self.write_files({'t.tick': DBRP + script, 'points': ''.join(f'a v=1 {1798000000 + 3600 * i}\nb v=1 {1798001800 + 3600 * i}\n' for i in range(1, 10))})
             self.assertRegex(self.run_client('backtest', root / 't.tick', '-data', root / 'points', code=code), pattern)
 
     def test_a_field_that_half_of_the_points_lack_is_not_said_to_fail_for_all(self):
         self.start()
-        points = ''.join(f'm v=1 {i}0000000000\nm other=1 {i}5000000000\n' for i in range(1, 30))
+        points = ''.join(f'm v=1 {1798000000 + 3600 * i}\nm other=1 {1798001800 + 3600 * i}\n' for i in range(1, 30))
         root = self.write_files({'t.tick': DBRP + select('m') + WINDOW + "|mean('v').as('v')" + HIGH, 'points': points})
         self.assertIn('errors, the first one', self.run_client('backtest', root / 't.tick', '-data', root / 'points'))
         self.run_client('apply', self.write_files({'tasks/t.tick': DBRP + select('m') + alert('"v" > 0') + '.warn(lambda: "v" > -1)'}))
@@ -353,13 +353,6 @@ class Rules(Scene):
         self.assertEqual(self.list_hints(rule.format('.offset(2m)')), [])
         self.assertEqual(self.list_hints(rule.format('').replace('.mem', '.prompt')), [])
         self.assertRegex(' '.join(self.list_hints(rule.format('').replace('.mem', '.ahead'))), 'dated 1h ahead')
-
-    def test_without_an_edition_a_count_needs_a_value_for_absent_rows(self):
-        self.start(edition='')
-        count = DBRP + query('count(n) AS v')
-        self.assertRegex(' '.join(self.list_hints(count + HIGH)), r'add fillAbsent\(0\)')
-        for script in count + '.fillAbsent(0)' + HIGH, count + HIGH + '.noRecoveries()', DBRP + query() + HIGH:
-            self.assertEqual(self.list_hints(script), [])
 
     def test_sound_rules_and_the_manual_get_none(self):
         self.start()

@@ -19,7 +19,7 @@ from influxdb import SharedServers  # noqa: E402
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PLAIN = pathlib.Path(sys.argv[1:3][-1]).resolve()  # libfaketime does not work with sanitizers.
 FAKETIME = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
-CONFIG = '[alert]\n  single-messages = 0\n[task]\n  follow-hosts = true\n'
+CONFIG = '[alert]\n  single-messages = 0\n'
 DISK = """dbrp "machine"."autogen"
 stream|from().measurement('disk').groupBy('team', 'host', 'path')
 |alert().id('{{ .Tags.host }}:{{ .Tags.path }}').crit(lambda: "v" > 90).stateChangesOnly().topic('ops')"""
@@ -85,7 +85,7 @@ class Site(unittest.TestCase):
 
 
 class Volumes(Site):
-    def test_an_alert_follows_its_host_and_ends_with_its_volume(self):
+    def test_an_alert_follows_its_host_and_outlasts_its_volume(self):
         self.begin(3)
         self.define('disk', DISK)
         parts = make_volume_story(int(time.time()) - 3 * 3600)
@@ -96,15 +96,15 @@ class Volumes(Site):
         self.wait_why('a:mnt', 'taken over by the group host=a,path=mnt,team=web')
         wait_settled(self.members)
         self.member.write(parts[2], precision='s')
-        self.wait_why('a:mnt', 'a:mnt: no data since')
         wait_settled(self.members)
+        self.assertEqual(self.levels('a:mnt'), ['CRITICAL'])
         self.member.write(parts[3], precision='s')
-        self.wait_levels('a:mnt', 'CRITICAL', 'OK', 'CRITICAL')
+        self.wait_levels('a:mnt', 'CRITICAL', 'CRITICAL')
 
     def check_return_behind_change_detect(self, write_backlog):
-        """Three hours of data arrive at once, so no timer finds a volume silent. The alerts of mnt and cleaned end, and only mnt returns
-        full. brief returns full after an hour, just before its alert would end, which notifies again too. steady is never away, and notifies once."""
-        self.begin(1, '  end-vanished-alerts = true\n')
+        """Three hours of data arrive at once, so no timer finds a volume silent. mnt returns full, and cleaned does not.
+        brief returns full after just an hour, which notifies again too. steady is never away, and notifies once."""
+        self.begin(1)
         self.define('disk', DISK.replace('|alert()', "|changeDetect('v')|alert()"))
         start = int(time.time()) - 3 * 3600
         self.member.write(make_disk_lines(start, range(5), 'db', steady=99, brief=99, mnt=99, cleaned=99), precision='s')
@@ -117,13 +117,13 @@ class Volumes(Site):
         self.wait_levels('a:marker', 'CRITICAL')
         wait_settled(self.members)
         wait_equal('the notifications', lambda: {volume: self.levels(f'a:{volume}') for volume in ('mnt', 'cleaned', 'brief', 'steady')},
-                   {'mnt': ['CRITICAL', 'OK', 'CRITICAL'], 'cleaned': ['CRITICAL', 'OK'], 'brief': ['CRITICAL'] * 2, 'steady': ['CRITICAL']})
+                   {'mnt': ['CRITICAL'] * 2, 'cleaned': ['CRITICAL', 'OK'], 'brief': ['CRITICAL'] * 2, 'steady': ['CRITICAL']})
         self.assertEqual({alert['id'] for alert in self.member.get('/alerts/events')['events']}, {'a:mnt', 'a:brief', 'a:steady', 'a:marker'})
 
     def test_change_detect_notifies_again_if_a_volume_returns_full_after_a_gap_in_a_backlog(self):
         def write_apart(gap, rest):
             self.member.write(gap, precision='s')
-            self.wait_levels('a:mnt', 'CRITICAL', 'OK')
+            wait_settled(self.members)
             self.member.write(rest, precision='s')
         self.check_return_behind_change_detect(write_apart)
 
@@ -148,7 +148,6 @@ class Offline(SharedServers):
         influx.write(lines.splitlines(), 'machine')
         member = self.start_member(BUILD, influx.make_section() + CONFIG + '[backtest]\n  low-priority = false\n')
         expected = ('2020-01-01T00:00:00Z CRITICAL a:mnt: a:mnt is CRITICAL\n'
-                    '2020-01-01T01:11:00Z OK a:mnt: a:mnt: no data since 2020-01-01T00:09:00Z\n'
                     '2020-01-01T02:59:00Z CRITICAL a:mnt: a:mnt is CRITICAL\n')
         script, config, test = (self.folder / name for name in ('disk.tick', 'options.conf', 'disk.test.yaml'))
         script.write_text(DISK)
@@ -156,12 +155,12 @@ class Offline(SharedServers):
         test.write_text(json.dumps({'script': script.name, 'cases': [{'name': 'mnt', 'precision': 's', 'data': lines, 'expect': {'alerts': expected}}]}))
         member.client('kapacitor', 'test', '-config', str(config), str(test))
         result = json.loads(member.client('kapacitor', 'backtest', str(script), '-json', '-from', '2020-01-01', '-to', '2020-01-01 04:00')[1])
-        self.assertEqual([alert['begin'] for alert in result['alerts']], ['2020-01-01T00:00:00Z', '2020-01-01T02:59:00Z'], result)
-        self.assertEqual(result['alerts'][0]['duration'], '1h11m0s')
+        self.assertEqual([alert['begin'] for alert in result['alerts']], ['2020-01-01T00:00:00Z'], result)
+        self.assertEqual((result['alerts'][0]['duration'], result['rules'][0]['events']), ('4h0m0s', 2))
 
 
 class Batches(SharedServers, Site):
-    def test_an_alert_of_a_query_follows_its_host_and_ends_with_its_volume(self):
+    def test_an_alert_of_a_query_follows_its_host_and_outlasts_its_volume(self):
         influx = self.start_influxdb(databases=['machine'])
         influx.write(''.join(make_volume_story(1577836800)).splitlines(), 'machine')
         self.begin(1, influx.make_section('store') + '[backtest]\n  low-priority = false\n')
@@ -173,8 +172,7 @@ class Batches(SharedServers, Site):
             return [(alert['begin'][11:16], alert['duration']) for alert in result['alerts']]
         highest = make_disk_query('max(v) AS v', '3m', '1m')
         for text in highest, make_disk_query('v', '3m', '1m'), highest.replace('.every(1m)', ".cron('* * * * *')"):
-            # The last response with the volume is that of 00:12. An hour and two intervals follow.
-            self.assertEqual(list_alerts(text, '02:00'), [('00:00', '1h14m0s')], text)
+            self.assertEqual(list_alerts(text, '02:00'), [('00:00', '2h0m0s')], text)
         too_few = make_disk_query('count(v) AS v', '2m', '1m').replace('.groupBy', '.fillAbsent(0).groupBy').replace('> 90', '< 1')
         self.assertEqual(list_alerts(too_few, '00:30'), [('00:10', '20m0s')], 'only the unmounted volume is absent')
 
@@ -195,7 +193,7 @@ class Batches(SharedServers, Site):
 class Button(Site):
     @unittest.skipUnless(FAKETIME, 'needs the package faketime')
     def test_the_console_shows_and_ends_the_alerts_without_data(self):
-        self.begin(1, '  end-vanished-alerts = false\n', PLAIN)
+        self.begin(1, build=PLAIN)
         clock = self.member.folder / 'clock'
         clock.write_text('+0')
         self.member.stop()
@@ -314,7 +312,7 @@ class Devices(Site):
             self.assertEqual(self.member.request('POST', '/kapacitor/v1/alerts/retire', body)[0], 400, body)
 
     def test_retiring_a_former_tag_keeps_the_live_alerts_of_the_host(self):
-        self.begin(1, '  max-point-age = "0s"\n')
+        self.begin(1)
         self.define('moved', DISK)
         self.define('ungrouped', DISK.replace("'team', ", '').replace('{{ .Tags.path }}', 'ungrouped'))
         self.define('by_team', DISK.replace('.Tags.path', '.Tags.team'))
@@ -333,7 +331,7 @@ class Devices(Site):
         self.assertEqual({a['id'] for a in self.member.get('/alerts/events')['events']}, {'a:ungrouped'})
 
     def test_a_silent_volume_stays_critical_and_notifies_again_despite_its_acknowledgement(self):
-        self.begin(3, '  end-vanished-alerts = false\n  max-point-age = "0s"\n')
+        self.begin(3)
         self.define('disk', DISK)
         first, *later = make_volume_story(int(time.time()) - 3 * 3600)
         self.member.write(first, precision='s')
@@ -362,7 +360,7 @@ class Devices(Site):
         self.addCleanup(service.close)
         keys = {'jsm': 'api-key', 'victorops': 'api-key', 'pagerduty2': 'routing-key', 'alerta': 'token'}
         sections = ''.join(f'[{kind}]\nenabled = true\nurl = "{service.url}{kind}/"\n{key} = "k"\n' for kind, key in keys.items())
-        self.begin(1, '  end-vanished-alerts = false\n  max-point-age = "0s"\n' + sections)
+        self.begin(1, sections)
         for kind in keys:
             self.member.post('/alerts/topics/ops/handlers', {'id': kind, 'kind': kind})
         self.define('disk', DISK)
@@ -427,7 +425,7 @@ class Settings(Site):
         self.member.stop()
         self.member.write_config(store % 2)
         self.member.start()
-        for text in 'in [task] follow-hosts:', 'in [[prometheus]] "default" external-labels:':
+        for text in 'in [alert] single-messages:', 'in [[prometheus]] "default" external-labels:':
             wait_for(text, lambda: text in self.member.client('kapacitor-ctl', 'status', check=False)[1], 60, 1)
 
 

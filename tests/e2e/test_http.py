@@ -21,7 +21,7 @@ import unittest.mock
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, SOAK, Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PING = b'GET /kapacitor/v1/ping HTTP/1.1\r\nHost: a\r\n\r\n'
@@ -64,12 +64,11 @@ class WithServer(unittest.TestCase):
 
 
 class RequestLog(unittest.TestCase):
-    def test_the_packaged_configuration_logs_only_writes_that_fail(self):
-        packaged = re.search(r'(?m)^edition = "(.+?)"', (ROOT / 'etc/kapacitor.conf').read_text())[1]
-        for edition, statuses in ((packaged, ['400']), ('', ['204', '400'])):
-            with Cluster(BUILD, ('serverA',), edition=edition) as cluster:
+    def test_by_default_only_writes_that_fail_are_logged(self):
+        for setting, statuses in (('', ['400']), ('log-accepted-writes = true', ['204', '400'])):
+            with Cluster(BUILD, ('serverA',)) as cluster:
                 server = cluster.members[0]
-                server.config.write_text(server.config.read_text().replace('log-enabled = false', ''))
+                server.config.write_text(server.config.read_text().replace('log-enabled = false', setting))
                 server.start()
                 paths = ('/write?db=d', '/kapacitor/v1/write?db=d', '/api/v2/write?bucket=d', '/api/v3/write_lp?db=d')
                 for path in paths:

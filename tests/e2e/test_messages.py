@@ -36,6 +36,7 @@ class Texts(WithService):
         super().setUp()
         self.mailbox = self.enterContext(Mailbox())
         config = f'{self.mailbox.config}[telegram]\nenabled = true\nurl = "{self.service.url}"\ntoken = "t"\nchat-id = "1"\n'
+        config += '[alert]\nsingle-messages = 0\n'  # The tests read the message of each alert.
         self.member, = self.enterContext(Cluster(BUILD, ('server',), config)).start().members
         self.member.post('/alerts/topics/ops/handlers', {'id': 'chat', 'kind': 'telegram'})
         self.start_s = int(time.time()) - 3600

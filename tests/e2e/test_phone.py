@@ -43,9 +43,9 @@ class WithTwilio(unittest.TestCase):
         print(json.dumps([token, url, form]), file=self.signer.stdin, flush=True)
         return self.signer.stdout.readline().strip()
 
-    def start(self, names=('server',), console=None, interval='0s', edition='', **people):
+    def start(self, names=('server',), console=None, interval='0s', **people):
         """`people` has the contacts of each person. Their steps are an hour apart."""
-        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "{interval}"\n', edition=edition))
+        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "{interval}"\n'))
         self.members, self.server = cluster.members, cluster.members[0]
         urls = ', '.join(m.url for m in self.members) if console is None else console
         for member in self.members:
@@ -220,7 +220,7 @@ class Calls(WithTwilio):
 
     def test_a_series_that_returns_in_a_bad_state_makes_the_phones_ring_again(self):
         """Ann is on call, but her SMS is undeliverable. Ben has a handler of the topic."""
-        self.start(edition='0.6', ann=[make_contact(ANN, call=False)])
+        self.start(ann=[make_contact(ANN, call=False)])
         self.server.post('/alerts/topics/disk/handlers', make_contact(BEN, id='phone'))
         start = int(time.time()) - 90 * 60
 

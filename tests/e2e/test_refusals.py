@@ -145,12 +145,12 @@ class Members(Pager):
         self.set_key(follower, 'revoked', hook % 'B = "2", A = "1"')
         wait_for('those of the services end', lambda: list_texts().keys() == {'[alert]'})
 
-    def test_a_difference_in_the_settings_of_an_edition_points_to_it(self):
+    def test_a_difference_in_the_settings_of_rules_names_the_keys(self):
         _, follower = self.start(2)
-        self.set_key(follower, 'revoked', '[task]\nmax-point-age = "2h"\nfill = true\n[alert]\nsingle-messages = 5\n')
+        self.set_key(follower, 'revoked', '[task]\nforget-groups-after = "2h"\nfill = false\n[alert]\nsingle-messages = 5\n')
         restart(follower)
-        for keys in '[task] max-point-age, fill', '[alert] single-messages':
-            advice = f'{keys}: give all members the same settings and the same edition'
+        for keys in '[task] forget-groups-after, fill', '[alert] single-messages':
+            advice = f'{keys}: give all members the same settings'
             wait_for(f'the problem with {keys}', lambda text=advice: text in str(self.scene.list_problems('SettingsDiffer')))
 
 

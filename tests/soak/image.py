@@ -18,7 +18,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
-from cluster import EDITION, ROOT, Member, Sink, wait_for  # noqa: E402
+from cluster import ROOT, Member, Sink, wait_for  # noqa: E402
 from kafka_logins import SCRAM_SETTINGS, LoginBroker, Realm  # noqa: E402
 
 FOLDER = pathlib.Path(sys.argv[1]).resolve()
@@ -109,7 +109,7 @@ class Running(unittest.TestCase):
         self.assertEqual((config['Entrypoint'], config['Cmd'], list(config['Volumes'])), (['/entrypoint.sh'], ['kapacitord'], ['/var/lib/kapacitor']))
         self.assertEqual(set(config['ExposedPorts']), {'9090/tcp', '9090/udp', '9091/tcp', '9092/tcp'})
         self.assertEqual(self.run_in_container('id', 'kapacitor'), 'uid=999(kapacitor) gid=999(kapacitor) groups=999(kapacitor)\n')
-        self.assertIn(f'edition = "{EDITION}"', self.run_in_container('cat', '/etc/kapacitor/kapacitor.conf'))
+        self.assertIn('data_dir = "/var/lib/kapacitor"', self.run_in_container('cat', '/etc/kapacitor/kapacitor.conf'))
         self.run_in_container('ls', *(f'/usr/bin/{name}' for name in ('kapacitord', 'kapacitor', 'kapacitor-ctl', 'kapacitorctl', 'tickfmt', 'bash')))
 
     def test_an_alert_is_sent_and_a_restart_keeps_the_task(self):

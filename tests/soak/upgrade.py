@@ -23,13 +23,13 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / folder) for folder in ('tests/e2e', 'tests/e2e/sources', 'tests')]
 import test_kafka_moves as moves  # noqa: E402
 from alerts_of_all_sources import Site  # noqa: E402
-from cluster import EDITION, Cluster, Failed, Sink, duplicates, wait_delivered, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, wait_delivered, wait_equal, wait_for, wait_one_view, wait_settled  # noqa: E402
 from releases import PREVIOUS, extract_files  # noqa: E402
 from twilio_service import ACCOUNT, NUMBER, TOKEN, Twilio  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-# The points of send() are from 1970, and the sinks expect a message for each alert.
-PLAIN_DELIVERY = '[task]\nmax-point-age = "0s"\n[alert]\nsingle-messages = 0\n'
+# The sinks expect a message for each alert.
+PLAIN_DELIVERY = '[alert]\nsingle-messages = 0\n'
 SUM = '''dbrp "d"."r"
 stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
@@ -73,7 +73,7 @@ def use_packaged_file(member, twilio):
         'CLUSTER_ADVERTISE_ADDRESS': gossip, 'RPC_BIND_ADDRESS': member.rpc_address, 'RPC_ADVERTISE_ADDRESS': member.rpc_address,
         'LOAD_ENABLED': 'false', 'LOGGING_FILE': member.log, 'INFLUXDB_0_ENABLED': 'false', 'TWILIO_ENABLED': 'true', 'TWILIO_URL': twilio.url,
         'TWILIO_ACCOUNT_SID': ACCOUNT, 'TWILIO_AUTH_TOKEN': TOKEN, 'TWILIO_FROM': NUMBER, 'TWILIO_CALL_INTERVAL': '15s',
-        'TASK_MAX_POINT_AGE': '0s', 'ALERT_SINGLE_MESSAGES': 0}  # as in PLAIN_DELIVERY
+        'ALERT_SINGLE_MESSAGES': 0}  # as in PLAIN_DELIVERY
     member.command = lambda: ['env', *(f'KAPACITOR_{key}={value}' for key, value in settings.items()),
                               member.build / 'cmd/kapacitord', '-config', member.config]
 
@@ -256,8 +256,8 @@ class Upgrade(unittest.TestCase):
         site = self.enterContext(contextlib.closing(Site()))
 
         def use_edition(member):
-            member.edition = EDITION
             member.write_config(PLAIN_DELIVERY + site.config)
+            member.config.write_text('edition = "0.6"\n' + member.config.read_text())  # The manual of 0.7.0 recommends it.
         self.begin(use_edition)
         site.set_up(self.cluster.members)
         return site

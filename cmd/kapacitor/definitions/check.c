@@ -105,7 +105,7 @@ static void on_script_warning(void *ctx, int line, int character, const char *me
     f->nerrors += options.strict;
 }
 
-/* Prints a warning about an alert that has no option for absent or old data. The script works as it does in Kapacitor
+/* Prints a warning about an alert that has no option for old data. The script works as it does in Kapacitor
  * 1.5.7, so this is not an error even with -strict. */
 static void on_missing_data_warning(void *ctx, const struct kap_graph_node *node, const char *text)
 {
@@ -174,7 +174,8 @@ static enum kap_status evaluate_script(struct script_file *f, struct kap_tick_sc
                                           .warn_ctx = f };
     struct kap_graph *graph;
     KAP_TRY(kap_tick_eval(script, &opt, &graph, NULL, hint, err));
-    kap_graph_missing_data_warnings(graph, options.config != NULL, on_missing_data_warning, f);
+    if (options.config)
+        kap_graph_missing_data_warnings(graph, on_missing_data_warning, f);
     if (options.pipeline)
         print_pipeline(f->path, graph);
     kap_graph_unref(graph);
@@ -453,7 +454,7 @@ static int run_check(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &options.config,
-      "A kapacitor.conf: warn of services and of options of [task] that it lacks. Without it, the edition, "
+      "A kapacitor.conf: warn of services that it lacks. Without it, "
       "[task] and [alert] of the nearest kapacitor.conf apply." },
     { KAP_FLAG_STRING, "pipeline", &options.pipeline, "Show the pipeline of each valid file: dot or json." },
     { KAP_FLAG_BOOL, "strict", &options.strict, "Warnings are errors." },

@@ -535,7 +535,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "data", &options.data,
       "A recording (*.srpl, *.brpl) or, for a stream rule, a file of line protocol, plain or in gzip." },
     { KAP_FLAG_STRING, "config", &options.config,
-      "With -data, a kapacitor.conf whose edition, [task] and [alert] apply. Default: the nearest one." },
+      "With -data, a kapacitor.conf whose [task] and [alert] apply. Default: the nearest one." },
     { KAP_FLAG_STRING, "from", &options.from,
       "Only data from this time on: 2026-12-20, \"2026-12-20 14:30\" (UTC) or RFC 3339." },
     { KAP_FLAG_STRING, "to", &options.to, "Only data before this time." },

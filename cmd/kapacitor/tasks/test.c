@@ -195,7 +195,7 @@ static int run_tests(struct kap_client *c, const struct kap_command *self, char 
 
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &config_path,
-      "A kapacitor.conf: the scripts may use its UDFs, and its edition, [task] and [alert] apply. Without it, those "
+      "A kapacitor.conf: the scripts may use its UDFs, and its [task] and [alert] apply. Without it, those "
       "of the nearest kapacitor.conf do." },
     { KAP_FLAG_STRING, "run", &options.run, "Only the cases whose names match this pattern (shell style)." },
     { KAP_FLAG_BOOL, "show", &options.show, "Print the results of each case, in the form of 'expect'." },

@@ -161,7 +161,7 @@ KIND(JOIN_DROPS, "JoinDrops", "task", CLUSTER, WARNING, 0, NEVER, POLLED,
 KIND(LATE_ROWS, "LateRows", "task", CLUSTER, WARNING, 0, 300, 0,
      "The task {subject} [queries/queried] too early",
      "An InfluxQL query keeps finding nothing, but a time range that it has read has got rows since then, so it misses "
-     "alerts. The server checks this only with `[task] fill-absent-counts`.",
+     "alerts.",
      "Give the query the [`offset()`](../nodes/query.md) that the problem names, or correct the clocks of the writers.")
 KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Data [have/had] stopped arriving",
@@ -170,7 +170,7 @@ KIND(DATA_STOPPED, "DataStopped", "", CLUSTER, ERROR, 0, 300, POLLED,
      "with [`from().rare()`](../nodes/from.md).")
 KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
      "Tasks [have/had] received no data",
-     "Stream tasks have had no points since their start, for 75 s. With `[task] fill-absent-counts`, the same "
+     "Stream tasks have had no points since their start, for 75 s. The same "
      "holds for an InfluxQL query that has never had a row, unless it counts, has a limit in its `WHERE`, or has "
      "`fillAbsent()`.",
      "Compare the database and measurement of the tasks with what is written. If the data are rare by nature, mark "
@@ -179,7 +179,7 @@ KIND(NO_DATA, "NoData", "", CLUSTER, ERROR, 0, 300, POLLED,
 KIND(GROUPS_GROW, "GroupsGrow", "task", CLUSTER, ERROR, 0, 60, POLLED,
      "The task {subject} [keeps/kept] groups without data",
      "The task uses more and more memory for groups that get no data any more.",
-     "[Retire](../guides/hosts.md) what is gone, or group by fewer tags. With an edition, the groups of an alerting rule "
+     "[Retire](../guides/hosts.md) what is gone, or group by fewer tags. The groups of an alerting rule "
      "expire unless they have an open alert.")
 KIND(LOAD_FAILS, "LoadFails", "", CLUSTER, ERROR, 0, 60, 0,
      "Files of the load directory [are/were] refused",
@@ -366,12 +366,6 @@ KIND(PASSWORD_REFUSED, "PasswordRefused", "user", CLUSTER, CRITICAL, 0, VARIES, 
      "A program keeps sending points, alerts or pings with a password that no longer works. The alert waits until the "
      "refusals have lasted for 30 s.",
      "Give the program a [token](users.md#tokens) of its own, or undo the change of its user.")
-KIND(SILENT_ALERTS_END, "SilentAlertsEnd", "", MEMBER, WARNING, 0, NEVER, 0,
-     "{host} [ends/ended] alerts whose data stop",
-     "The configuration has `follow-hosts = true` and no edition. An alert then ends when its series has been silent "
-     "for an hour while its host reports, even if the device or job is silent because it is broken.",
-     "Add `end-vanished-alerts = false` to `[task]` on all members, and restart them one by one. With `true`, such "
-     "alerts keep ending, without this warning.")
 KIND(API_IS_OPEN, "APIIsOpen", "", MEMBER, WARNING, 0, NEVER, 0,
      "{host} [is/was] open to other machines",
      "Other machines can take the server over without credentials, through the API or the RPC port.",

@@ -24,11 +24,11 @@ void batch_end_late_rows(struct scheduled_query *a)
     a->found_after_ns = 0;
 }
 
-/* Returns whether the query may be repeated. The further queries are an option, like the problem NoData for queries. */
+/* Returns whether the query may be repeated. */
 static bool is_watched(const struct scheduled_query *a)
 {
     const struct kap_graph_node *node = kap_batch_source_node(a->source);
-    return node->type == &kap_node_query && a->graph->defaults.fill_absent_counts && kap_serves_only_alerts(node);
+    return node->type == &kap_node_query && kap_serves_only_alerts(node);
 }
 
 /* Raises the problem for rows that were found `age_ns` after their tick. They may lie anywhere in the time range, so

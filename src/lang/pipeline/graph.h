@@ -20,20 +20,8 @@ struct kap_plan; /* stream/runtime/plan.h */
 /* Whether a task processes incoming points (stream) or the results of periodic queries (batch). */
 enum kap_task_type { KAP_TASK_STREAM, KAP_TASK_BATCH, KAP_TASK_INVALID };
 
-/* Defaults from the configuration for properties that a script does not set. Zero values give the behaviour of
- * Kapacitor 1.5.7. */
+/* The settings of the configuration that nodes read. */
 struct kap_node_defaults {
-    /* Default of maxAge() for `from` nodes. */
-    int64_t max_point_age_ns;
-    /* Default of keepLevelOnError() for `alert` nodes. */
-    bool keep_level_on_error;
-    /* Queries of counts fill in absent groups by default, as with fillAbsent(). */
-    bool fill_absent_counts;
-    /* Tasks notice that a group has fallen silent or has changed a tag
-     * (stream/runtime/group_lifecycle/group_lifecycle.h). */
-    bool follow_hosts;
-    /* With `follow_hosts`, the alert of a group that has vanished ends. */
-    bool end_vanished_alerts;
     /* Groups without data for this long are deleted. With 0 they are kept. */
     int64_t forget_groups_ns;
     /* The [[prometheus]] sections (lang/pipeline/prometheus_store.h), for `queryProm` nodes. They are borrowed. */

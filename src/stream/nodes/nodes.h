@@ -24,9 +24,6 @@ extern const struct kap_node_type kap_node_shift, kap_node_sample, kap_node_deri
 extern const struct kap_node_type kap_node_combine, kap_node_barrier, kap_node_stats, kap_node_deadman,
     kap_node_kapacitor_loopback, kap_node_influxdb_out, kap_node_k8s_autoscale, kap_node_swarm_autoscale,
     kap_node_ec2_autoscale;
-/* Returns whether the alert node treats a point for which no condition can be evaluated as OK, although the script has
- * not explicitly chosen that. */
-bool kap_alert_recovers_on_error(const struct kap_graph_node *alert);
 /* Makes the alert node ignore points for which `when` is false; deadman() uses this for its extra conditions. If `when`
  * is NULL, no point is ignored. Call it only while the graph is being built. */
 void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *when);

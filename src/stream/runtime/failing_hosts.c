@@ -6,7 +6,7 @@
 
 /* A host is reported when its points have failed for this long. */
 #define REPORT_AFTER_NS (30 * KAP_S)
-/* Groups are forgotten this long after the last error, so that one that has vanished costs the others no lookups. */
+/* Groups are forgotten this long after the last error, so that one that is gone costs the others no lookups. */
 #define FORGET_GROUPS_NS (2 * KAP_HOUR)
 
 /* The most hosts, and the most groups, that a node remembers, and that a text names. */

@@ -35,5 +35,4 @@ sources += files(
     'group_lifecycle/group_retirement.c',
     'group_lifecycle/group_succession.c',
     'group_lifecycle/group_tracker.c',
-    'group_lifecycle/group_vanishing.c',
 )

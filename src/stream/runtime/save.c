@@ -256,13 +256,10 @@ static void save_annex(struct kap_saving *sv, const struct kap_node *n)
     put_group_record(&sv->node_records, ROOT_NUMBER, ANNEX_BIT | number, &no_group, kap_buf_str(&sv->blob));
 }
 
-/* Writes the annexes of the nodes that have groups, if the task has a use for them. */
+/* Writes the annexes of the nodes that have groups. */
 static void save_annexes(struct kap_instance *s)
 {
-    bool are_needed = s->graph->defaults.follow_hosts || s->graph->defaults.forget_groups_ns > 0;
-    for (size_t i = 0; i < s->n; i++)
-        are_needed |= s->nodes[i].gn->watched != NULL;
-    for (size_t i = 0; are_needed && i < kap_instance_count_nodes(s); i++)
+    for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
         if (s->nodes[i].run->save && s->nodes[i].norder > s->nodes[i].holes)
             save_annex(s->saving, &s->nodes[i]);
 }

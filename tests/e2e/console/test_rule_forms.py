@@ -16,7 +16,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from browser import CUT, Browser  # noqa: E402
-from cluster import EDITION, Cluster, soak_only, wait_equal, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_equal, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 from prometheus_site import NodeExporter, Prometheus  # noqa: E402
 from telegraf import Host  # noqa: E402
@@ -49,7 +49,7 @@ class Forms(unittest.TestCase):
     """Each test has an empty server, on which Ann is on call."""
 
     def start(self, configure=lambda folder: ''):
-        cluster = self.enterContext(Cluster(BUILD, ('serverA',), '[backtest]\nlow-priority = false\n', EDITION))
+        cluster = self.enterContext(Cluster(BUILD, ('serverA',), '[backtest]\nlow-priority = false\n'))
         self.member, self.folder, self.pages = cluster.members[0], cluster.folder, []
         self.member.config.write_text(self.member.config.read_text() + configure(self.folder))
         cluster.start()

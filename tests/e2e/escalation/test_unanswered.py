@@ -20,7 +20,7 @@ class Unanswered(unittest.TestCase):
     def start(self, names=('server',), config=''):
         self.twilio = Twilio()
         self.addCleanup(self.twilio.close)
-        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "0s"\n{config}', edition='0.6'))
+        cluster = self.enterContext(Cluster(BUILD, names, f'{self.twilio.config}call-interval = "0s"\n{config}'))
         self.members, self.server = cluster.members, cluster.members[0]
         for member in self.members:
             member.config.write_text(member.config.read_text().replace('[http]\n', f'[http]\nconsole-url = "{self.server.url}"\n'))

@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import EDITION, Cluster, soak_only, wait_equal, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_equal, wait_for  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -25,7 +25,7 @@ def make_query(statement, rest=''):
 
 class Site(unittest.TestCase):
     def start(self, influxdb=None):
-        cluster = Cluster(BUILD, ('serverA',), edition=EDITION)
+        cluster = Cluster(BUILD, ('serverA',))
         self.addCleanup(cluster.__exit__, None, None, None)
         self.member = cluster.members[0]
         if influxdb:

@@ -10,7 +10,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import EDITION, Cluster, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_for  # noqa: E402
 from influxdb import InfluxDB  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -31,7 +31,7 @@ def join(first, second, rest=''):
 
 class Site(unittest.TestCase):
     def start(self, *names):
-        self.cluster = Cluster(BUILD, names, edition=EDITION)
+        self.cluster = Cluster(BUILD, names)
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.influxdb = InfluxDB(self.cluster.folder, subscriber=False).start()
         self.addCleanup(self.influxdb.stop)

@@ -9,7 +9,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
-from cluster import EDITION, Cluster, Sink, wait_equal, wait_for, wait_settled  # noqa: E402
+from cluster import Cluster, Sink, wait_equal, wait_for, wait_settled  # noqa: E402
 from influxdb import InfluxDB  # noqa: E402
 from kafka_broker import Broker  # noqa: E402
 
@@ -31,7 +31,7 @@ class Backfill(unittest.TestCase):
         self.broker, self.pager, self.now = Broker(2), Sink(), int(time.time())
         self.addCleanup(self.broker.close)
         self.addCleanup(self.pager.close)
-        cluster = self.enterContext(Cluster(BUILD, ('serverA',), edition=EDITION))
+        cluster = self.enterContext(Cluster(BUILD, ('serverA',)))
         self.member, self.influxdb = cluster.members[0], InfluxDB(cluster.folder, subscriber=False)
         self.addCleanup(self.influxdb.stop)
         self.influxdb.start()

@@ -46,7 +46,7 @@ class Site(unittest.TestCase):
 
     def add_cell(self, members=1):
         number = len(self.cells)
-        cell = self.enterContext(Cluster(self.cell_build, [f'cell{number}-{i}' for i in range(members)], edition='0.6'))
+        cell = self.enterContext(Cluster(self.cell_build, [f'cell{number}-{i}' for i in range(members)]))
         self.cells.append(cell)
         if members > 1:  # They join before they have an admin, who would have to consent.
             for member in cell.start().join().members:

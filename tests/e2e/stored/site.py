@@ -82,6 +82,7 @@ class SampleSite(contextlib.ExitStack):
 
     def configure(self, call_interval='1s', needs_login=False):
         config = self.alerts.config + ''.join(f'[[httppost]]\nendpoint = "{name}"\nurl = "{sink.url}"\n' for name, sink in self.sinks.items())
+        config += '[alert]\nsingle-messages = 0\n'  # The people expect a message for each alert.
         # No point reaches the tasks that publish by MQTT, so nothing has to understand it at this address.
         config += f'[[mqtt]]\nenabled = true\nname = "mqtt"\ndefault = true\nurl = "tcp://127.0.0.1:{self.sinks["refusing"].port}"\n'
         if self.has(0, 4):

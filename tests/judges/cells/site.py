@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from cells_example import WITH_LABELS, install_cell, start_top
-from cluster import EDITION, Member, Sink
+from cluster import Member, Sink
 from kafka_broker import Broker
 from members import DEFECT, STOP_WITHIN, Broken, call, wait_until
 from real_influxdb import start_influxdb
@@ -49,7 +49,7 @@ class Site:
         self.single_pager, self.top_pager = Sink(), Sink()
         self.stories: dict[int, Iterator[int]] = {}
         self.start_time = self.seconds = 0  # The time of the first points, and the number of seconds that have their points.
-        self.top = Member(build, folder, 'top', edition=EDITION)
+        self.top = Member(build, folder, 'top')
         self.single = self.make_reader('single', 0, 1, self.single_broker)
         self.cells: list[Member] = []
         load = self.single.folder / 'load'
@@ -57,7 +57,7 @@ class Site:
         (load / 'handlers/top.yaml').write_text(f"topic: site\nid: pager\nkind: post\noptions: {{url: '{self.single_pager.url}'}}\n")
 
     def make_reader(self, name: str, number: int, count: int, broker: Broker) -> Member:
-        member = Member(self.build, self.folder, name, edition=EDITION)
+        member = Member(self.build, self.folder, name)
         shutil.rmtree(member.folder / 'load', ignore_errors=True)
         member.set_influxdb(INFLUXDB)
         load = install_cell(member, number, self.changes | {'kafka:9092': f'127.0.0.1:{broker.server_address[1]}',

@@ -50,9 +50,8 @@ def make_settings(url: str) -> str:
     sections = re.split(r'(?m)^(?=\[)', (EXAMPLE / 'kapacitor.conf').read_text())
     kept = ('[logging]', '[alert]', '[task]', '[[slack]]', '[pagerduty2]', '[ntfy]')
     text = re.sub(r'https://(\w+)\.example\.org', rf'{url}\1', ''.join(section for section in sections if section.startswith(kept)))
-    edition = ''.join(re.findall(r'(?m)^edition.*\n', sections[0]))
     influxdb = f'[[influxdb]]\nenabled = true\ndisable-subscriptions = true\nurls = ["{url}"]\n'
-    return edition + '[http]\nlog-accepted-writes = false\n' + influxdb + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
+    return influxdb + text.replace('[pagerduty2]\n', f'[pagerduty2]\nurl = "{url}pagerduty"\n')
 
 
 class Site:

@@ -160,7 +160,7 @@ TEST(a_wrong_value_names_file_line_and_key)
         { "[http]\nlog-enabled = 'yes'", ":2:15: 'log-enabled' in section [http]: must be true or false, got string" },
         { "hostname = ''", "'hostname' is empty" },
         { "hostname = 5", ":1:12: 'hostname': must be a string, got integer" },
-        { "edition = 0.6", "'edition': must be a string, got float: put the value in quotes" },
+        { "hostname = 0.6", "'hostname': must be a string, got float: put the value in quotes" },
         { "[alert]\ndelay-per-member = 10",
           ":2:20: 'delay-per-member' in section [alert]: must be a duration like \"10s\", got integer" },
         { "[alert]\ndelay-per-member = '10'", ":2:20: 'delay-per-member' in section [alert]: must be a "

@@ -66,7 +66,7 @@ uint64_t kap_rule_hash_watched(const struct kap_graph_node *alert)
     const struct kap_graph_node *root = alert;
     while (root->nparents)
         root = root->parents[0];
-    if (!root->watched || !g->defaults.follow_hosts)
+    if (!root->watched)
         return 0;
     uint64_t hash = root->watched->lineage;
     for (size_t i = 0; i < g->ndbrps; i++)

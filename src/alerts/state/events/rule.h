@@ -39,7 +39,7 @@ struct kap_inhibit { /* One inhibit() clause of an alert node. */
 /* Computes the hashes of an alert node. Its graph must be settled (kap_graph_settle()). */
 struct kap_rule_hashes kap_rule_compute_hashes(const struct kap_graph_node *alert);
 /* Returns a hash of the data that a deadman counts, by which a renamed task finds the alerts to take over. Returns 0
- * for other alert nodes, and without [task] follow-hosts. The graph must be settled. */
+ * for other alert nodes. The graph must be settled. */
 uint64_t kap_rule_hash_watched(const struct kap_graph_node *alert);
 /* Returns the topic that the node's topic() names, or an empty string. The result belongs to the graph. */
 struct kap_str kap_rule_get_topic(const struct kap_graph_node *alert);

@@ -18,7 +18,7 @@ struct kap_effects;
 struct kap_reconcile;
 struct kap_topics;
 
-/* Is appended to the message of a recovery that rests on the count 0 of [task] fill-absent-counts. */
+/* Is appended to the message of a recovery that rests on the default count 0 of an absent series. */
 #define KAP_NO_ROWS_NOTE " (the query found no rows)"
 
 /* Says whether a source has data, and gives `status_s` its meaning. The numbers are stored. */

@@ -86,7 +86,7 @@ static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
     t->nnodes = 0;
     t->max_gap_ns = 0;
     t->has_nodes = true;
-    t->reviews_former_alerts = g->defaults.follow_hosts;
+    t->reviews_former_alerts = true;
     for (size_t i = 0; i < g->n; i++) {
         t->reviews_former_alerts &= !g->nodes[i]->type->survives_edits;
         if (!g->nodes[i]->type->has_handlers)
@@ -233,9 +233,9 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 /* --- Ending orphaned alerts --- */
 
 /* Returns why the present run ends an alert of an earlier run whose group has not returned, or NULL if the alert stays
- * open. It stays if a node with the same hashes exists. With [task] follow-hosts it stays if any alert node does, and
- * the task ends it if the new script excludes its tags. But it ends if a barrier deletes that node's groups, because a
- * barrier that has lost its state would never delete a group that was already silent. */
+ * open. It stays if a node with the same hashes exists. If the task reviews its former alerts, it stays if any alert
+ * node does, and the task ends it if the new script excludes its tags. But it ends if a barrier deletes that node's
+ * groups, because a barrier that has lost its state would never delete a group that was already silent. */
 static const char *get_orphan_reason(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
 {
     const bool is_left_to_task = t->reviews_former_alerts && t->nnodes > 0 && !rule->watched;

@@ -96,7 +96,7 @@ void kap_explain_write_warnings(void *api, const struct kap_graph *graph, struct
 {
     const struct kap_api *a = api;
     struct warnings w = { graph, j };
-    kap_graph_missing_data_warnings(graph, true, warn_of_node, &w);
+    kap_graph_missing_data_warnings(graph, warn_of_node, &w);
     kap_engine_each_ingress(a->engine, warn_of_policy, &w);
     if (a->cluster_input)
         warn_of_copies(&w, a->cluster_input);

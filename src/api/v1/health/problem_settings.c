@@ -11,7 +11,6 @@
 #include "base/numbers/random.h"
 #include "cluster/membership/cluster_api.h"
 #include "config/definitions/overrides.h"
-#include "config/editions.h"
 #include "config/service_settings.h"
 #include "lang/pipeline/handler.h"
 #include "stream/nodes/sideload/sideload_reload.h"
@@ -21,6 +20,9 @@
 
 /* Digests are cut to this length. Two values then have the same digest once in 16 million cases. */
 enum { DIGEST_BYTES = 3 };
+/* Follows the name of a key that has another default in release 0.7.0. Members of the two releases then do not compare
+ * it, as they differ even with equal files. */
+#define NEW_DEFAULT "/2"
 
 json_t *kap_problems_make_digest(const char *key, struct kap_str value)
 {
@@ -78,14 +80,8 @@ static void add_list(json_t *digests, const char *service, const char *key, stru
 static void add_rule_settings(json_t *digests, const struct kap_config *config)
 {
     const struct kap_config_task *task = kap_config_section(config, "task");
-    add_number(digests, "[task]", "follow-hosts", task->follow_hosts);
-    if (task->follow_hosts)
-        add_number(digests, "[task]", "end-vanished-alerts", task->end_vanished_alerts);
     add_number(digests, "[task]", "forget-groups-after", task->forget_groups_after_ns);
-    add_number(digests, "[task]", "keep-level-on-error", task->keep_level_on_error);
-    add_number(digests, "[task]", "max-point-age", task->max_point_age_ns);
-    add_number(digests, "[task]", "fill", task->fill);
-    add_number(digests, "[task]", "fill-absent-counts", task->fill_absent_counts);
+    add_number(digests, "[task]", "fill" NEW_DEFAULT, task->fill);
     kap_config_each_service_setting(config, "prometheus", add_store_setting, digests);
 }
 
@@ -106,7 +102,7 @@ static json_t *make_digests(const struct kap_api *api, const char *key)
     add_key(digests, "[alert]", "default-texts", kap_overrides_get_default_texts(api->overrides));
     add_key(digests, "[alert]", "mentions-in-data", kap_overrides_get_mentions_in_data(api->overrides));
     const struct kap_config_alert *alert = kap_config_section(api->config, "alert");
-    add_number(digests, "[alert]", "single-messages", alert->single_messages);
+    add_number(digests, "[alert]", "single-messages" NEW_DEFAULT, alert->single_messages);
     /* Each member may have its own URL, so only its presence counts. It is listed under [alert] because all members
      * must use the same section, and release 0.7.0 uses that one. */
     add_number(digests, "[alert]", KAP_LINKS_SETTING, kap_config_gives_action_links(api->config));
@@ -175,22 +171,16 @@ static bool collect_different_keys(const struct compared_member *m, const char *
     bool has_any = false;
     for (void *at = json_object_iter(ours); at; at = json_object_iter_next(ours, at)) {
         if (is_different(at, get_service(m->theirs, service))) {
-            json_object_set_new(keys, json_object_iter_key(at), json_true());
+            const char *name = json_object_iter_key(at);
+            json_object_setn_new(keys, name,
+                                 kap_str_has_suffix(kap_str(name), KAP_STR(NEW_DEFAULT))
+                                     ? strlen(name) - strlen(NEW_DEFAULT)
+                                     : strlen(name),
+                                 json_true());
             has_any = true;
         }
     }
     return has_any;
-}
-
-/* Returns whether an edition sets the default of one of the keys, so that the files may not show the difference. */
-static bool depends_on_edition(const char *service, const json_t *keys)
-{
-    for (const struct kap_edition_default *row = kap_edition_defaults; row->key; row++) {
-        KAP_AUTO_FREE char *section = kap_asprintf("[%s]", row->section);
-        if (strcmp(section, service) == 0 && json_object_get(keys, row->key))
-            return true;
-    }
-    return false;
 }
 
 /* The problem names the members on both sides, which shows the one that was forgotten. */
@@ -204,9 +194,8 @@ static void compare_service(const struct comparison *c, const char *service)
         add_to_list(&names, json_object_iter_key(at));
     if (different.n)
         kap_problem_raise(KAP_PROBLEM_SETTINGS_DIFFER, kap_str(service),
-                          "the settings on %s differ from those on %s in %s %s: give all members the same settings%s",
-                          different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p,
-                          depends_on_edition(service, keys) ? " and the same edition" : "");
+                          "the settings on %s differ from those on %s in %s %s: give all members the same settings",
+                          different.p, kap_buf_str(&equal).p, service, kap_buf_str(&names).p);
 }
 
 static void compare_services(const struct comparison *c)

@@ -463,7 +463,7 @@ static void check_task(void *ctx, const struct kap_task_input *in)
         return;
     if (graph->type == KAP_TASK_STREAM && expects_data(graph))
         check_input(c, in, &st);
-    if (graph->type == KAP_TASK_BATCH && graph->defaults.fill_absent_counts)
+    if (graph->type == KAP_TASK_BATCH)
         check_queries(c, in, w, &st);
     check_mistaken_topics(c, in->id, graph);
     check_nodes(c, in->id, w, &st);
@@ -471,11 +471,9 @@ static void check_task(void *ctx, const struct kap_task_input *in)
         check_hosts(c, in->id);
     if (st.silent_groups)
         kap_problem_raise(KAP_PROBLEM_GROUPS_GROW, in->id,
-                          "the groups of task %.*s only grow: %lld have had no data for %d hours; %s",
-                          KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS,
-                          graph->defaults.follow_hosts
-                              ? "end their alerts or retire them, or group by fewer tags"
-                              : "an edition lets those of alerting rules expire; or group by fewer tags");
+                          "the groups of task %.*s only grow: %lld have had no data for %d hours; end their alerts or "
+                          "retire them, or group by fewer tags",
+                          KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS);
     kap_task_stats_done(&st);
     kap_graph_unref(graph);
 }

@@ -134,19 +134,6 @@ static void check_age(struct review *r, const struct flow *input, const struct k
                         review_format_duration(r, age_ns));
 }
 
-/* InfluxDB returns no row instead of a count of 0. Only a server knows whether its configuration makes up for that. */
-static void check_absent_count(struct review *r, const struct flow *input)
-{
-    const struct query_rows *rows = input->timing.rows;
-    if (rows && r->v->site->topics && !r->node->graph->defaults.fill_absent_counts && !review_has_hint(r) &&
-        !review_find_call(r->node, "noRecoveries") &&
-        kap_absent_default_for_counts(rows->node).fill == KAP_ABSENT_VALUE)
-        review_add_hint(r, NULL, "no-data",
-                        "without points, the query in line %d has no row instead of a count of 0, so the alert "
-                        "neither begins nor recovers then; add fillAbsent(0) to the query",
-                        (int)rows->node->line);
-}
-
 /* An alert passes on only the points that cause its events. That suits a second alert which reads the level of the
  * first, or whose condition is a stricter one. */
 static void check_chained_alert(struct review *r, const struct kap_expr *condition)
@@ -237,5 +224,4 @@ void review_check_alert(struct review *r, const struct flow *input)
     review_check_templates(r, input);
     check_recipients(r, input);
     check_repeating_deadman(r);
-    check_absent_count(r, input);
 }

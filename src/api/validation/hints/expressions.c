@@ -248,8 +248,7 @@ static enum kap_type check_whole(struct review *r, struct flow *f, const struct 
     struct reading reading = { r, f };
     check_parts(&reading, e, ROLE_ANY, is_filter);
     const enum kap_type type = infer_type(r, f, e);
-    const bool expects_errors = r->node->quiet ||
-                                (r->node->type == &kap_node_alert && !kap_alert_recovers_on_error(r->node));
+    const bool expects_errors = r->node->quiet || r->node->type == &kap_node_alert;
     if (reading.sparse && !f->is_filtered && !expects_errors && !review_has_hint(r))
         review_add_hint(r, reading.sparse, "no-data",
                         "some recent points lack \"%.*s\", and each causes an error; select the others with "

@@ -103,8 +103,7 @@ static void check_join_times(struct review *r, const struct timing *a, const str
 static void check_join_of_part(struct review *r, const struct timing *part, const struct timing *whole)
 {
     const bool is_filled = part->rows->config->absent.fill != KAP_ABSENT_UNSET ||
-                           (r->node->graph->defaults.fill_absent_counts &&
-                            kap_absent_default_for_counts(part->rows->node).fill != KAP_ABSENT_NONE);
+                           kap_absent_default_for_counts(part->rows->node).fill != KAP_ABSENT_NONE;
     if (have_same_measurement(part, whole) && part->rows->summary.adds_points && part->rows->summary.has_filter &&
         !whole->rows->summary.has_filter && !is_filled && !review_find_call(r->node, "fill") &&
         review_has_below(r, r->node, &kap_node_alert))

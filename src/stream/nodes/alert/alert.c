@@ -7,10 +7,10 @@
  * - If there is none, and the reset expression of the present level is false, the level does not change.
  * - Otherwise it is the highest lower level whose condition is true, or OK.
  *
- * A level whose condition fails is skipped. But with keepLevelOnError, a point is ignored if all conditions fail, or if
- * that of the present level fails while neither its reset expression nor a higher condition is true. The first message
- * of a group takes its initial state from the topic, by its event ID. Each group has its own state of the expressions
- * (sigma, count, spread). */
+ * A level whose condition fails is skipped. But unless the script has keepLevelOnError(FALSE), a point is ignored if
+ * all conditions fail, or if that of the present level fails while neither its reset expression nor a higher condition
+ * is true. The first message of a group takes its initial state from the topic, by its event ID. Each group has its own
+ * state of the expressions (sigma, count, spread). */
 #include "alerts/notify/content/event_template.h"
 #include "base/time/duration.h"
 #include "base/error.h"
@@ -91,8 +91,7 @@ static enum kap_status set_keep_level(void *config, struct kap_arena *arena, con
         return kap_fail(err, KAP_EINVAL, "keepLevelOnError expects at most one boolean");
     if (nargs == 1)
         KAP_TRY(kap_arg_check(args, nargs, 0, KAP_BOOL, "keepLevelOnError", err));
-    c->has_keep_level = true;
-    c->keep_level = nargs == 0 || args[0].value.b;
+    c->recovers_on_error = nargs == 1 && !args[0].value.b;
     return KAP_OK;
 }
 
@@ -155,7 +154,7 @@ static const struct kap_prop props[] = {
       .doc = "A level ends only when its own condition is false or its reset expression is true, not when they fail, "
              "for example because the point has other fields. With FALSE a condition that fails counts as false, "
              "unless all fail for a point with the time of the group's previous one. The "
-             "default is [task] keep-level-on-error." },
+             "default is TRUE." },
     { .kind = KAP_PROP_CALL,
       .name = "flapping",
       .signature = "(low float, high float)",
@@ -188,20 +187,6 @@ static const struct kap_prop props[] = {
              "stateChangesOnly." },
     { .kind = KAP_PROP_END },
 };
-
-bool alert_keeps_level(const struct kap_graph_node *alert)
-{
-    const struct config *c = alert->config;
-    return c->has_keep_level ? c->keep_level : alert->graph->defaults.keep_level_on_error;
-}
-
-bool kap_alert_recovers_on_error(const struct kap_graph_node *alert)
-{
-    const struct config *c = alert->config;
-    const bool has_condition = c->levels[KAP_LEVEL_INFO] || c->levels[KAP_LEVEL_WARNING] ||
-                               c->levels[KAP_LEVEL_CRITICAL];
-    return has_condition && !c->has_keep_level && !alert_keeps_level(alert);
-}
 
 void kap_alert_set_filter(struct kap_graph_node *alert, const struct kap_expr *when)
 {

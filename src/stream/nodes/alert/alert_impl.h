@@ -56,8 +56,8 @@ struct config {
     /* Points for which this condition is false are ignored. Only deadman() sets it; otherwise it is NULL. */
     const struct kap_expr *when;
     bool state_changes_only, no_recoveries, all, use_flapping;
-    /* `has_keep_level` says that the script calls keepLevelOnError(), and `keep_level` is its argument. */
-    bool has_keep_level, keep_level, from_labels;
+    /* `recovers_on_error` says that the script has keepLevelOnError(FALSE). */
+    bool recovers_on_error, from_labels;
     /* The interval of stateChangesOnly() after which an unchanged level is sent again, or 0 for never. */
     int64_t repeat_interval_ns;
     double flap_low, flap_high;
@@ -206,8 +206,6 @@ struct state {
     bool is_topic_open;
     /* stateChangesOnly is in effect, by the script or the server's configuration. */
     bool changes_only;
-    /* keepLevelOnError is in effect, by the script or the server's configuration. */
-    bool keeps_level;
     /* The template of the event ID is a constant text. */
     bool has_constant_id;
     /* The event ID may differ between the points of a group. */
@@ -311,8 +309,6 @@ enum { ID_BITS = (1 << 20) - 1 };
 enum { TRIGGERED, INHIBITED, OKS, INFOS, WARNS, CRITS };
 
 /* --- alert.c --- */
-/* Returns true if keepLevelOnError is in effect, by the script or the server's configuration. */
-bool alert_keeps_level(const struct kap_graph_node *alert);
 
 /* --- alert_run.c --- */
 extern const struct kap_node_run alert_run;
@@ -341,8 +337,8 @@ static inline enum kap_level alert_current_level(const struct group *g)
     return g->kind == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->newest] : KAP_LEVEL_OK;
 }
 /* Evaluates the conditions for a point of a group whose level is `current`, and stores the new level in *ret. Returns
- * false, with the level OK, if no condition can be evaluated. With keepLevelOnError it also returns false if the level
- * would fall although its own condition has failed. */
+ * false, with the level OK, if no condition can be evaluated. Without keepLevelOnError(FALSE) it also returns false if
+ * the level would fall although its own condition has failed. */
 bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
                           enum kap_level *ret);
 /* Returns the extra state of the ID, and first makes the ID ALERTED if it is not. alert_shrink_if_recovered() frees

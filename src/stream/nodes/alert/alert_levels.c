@@ -104,7 +104,7 @@ bool alert_evaluate_level(struct kap_node *n, struct state *s, const struct kap_
     *ret = s->cfg->from_labels ? alert_read_rule_point(s, p) : compute_next_level(&e, current);
     if (e.has_result && !e.has_failure)
         kap_node_note_success_after_failure(n);
-    if (s->keeps_level && *ret < current && (e.failed_levels & 1U << current))
+    if (!s->cfg->recovers_on_error && *ret < current && (e.failed_levels & 1U << current))
         return false;
     return e.has_result || !e.has_failure;
 }

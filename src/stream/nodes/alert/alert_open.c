@@ -136,7 +136,6 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     struct state *s = state;
     const struct config *c = s->cfg = kap_node_config(n);
     s->history_len = (size_t)KAP_MIN(KAP_MAX(c->history, 2), MAX_HISTORY);
-    s->keeps_level = alert_keeps_level(kap_node_graph(n));
     s->id_has_tags = alert_id_has_tags(c->id);
     s->table_ends = kap_node_services(n)->alert_end_count;
     s->annotates_tags = c->level_tag.n || c->id_tag.n;

@@ -108,7 +108,7 @@ static void evaluate_point(struct kap_node *n, struct state *s, struct group *g,
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     alert_follow_table_end(n, s, g, sub, p->time_ns);
     const bool is_ignored = !alert_evaluate_level(n, s, p, alert_current_level(g), &v.level) &&
-                            (s->keeps_level || continues_previous(g, p));
+                            (!s->cfg->recovers_on_error || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
     else if (is_verdict_ignored(n, s, g, sub->group, &v, p->time_ns))
@@ -257,7 +257,7 @@ static const struct kap_point *find_batch_level(struct kap_node *n, struct state
     for (size_t i = 0; i < s->batch.n; i++) {
         enum kap_level l;
         const bool is_ignored = !alert_evaluate_level(n, s, s->batch.points[i], alert_current_level(g), &l) &&
-                                s->keeps_level;
+                                !s->cfg->recovers_on_error;
         lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
         if (!is_ignored && (l > highest || !chosen)) {
             highest = l;

@@ -1,4 +1,4 @@
-/* Notices when the data of an open alert stop and return, for the option [task] follow-hosts. alert_impl.h explains the
+/* Notices when the data of an open alert stop and return. alert_impl.h explains the
  * node, and stream/runtime/group_lifecycle/group_lifecycle.h the terms.
  *
  * A message is *usable* if the node can determine its level. An alert is silent if its group is, or if the group's

@@ -1,4 +1,4 @@
-/* Lets a group of the alert node continue an alert that it has not raised, for the option [task] follow-hosts. That
+/* Lets a group of the alert node continue an alert that it has not raised. That
  * happens when a host changes a tag, when a script gets another grouping, and when a deadman is renamed. The group
  * takes over the level without an event, and the alert table assigns the alert to it
  * (alerts/state/lifecycle/succession.h). So nobody is notified, and an acknowledgement stays. alert_impl.h explains the
@@ -213,7 +213,7 @@ void alert_inherit_regrouped(struct kap_node *n, struct state *s, struct group *
                              struct kap_str id)
 {
     const struct kap_services *sv = kap_node_services(n);
-    if (!n->gn->graph->defaults.follow_hosts || !sv->alert_each_inheritable || s->cfg->from_labels || id.n == 0)
+    if (!sv->alert_each_inheritable || s->cfg->from_labels || id.n == 0)
         return;
     const struct kap_alert_lookup who = alert_make_lookup(n, s, kg, id);
     sv->alert_each_inheritable(sv->ctx, &who, inherit_if_same_series,

@@ -47,8 +47,7 @@ static void schedule_next_tick(struct kap_node *n)
  * as the barrier would not know the groups. */
 static bool adopts_alerts(const struct kap_node *n)
 {
-    return n->gn->graph->defaults.follow_hosts && kap_node_services(n)->alert_each_inheritable &&
-           !kap_plan(n->gn->watched)->ends_groups;
+    return kap_node_services(n)->alert_each_inheritable && !kap_plan(n->gn->watched)->ends_groups;
 }
 
 static void schedule_adoption(struct kap_node *n, const struct state *s)

@@ -74,7 +74,7 @@ struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *nod
     return absent;
 }
 
-/* Returns the option that is in effect: that of the script, or else the default of the server's configuration. */
+/* Returns the option that is in effect: that of the script, or else the default. */
 static struct kap_absent get_effective_option(const struct kap_graph_node *node)
 {
     const struct kap_absent given = node->type == &kap_node_query ? ((const struct kap_query *)node->config)->absent
@@ -83,8 +83,7 @@ static struct kap_absent get_effective_option(const struct kap_graph_node *node)
                                         : ((const struct kap_query_flux *)node->config)->absent;
     if (given.fill != KAP_ABSENT_UNSET)
         return given;
-    return node->graph->defaults.fill_absent_counts ? kap_absent_default_for_counts(node)
-                                                    : (struct kap_absent){ KAP_ABSENT_NONE };
+    return kap_absent_default_for_counts(node);
 }
 
 /* --- Tracking the series --- */

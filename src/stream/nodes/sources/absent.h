@@ -13,7 +13,7 @@
 /* The value of the option: what is emitted for an absent series. */
 struct kap_absent {
     enum {
-        /* The script has no fillAbsent(), so the server's configuration decides. */
+        /* The script has no fillAbsent(), so kap_absent_default_for_counts() decides. */
         KAP_ABSENT_UNSET,
         /* Nothing is emitted. */
         KAP_ABSENT_NONE,
@@ -37,11 +37,11 @@ enum kap_status kap_absent_set(void *absent, struct kap_arena *arena, const stru
         .doc = \
             "What is emitted for a series that an earlier response had, when a successful one lacks it, so that its " \
             "alert can end. A number: a point with this value in each numeric field. 'empty': a batch without " \
-            "points, whose count and sum are 0. 'none': nothing, the default unless [task] fill-absent-counts " \
-            "applies. A series is forgotten after a day." \
+            "points, whose count and sum are 0. 'none': nothing. By default, an InfluxQL query whose counts serve " \
+            "only alerts gets 0, and others nothing. A series is forgotten after a day." \
     }
 
-/* Returns the value that the setting [task] fill-absent-counts would give to this query node. The setting applies to
+/* Returns the default of this query node if its script has no fillAbsent(). There is one only for
  * InfluxQL queries whose results are counts that only feed alerts. For other nodes the result is KAP_ABSENT_NONE. */
 struct kap_absent kap_absent_default_for_counts(const struct kap_graph_node *node);
 

@@ -8,6 +8,7 @@
 
 #include "alerts/state/lifecycle/retirements.h"
 #include "base/memory/mem.h"
+#include "base/time/duration.h"
 #include "stream/engine/control_entries.h"
 #include "stream/runtime/plan.h"
 #include "stream/nodes/sources/lateness.h"
@@ -15,6 +16,9 @@
 #include "stream/runtime/series_times.h"
 #include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/runtime/selection.h"
+
+/* The default of maxAge() for a node that serves only alerts. */
+#define DEFAULT_MAX_AGE_NS KAP_HOUR
 
 /* Node-wide state. */
 struct state {
@@ -69,12 +73,10 @@ static void find_required_tag(struct state *s, const struct kap_expr *e)
 int64_t kap_from_max_age(const struct kap_graph_node *node)
 {
     const struct kap_from *c = node->config;
-    const int64_t usual_ns = node->graph->defaults.max_point_age_ns;
     if (c->has_max_age)
         return c->max_age_ns;
-    const bool applies = usual_ns > 0 && !c->lateness_ns && node->parents[0]->type == &kap_node_stream &&
-                         kap_serves_only_alerts(node);
-    return applies ? usual_ns : 0;
+    const bool applies = !c->lateness_ns && node->parents[0]->type == &kap_node_stream && kap_serves_only_alerts(node);
+    return applies ? DEFAULT_MAX_AGE_NS : 0;
 }
 
 static bool has_host(struct kap_strings tags)
@@ -163,7 +165,7 @@ static struct kap_group *find_group(struct kap_node *n, struct state *s, const s
     return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
 }
 
-/* Reports a point whose condition has failed to the group tracker, because its group has not vanished. */
+/* Reports a point whose condition has failed to the group tracker, because its group is not silent. */
 static void note_failed_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
     struct kap_group *g = find_group(n, s, p);
@@ -277,7 +279,7 @@ static inline void process_point(struct kap_node *n, struct state *s, const stru
         return;
     }
     if (s->times && kap_series_times_is_old(s->times, n, p)) {
-        kap_node_error(n, p->group, "dropped a point that is older than maxAge() or [task] max-point-age allows");
+        kap_node_error(n, p->group, "dropped a point that is older than maxAge() allows");
         return;
     }
     struct kap_point q = *p;
@@ -579,15 +581,15 @@ static const struct kap_prop props[] = {
       .doc = "Drops points that are older by more than this than the newest point of their series, and counts them as "
              "errors. So data "
              "that are written again change no alert and end no deadman. A series whose clock was set back is followed "
-             "again from its third report. 0s: no limit, the default unless [task] "
-             "max-point-age applies." },
+             "again from its third report. 0s: no limit. The default is 1h if the node serves only alerts and has no "
+             "lateness(), and otherwise 0s." },
     { .kind = KAP_PROP_CALL,
       .name = "rare",
       .signature = "()",
       .set = set_rare,
       .doc = "Says that points arrive only now and then, as those of errors do. If all from nodes of a task have it, "
-             "the server does not report the problems NoData and DataStopped for that task. If any has it, [task] "
-             "follow-hosts moves no alert of the task to another group, and end-vanished-alerts ends none." },
+             "the server does not report the problems NoData and DataStopped for that task. If any has it, no alert of "
+             "the task follows a changed tag to another group." },
     { 0 },
 };
 

@@ -26,7 +26,7 @@ struct kap_from {
 extern const struct kap_node_type kap_node_stream, kap_node_from;
 
 /* Returns how much older than the newest point of its series a point may be, or 0 if there is no limit. The limit is
- * that of maxAge(), or else [task] max-point-age of the server's configuration if that applies to the node. */
+ * that of maxAge(), or else an hour if the node serves only alerts. */
 int64_t kap_from_max_age(const struct kap_graph_node *node);
 /* Returns whether the grouping gives each value of the tag "host" groups of its own. */
 bool kap_group_by_separates_hosts(const struct kap_group_by *by);

@@ -6,7 +6,7 @@
  * - It ends once its series reaches the alert node in another group, because the script has a new grouping.
  * - Any other stays open, and shows "no data since".
  *
- * A deadman decides in stats_edits.c instead. Without [task] follow-hosts, the alert table ends former alerts after
+ * A deadman decides in stats_edits.c instead. In a task without a tracker, the alert table ends former alerts after
  * some minutes (alerts/state/lifecycle/tasks.c). */
 #include "stream/runtime/group_lifecycle/group_records.h"
 

@@ -53,19 +53,12 @@ void kap_lifecycle_drop_group(struct kap_instance *s, struct kap_group *g)
     delete_in_task(s, g, (struct kap_group_deletion){ .keeps_alerts = true });
 }
 
-char *kap_lifecycle_describe_silence(int64_t since_ns)
-{
-    KAP_AUTO_BUF struct kap_buf time = { 0 };
-    kap_time_rfc3339nano(&time, since_ns / KAP_S * KAP_S);
-    return kap_asprintf("no data since %s", time.p);
-}
-
 void kap_lifecycle_forget_group(struct kap_instance *s, struct kap_group *g)
 {
-    if (s->graph->defaults.follow_hosts) {
-        KAP_AUTO_FREE char *reason = kap_lifecycle_describe_silence(kap_lifecycle_get_arrival(s, g));
-        kap_lifecycle_end_group(s, g, reason);
-    }
+    KAP_AUTO_BUF struct kap_buf reason = { 0 };
+    kap_buf_adds(&reason, "no data since ");
+    kap_time_rfc3339nano(&reason, kap_lifecycle_get_arrival(s, g) / KAP_S * KAP_S);
+    kap_lifecycle_end_group(s, g, reason.p);
     for (size_t i = 0; i < kap_instance_count_nodes(s); i++)
         delete_below(&s->nodes[i], g, (struct kap_group_deletion){ 0 });
     kap_arena_reset(s->scratch);

@@ -101,7 +101,7 @@ static void scan_groups(struct kap_instance *s, int64_t now_ns, bool resets_due_
     s->next_scan_ns = 0;
     for (size_t i = 0; i < list.n; i++) {
         kap_lifecycle_end_if_retired(s, list.v[i], now_ns);
-        if (forgets && kap_lifecycle_is_abandoned(s, list.v[i], silent_ns, options->follow_hosts))
+        if (forgets && kap_lifecycle_is_abandoned(s, list.v[i], silent_ns, true))
             kap_lifecycle_forget_group(s, list.v[i]);
         if (resets_due_times)
             kap_lifecycle_check_group_in(s, list.v[i], 0);

@@ -5,14 +5,13 @@
  * - *forgotten*, because it has had no data for [task] forget-groups-after;
  * - left over from an earlier version of the script (former_alerts.c, stream/nodes/deadman/stats_edits.h).
  *
- * The option [task] follow-hosts adds these rules:
+ * A task with alerts has these rules too:
  * - A group that misses three reports is *silent* (group_tracker.c). So is an alert whose node gets no usable point
  *   (stream/nodes/alert/alert_silence.c). A silent alert stays open, and shows "no data since".
  * - A gap of an hour and three intervals in the timestamps is an *outage*. A bad state after it is a new problem.
  * - A silent group without an alert or a deadman *expires* after eight days, or when the task no longer looks back to
  * it.
  * - A series that changes a tag takes its alerts to its new group (group_succession.c).
- * - With end-vanished-alerts, the alerts of a silent group end while its host reports (group_vanishing.c).
  *
  * Each node records for each group when data last arrived, by the task's clock, and snapshots keep these times. The
  * checks run on a timer of the task. So replicas delete a group between the same two points, and backtests do too.

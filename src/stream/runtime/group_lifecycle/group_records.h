@@ -9,8 +9,6 @@
 #include "stream/runtime/group_lifecycle/group_tracker.h"
 #include "stream/runtime/group_lifecycle/time_limits.h"
 
-#include <sys/queue.h>
-
 /* A silent group keeps its state for at least this time, which covers weekly jobs. */
 #define KEPT_NS (KAP_HOUR * 24 * 8)
 /* Reports may be this much early or late. */
@@ -19,16 +17,6 @@
 enum {
     /* A group with this many similar gaps in a row reports regularly, whatever it did before. */
     REGULAR_STREAK = 10,
-};
-
-/* The part of a record that only [task] end-vanished-alerts needs. Its times are those of the host's clock. */
-struct vanishing {
-    /* The host, or NULL if the group cannot vanish. */
-    struct host *host;
-    /* When the group last reported, and when it was found overdue. The latter is 0 if it is not overdue, and
-     * TIME_MAX_NS if it has vanished. */
-    int64_t seen_ns, overdue_ns;
-    LIST_ENTRY(record) link;
 };
 
 /* The tracker's state for one group. */
@@ -59,8 +47,6 @@ struct record {
     bool is_after_long_wait : 1;
     /* The succession with which the group began is confirmed. */
     bool is_confirmed : 1;
-    /* Has one element with end-vanished-alerts, and none otherwise. */
-    struct vanishing vanishing[];
 };
 
 /* References to groups of a task. */
@@ -104,13 +90,10 @@ struct tracker {
     int64_t lookback_ns;
     /* How long a replaced group may go on beside its successor, because queries still find its past points. */
     int64_t overlap_ns;
-    /* The script says that its data are rare, so no group is replaced or vanishes. */
+    /* The script says that its data are rare, so no group is replaced. */
     bool has_rare_data;
-    bool ends_vanished_alerts;
     /* The records by a hash of their source and of the event IDs that their tags give. */
     struct kap_table by_identity;
-    /* Each struct host, by the hash of its name. */
-    struct kap_table hosts;
     /* When this instance of the task started, by the task's clock. */
     int64_t opened_ns;
     struct due_groups due;
@@ -182,8 +165,6 @@ void kap_lifecycle_drop_group(struct kap_instance *s, struct kap_group *g);
 void kap_lifecycle_drop_below(struct kap_node *n, struct kap_group *g);
 /* Deletes a silent group in all nodes, and ends its alerts. */
 void kap_lifecycle_forget_group(struct kap_instance *s, struct kap_group *g);
-/* Returns the reason "no data since TIME", which the caller frees. */
-char *kap_lifecycle_describe_silence(int64_t since_ns);
 
 /* --- group_retirement.c --- */
 /* Deletes the group and ends its alerts if a retirement that has started covers all its data. */
@@ -223,16 +204,5 @@ void kap_succession_cancel_if_alive(struct kap_node *n, struct record *r, int64_
 void kap_succession_advance(struct kap_node *n, struct record *r);
 /* Stops waiting for a succession that makes no progress. `now_ns` is the task's clock. */
 void kap_succession_expire(struct kap_node *n, struct record *r, int64_t now_ns);
-
-/* --- group_vanishing.c, only with end-vanished-alerts --- */
-/* These two add a record to its host, and remove it. */
-void kap_vanishing_add(struct kap_node *n, struct record *r);
-void kap_vanishing_remove(struct kap_node *n, struct record *r);
-/* Returns whether a point that advances the group's time by `gap_ns` calls for kap_vanishing_check(). */
-bool kap_vanishing_is_due(const struct record *r, int64_t gap_ns);
-/* Records such a point. */
-void kap_vanishing_note(const struct tracker *t, struct record *r, int64_t gap_ns);
-/* Ends the alerts of the vanished groups of the host. */
-void kap_vanishing_check(struct kap_node *n, struct host *host);
 
 #endif

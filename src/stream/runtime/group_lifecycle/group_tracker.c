@@ -140,7 +140,8 @@ static bool is_gap_excused(const struct kap_node *n, const struct record *r, int
            (failing_ns && time_ns - r->last_ns - failing_ns < get_outage_limit(n->state, r));
 }
 
-void kap_tracker_report_gap(struct kap_instance *s, struct kap_group *g, struct kap_group_gap gap)
+/* Calls kap_node_run.note_gap of all nodes. */
+static void report_gap(struct kap_instance *s, struct kap_group *g, struct kap_group_gap gap)
 {
     for (struct kap_node *n = s->nodes; n < s->nodes + s->n; n++)
         if (n->run->note_gap)
@@ -161,9 +162,9 @@ static void judge_gap(struct kap_node *n, struct record *r, int64_t time_ns, int
     if (is_outage) {
         /* The rows of a response are older than their batch. */
         const int64_t returned_ns = n->instance->graph->type == KAP_TASK_BATCH ? 1 : KAP_MAX(time_ns, 1);
-        kap_tracker_report_gap(n->instance, get_group(r), (struct kap_group_gap){ .returned_ns = returned_ns });
+        report_gap(n->instance, get_group(r), (struct kap_group_gap){ .returned_ns = returned_ns });
     } else if (is_forward && gap_ns >= limit_ns) {
-        kap_tracker_report_gap(n->instance, get_group(r), (struct kap_group_gap){ .excused_ns = gap_ns });
+        report_gap(n->instance, get_group(r), (struct kap_group_gap){ .excused_ns = gap_ns });
     }
     if (is_outage || (is_forward && gap_ns >= OUTAGE_MIN_NS))
         r->is_after_outage = is_outage;
@@ -192,21 +193,17 @@ static inline void note_time(const struct kap_node *n, struct record *r, int64_t
     r->seen_ns = t->elapsed_ns;
     const int64_t passed_ns = KAP_MAX(gap_ns, waited_ns > JITTER_NS ? KAP_MIN(waited_ns, GAP_MAX_NS) : 0);
     r->interval_ns = learn_interval(r->interval_ns, passed_ns);
-    if (t->ends_vanished_alerts)
-        kap_vanishing_note(t, r, gap_ns);
 }
 
 /* Records a point that needs no decision. Returns false, and does nothing, for any other. */
 static inline bool note_routine_point(struct kap_node *n, const struct kap_group *g, int64_t time_ns)
 {
-    const struct tracker *t = n->state;
     struct record *r = kap_node_find_state(n, g);
     if (!r || r->predecessor || r->successor || r->is_silent || r->is_former)
         return false;
     const int64_t gap_ns = time_ns - r->last_ns;
     const int64_t waited_ns = ((int64_t)n->instance->arrival_s - n->arrivals_s[g->index]) * KAP_S;
-    if (KAP_MAX(gap_ns, waited_ns) >= SILENCE_MIN_NS || (r->identity && has_skipped_report(r, time_ns)) ||
-        (t->ends_vanished_alerts && kap_vanishing_is_due(r, gap_ns)))
+    if (KAP_MAX(gap_ns, waited_ns) >= SILENCE_MIN_NS || (r->identity && has_skipped_report(r, time_ns)))
         return false;
     kap_node_prepare_change(n, g);
     kap_node_note_arrival(n, g);
@@ -219,8 +216,6 @@ static void index_record(struct kap_node *n, struct record *r)
     const struct tracker *t = n->state;
     r->seen_ns = t->elapsed_ns;
     kap_succession_add(n, r);
-    if (t->ends_vanished_alerts)
-        kap_vanishing_add(n, r);
 }
 
 static void note_first_point(struct kap_node *n, const struct kap_node *source, struct kap_group *g, int64_t time_ns)
@@ -235,13 +230,12 @@ static void note_first_point(struct kap_node *n, const struct kap_node *source, 
 static void note_later_point(struct kap_node *n, struct record *r, int64_t time_ns)
 {
     struct kap_instance *s = n->instance;
-    const struct tracker *t = n->state;
     const int64_t arrival_ns = get_arrival(n, r);
     const bool has_skipped = has_skipped_report(r, time_ns);
     const bool is_excused = has_skipped && is_gap_excused(n, r, time_ns, arrival_ns);
     (void)kap_node_group_state(n, get_group(r));
     if (is_excused)
-        kap_tracker_report_gap(s, get_group(r), (struct kap_group_gap){ .excused_ns = time_ns - r->last_ns });
+        report_gap(s, get_group(r), (struct kap_group_gap){ .excused_ns = time_ns - r->last_ns });
     else
         judge_gap(n, r, time_ns, s->arrival_s * KAP_S - arrival_ns);
     if (r->is_silent)
@@ -256,8 +250,6 @@ static void note_later_point(struct kap_node *n, struct record *r, int64_t time_
     note_time(n, r, time_ns, is_excused ? 0 : s->arrival_s * KAP_S - arrival_ns);
     if (r->predecessor && !s->is_backfilling)
         kap_succession_advance(n, r);
-    if (t->ends_vanished_alerts && !s->is_backfilling && kap_vanishing_is_due(r, 0))
-        kap_vanishing_check(n, r->vanishing->host);
 }
 
 void kap_tracker_note(struct kap_node *source, struct kap_group *g, int64_t time_ns)
@@ -324,10 +316,9 @@ static void load_link(struct kap_node *n, struct kap_snap *in, struct kap_group 
 
 static void save_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
-    const struct tracker *t = state;
     const struct record *r = gs;
-    const struct vanishing v = t->ends_vanished_alerts ? *r->vanishing : (struct vanishing){ 0 };
-    const int64_t times[] = { r->first_ns, r->last_ns, v.overdue_ns, r->gap_ns, r->interval_ns, v.seen_ns };
+    /* The format has two words that are not used. */
+    const int64_t times[] = { r->first_ns, r->last_ns, 0, r->gap_ns, r->interval_ns, 0 };
     struct kap_snap w = kap_snap_writer(out, OUTER_VERSION);
     kap_snap_u64(&w, 0);
     kap_snap_byte(&w, RECORD_VERSION);
@@ -341,7 +332,7 @@ static void save_record(struct kap_node *n, void *state, void *gs, struct kap_gr
 }
 
 /* Reads all of a record but its links. The result is former if its source is no longer in the script. */
-static void read_record(const struct kap_instance *s, struct kap_snap *in, struct record *r, struct vanishing *v)
+static void read_record(const struct kap_instance *s, struct kap_snap *in, struct record *r)
 {
     uint64_t lineage = kap_snap_get_u64(in);
     const bool is_old = lineage != 0;
@@ -355,11 +346,11 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
             r->source = i & 0x7fffff;
     r->first_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
     r->last_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
-    const int64_t overdue_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS);
+    (void)kap_snap_get_i64(in);
     r->gap_ns = clamp_time(kap_snap_get_i64(in), GAP_MAX_NS);
     r->interval_ns = clamp_time(kap_snap_get_i64(in), GAP_MAX_NS);
     if (!is_old)
-        *v = (struct vanishing){ .seen_ns = clamp_time(kap_snap_get_i64(in), TIME_MAX_NS), .overdue_ns = overdue_ns };
+        (void)kap_snap_get_i64(in);
     const uint8_t flags = kap_snap_get_byte(in);
     r->streak = is_old ? r->gap_ns != 0 : flags & 0xf;
     r->is_silent = flags & IS_SILENT;
@@ -374,13 +365,11 @@ static void read_record(const struct kap_instance *s, struct kap_snap *in, struc
 static enum kap_status load_record(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                    struct kap_error *err)
 {
-    const struct tracker *t = state;
     struct record *r = gs, saved = { 0 };
-    struct vanishing vanishing = { 0 };
     struct kap_snap in;
     const enum kap_status status = kap_snap_reader(&in, data, OUTER_VERSION, err);
     if (status == KAP_OK)
-        read_record(n->instance, &in, &saved, &vanishing);
+        read_record(n->instance, &in, &saved);
     if (!saved.source) {
         const bool is_valid = status == KAP_OK && !in.bad;
         if (!r->source && is_valid) /* The group's alerts may stay open after the edit, and need its interval. */
@@ -392,8 +381,6 @@ static enum kap_status load_record(struct kap_node *n, void *state, void *gs, st
     if (!r->source) {
         saved.first_ns = r->is_former ? KAP_MIN(saved.first_ns, r->first_ns) : saved.first_ns;
         *r = saved;
-        if (t->ends_vanished_alerts)
-            *r->vanishing = vanishing;
         index_record(n, r);
     }
     load_link(n, &in, &r->predecessor);
@@ -406,8 +393,6 @@ static enum kap_status load_record(struct kap_node *n, void *state, void *gs, st
 static void close_record(struct kap_node *n, void *state, void *gs, struct kap_group *g)
 {
     kap_succession_remove(n, gs);
-    if (((const struct tracker *)state)->ends_vanished_alerts)
-        kap_vanishing_remove(n, gs);
 }
 
 static void close_tracker(struct kap_node *n, void *state)
@@ -415,14 +400,13 @@ static void close_tracker(struct kap_node *n, void *state)
     struct tracker *t = state;
     kap_due_groups_done(&t->due);
     kap_free(t->failures);
-    kap_table_done(&t->hosts);
     kap_table_done(&t->by_identity);
 }
 
 bool kap_tracker_is_needed(const struct kap_graph *g)
 {
     bool has_alert = false;
-    for (size_t i = 0; g->defaults.follow_hosts && i < g->n; i++) {
+    for (size_t i = 0; i < g->n; i++) {
         if (g->nodes[i]->type->survives_edits) /* A Prometheus rule ends its alerts itself. */
             return false;
         has_alert |= g->nodes[i]->type->has_handlers;
@@ -446,9 +430,8 @@ void kap_tracker_open(struct kap_instance *s)
     }
     t->opened_ns = clamp_time(kap_clock_wall(s->services->clock), TIME_MAX_NS);
     kap_due_groups_init(&t->due);
-    t->ends_vanished_alerts = s->graph->defaults.end_vanished_alerts && !t->has_rare_data;
     t->run = (struct kap_node_run){
-        .group_size = sizeof(struct record) + (t->ends_vanished_alerts ? sizeof(struct vanishing) : 0),
+        .group_size = sizeof(struct record),
         .close = close_tracker,
         .group_close = close_record,
         .save = save_record,

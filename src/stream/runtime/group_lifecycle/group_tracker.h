@@ -1,4 +1,4 @@
-/* The *group tracker* learns how regularly each group of a task reports, for the option [task] follow-hosts. It is the
+/* The *group tracker* learns how regularly each group of a task reports. It is the
  * part of the life cycle of groups (group_lifecycle.h) that nodes call for their messages.
  *
  * The tracker sees the points at their *source*, the node that gives them their group. Whether they also reach an alert
@@ -11,7 +11,7 @@
 
 #include "stream/runtime/instance.h"
 
-/* Returns whether the option is on, and the task has alerts. */
+/* Returns whether the task has alerts, other than those of Prometheus rules. */
 bool kap_tracker_is_needed(const struct kap_graph *g);
 /* Creates the tracker, and sets `is_tracked` in the sources. It is closed with the other nodes. */
 void kap_tracker_open(struct kap_instance *s);
@@ -35,8 +35,6 @@ int64_t kap_tracker_get_start(const struct kap_node *n);
 bool kap_tracker_has_open_alert(const struct kap_node *n, struct kap_group *g);
 /* Describes the open alerts of the group in the alert table. */
 struct kap_group_alerts kap_tracker_find_alerts(const struct kap_instance *s, const struct kap_group *g);
-/* Calls kap_node_run.note_gap of all nodes. */
-void kap_tracker_report_gap(struct kap_instance *s, struct kap_group *g, struct kap_group_gap gap);
 
 /* Returns the group that `g` may be about to replace, or NULL. */
 struct kap_group *kap_succession_get_predecessor(const struct kap_instance *s, const struct kap_group *g);

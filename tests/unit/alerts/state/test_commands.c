@@ -302,10 +302,13 @@ WORLD_TEST(a_new_threshold_ends_nothing)
     SENT(w, "");
 }
 
-WORLD_TEST(an_alert_that_no_node_selects_ends_after_five_minutes)
+WORLD_TEST(an_alert_outlasts_a_new_selection_and_ends_five_minutes_after_its_node)
 {
     (void)open_alert(w);
     (void)run_task(w, "stream|from().measurement('disk')" ALERT, false);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "");
+    (void)run_task(w, "stream|from().measurement('disk')|log()", false);
     advance(w, 5 * KAP_MINUTE - KAP_S);
     SENT(w, "");
     advance(w, 3 * KAP_S);

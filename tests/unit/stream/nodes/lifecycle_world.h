@@ -14,9 +14,6 @@
 #define TAIL(id) ".id('" id "').message('-').stateChangesOnly().topic('ops')"
 #define LIMIT "|alert().crit(lambda: \"v\" > 90)"
 
-/* Whether follow-hosts is off, on, or on with end-vanished-alerts. */
-enum { PLAIN, FOLLOWS, ENDS_VANISHED };
-
 static struct world {
     struct kap_runner *runner;
     struct kap_services services;
@@ -109,14 +106,11 @@ static void free_world(void)
     w = (struct world){ 0 };
 }
 
-static void begin_with(const char *script, int mode, int64_t forget_ns)
+static void begin_with(const char *script, int64_t forget_ns)
 {
     static const struct kap_clock clock = { read_clock, read_clock, NULL };
     free_world();
-    script_registry.defaults = (struct kap_node_defaults){ .keep_level_on_error = true,
-                                                           .follow_hosts = mode != PLAIN,
-                                                           .end_vanished_alerts = mode == ENDS_VANISHED,
-                                                           .forget_groups_ns = forget_ns };
+    script_registry.defaults = (struct kap_node_defaults){ .forget_groups_ns = forget_ns };
     w.silences = kap_silences_new();
     w.topics = kap_topics_new(
         &(struct kap_topics_options){ .silences = w.silences, .clock = &clock, .driver.raise = collect });

@@ -1,4 +1,4 @@
-/* fillAbsent() and [task] fill-absent-counts: series that a successful query no longer returns. */
+/* fillAbsent() and its default: series that a successful query no longer returns. */
 #include "stream/nodes/script.h"
 
 #include "base/time/duration.h"
@@ -65,7 +65,7 @@ TEST(a_series_survives_a_restart_and_is_forgotten_after_a_day)
     kap_runner_free(rig);
 }
 
-TEST(the_configuration_applies_to_counts_for_alerts)
+TEST(the_default_applies_to_counts_for_alerts)
 {
     static const char *const others[] = {
         QUERY("mean(v)") RULE,
@@ -75,7 +75,6 @@ TEST(the_configuration_applies_to_counts_for_alerts)
         QUERY("count(v)") "|deadman(0.0, 1m)",
         "var q = " QUERY("count(v)") "\nq" RULE "\nq|influxDBOut().database('d')",
     };
-    script_registry.defaults.fill_absent_counts = true;
     struct kap_runner *rig = script_rig(QUERY("count(v)") RULE);
     answer(rig, "query1", 20, NULL, "begin m nil 20000000000\n  point m nil {} {count=0i} 10000000000\nend\n");
     kap_runner_free(rig);
@@ -87,7 +86,6 @@ TEST(the_configuration_applies_to_counts_for_alerts)
         answer(rig, "query1", 20, NULL, "");
         kap_runner_free(rig);
     }
-    script_registry.defaults.fill_absent_counts = false;
 }
 
 int main(void)

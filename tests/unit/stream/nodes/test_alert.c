@@ -168,15 +168,14 @@ TEST(points_without_the_fields_of_the_conditions)
 {
 #define RULE "stream|from()|alert().topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0).stateChangesOnly()"
     one(RULE ".keepLevelOnError()", "c=1 b=2 c=1 b=\"text\" b=2 b=0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
-    one(RULE ".keepLevelOnError()", "b=2 a=2 a=0 a=2,b=0 b=0 c=1 a=0",
-        "CRITICAL OK 1 0\nWARNING CRITICAL 4 3\nOK WARNING 7 6\n");
+    one(RULE, "b=2 a=2 a=0 a=2,b=0 b=0 c=1 a=0", "CRITICAL OK 1 0\nWARNING CRITICAL 4 3\nOK WARNING 7 6\n");
     one(RULE ".keepLevelOnError()", "a=2 b=2 b=0", "WARNING OK 1 0\nCRITICAL WARNING 2 1\nOK CRITICAL 3 2\n");
     one(RULE ".keepLevelOnError().critReset(lambda: \"r\" > 0.0)", "b=2 r=0 c=1 r=1",
         "CRITICAL OK 1 0\nOK CRITICAL 4 3\n");
     one(RULE ".keepLevelOnError(FALSE)", "b=2 c=1", "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");
-    struct world w; /* without the option: the lines of one collection of Telegraf */
+    struct world w; /* The lines of one collection of Telegraf end no alert even with FALSE. */
     world_open(&w);
-    struct kap_runner *rig = task(&w, RULE);
+    struct kap_runner *rig = task(&w, RULE ".keepLevelOnError(FALSE)");
     for (int second = 1; second <= 3; second++) {
         feed(rig, "system", second, second < 3 ? "b=2" : "b=0");
         feed(rig, "system", second, "uptime=900i");
@@ -201,8 +200,8 @@ TEST(levels_gaps)
 {
     struct world w;
     world_open(&w);
-    struct kap_runner *rig = task(
-        &w, "stream|from()|alert().id('x').topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0)");
+    struct kap_runner *rig = task(&w, "stream|from()|alert().id('x').topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: "
+                                      "\"b\" > 1.0).keepLevelOnError(FALSE)");
     feed(rig, "m", 1, "a=0,b=0 a=2 b=2 a=0 a=2,b=2 c=1 a=0,b=0");
     expect(&w, "WARNING OK 2 0\nCRITICAL WARNING 3 1\nOK CRITICAL 4 2\nCRITICAL OK 5 0\nOK CRITICAL 6 1\n");
     struct kap_task_stats st;

@@ -1,8 +1,8 @@
-/* A differential test: random scripts run on random series with and without follow-hosts. With the option, no event may
- * be missing, and no alert may be closed while it is open without.
+/* A differential test: random scripts run on random series as they are, and with rare(), with which no alert follows a
+ * changed tag. In the first run no event may be missing, and no alert may be closed while it is open in the second.
  *
- * Where the generator has changed a tag, the old group's alert stays open for ever without the option. There an alert
- * must be open only if it is also open in a third run, in which the tag has kept its value. */
+ * Where the generator has changed a tag, the old group's alert stays open for ever with rare(). There an alert must be
+ * open only if it is also open in a third run, in which the tag has kept its value. */
 #include "stream/nodes/lifecycle_world.h"
 
 #include "seeded.h"
@@ -17,7 +17,7 @@ enum report { NOTHING, GOOD, BAD };
 /* What the things of one host report in each minute. */
 struct story {
     enum shape shape;
-    char *script;
+    char *script, *rare_script;
     enum report reports[MINUTES][THINGS];
     int64_t skews_ns[THINGS];
     /* The minutes at which the host changes its team, and at which the task restarts. Each is MINUTES for never. */
@@ -62,8 +62,10 @@ static void make_script(struct kap_random *r, struct story *s)
     const char *grouping = groupings[pick(r, KAP_COUNT(groupings))];
     const char *id = pick(r, 2) ? "{{ index .Tags \"name\" }}" : "";
     s->selects_result = rule < 3;
-    s->script = kap_asprintf(FROM("%s") "%s.id('id%s').message('-')%s.topic('ops')", grouping, rules[rule], id,
-                             pick(r, 4) ? ".stateChangesOnly()" : "");
+    KAP_AUTO_FREE char *rest = kap_asprintf("%s.id('id%s').message('-')%s.topic('ops')", rules[rule], id,
+                                            pick(r, 4) ? ".stateChangesOnly()" : "");
+    s->script = kap_asprintf(FROM("%s") "%s", grouping, rest);
+    s->rare_script = kap_asprintf(FROM("%s") ".rare()%s", grouping, rest);
 }
 
 /* Fills in periods in which the thing is good, bad or silent. */
@@ -133,10 +135,10 @@ static void write_reports(const struct story *s, int minute, bool changes_tags)
     }
 }
 
-static void play_story(const struct story *s, int mode, bool changes_tags, struct outcome *ret)
+static void play_story(const struct story *s, const char *script, bool changes_tags, struct outcome *ret)
 {
     static const char *const ids[IDS] = { "id0", "id1", "id2", "id3", "id" };
-    begin_with(s->script, mode, 0);
+    begin_with(script, 0);
     recording = ret;
     w.on_event = record_event;
     for (int minute = 0; minute < MINUTES; minute++) {
@@ -156,9 +158,9 @@ static void compare_runs(struct kap_random *r)
     struct outcome on = { 0 }, off = { 0 }, unchanged = { 0 };
     make_story(r, &s);
     const bool has_changes = s.move_minute < MINUTES || (s.shape == RESULT_TAG && !s.selects_result);
-    play_story(&s, FOLLOWS, true, &on);
-    play_story(&s, PLAIN, true, &off);
-    play_story(&s, PLAIN, false, &unchanged);
+    play_story(&s, s.script, true, &on);
+    play_story(&s, s.rare_script, true, &off);
+    play_story(&s, s.rare_script, false, &unchanged);
     for (int i = 0; i < IDS; i++)
         for (int minute = 0, missing = 0; minute < MINUTES; minute++) {
             missing = on.levels[minute][i] < KAP_MIN(off.levels[minute][i], unchanged.levels[minute][i]) ? missing + 1
@@ -175,9 +177,10 @@ static void compare_runs(struct kap_random *r)
     kap_buf_done(&off.events);
     kap_buf_done(&unchanged.events);
     kap_free(s.script);
+    kap_free(s.rare_script);
 }
 
-TEST(follow_hosts_loses_no_alert)
+TEST(following_hosts_loses_no_alert)
 {
     for_seeds(100, compare_runs);
 }

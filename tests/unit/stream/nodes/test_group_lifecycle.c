@@ -17,7 +17,7 @@ static bool restarts_often;
 
 static void begin(const char *script)
 {
-    begin_with(script, true, 0);
+    begin_with(script, 0);
 }
 
 /* Writes the lines once a minute, and returns the events of that time. */
@@ -57,10 +57,10 @@ TEST(an_edited_deadman_reports_no_live_host_and_the_next_outage)
         FROM("'host', 'team'") "|where(lambda: \"host\" =~ /a/ AND \"v\" > 0)" DEADMAN,
         FROM("'host', 'team'") "|default().tag('dc', 'x')|groupBy('host', 'dc')" DEADMAN,
     };
-    for (size_t i = 0; i < 2 * KAP_COUNT(edits); i++) {
-        begin_with(FROM("'host', 'team'") DEADMAN, i % 2, 0);
+    for (size_t i = 0; i < KAP_COUNT(edits); i++) {
+        begin(FROM("'host', 'team'") DEADMAN);
         EXPECT(HOST_A HOST_B, 5, "");
-        define(edits[i / 2]);
+        define(edits[i]);
         EXPECT(HOST_A HOST_B, 9, "");
         EXPECT(HOST_B, 6, "CRITICAL a;");
     }
@@ -161,20 +161,9 @@ TEST(groups_with_one_id_may_report_side_by_side)
     assert_int_equal(get_level("a"), KAP_LEVEL_CRITICAL);
 }
 
-TEST(a_volume_vanishes_while_its_host_reports)
+TEST(no_alert_ends_in_an_outage_of_the_host_or_for_a_wrong_clock)
 {
-    begin_with(DISK, ENDS_VANISHED, 0);
-    EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
-    EXPECT(ROOT, 59, "");
-    EXPECT(ROOT, 4, "OK a/mnt: no data since 2027-01-15T08:02:00Z;");
-    EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
-    EXPECT(ROOT, 640, ""); /* The volume has shown that it may return after an hour. */
-    EXPECT(ROOT, 130, "OK a/mnt: no data since 2027-01-15T09:06:00Z;");
-}
-
-TEST(nothing_vanishes_in_an_outage_of_the_host_or_for_a_wrong_clock)
-{
-    begin_with(DISK, ENDS_VANISHED, 0);
+    begin(DISK);
     EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
     EXPECT(HOST_B, 200, "");
     EXPECT(ROOT FULL, 3, "CRITICAL a/mnt;");
@@ -182,38 +171,19 @@ TEST(nothing_vanishes_in_an_outage_of_the_host_or_for_a_wrong_clock)
     EXPECT(ROOT FULL, 3, "");
 }
 
-TEST(a_volume_vanishes_after_its_limit_was_edited)
-{
-    begin_with(FROM("'host', 'path'") LIMIT TAIL("{{ .Tags.path }}"), ENDS_VANISHED, 0);
-    EXPECT(ROOT FULL, 3, "CRITICAL /mnt;");
-    define(FROM("'host', 'path'") "|alert().crit(lambda: \"v\" > 80)" TAIL("{{ .Tags.path }}"));
-    EXPECT(ROOT, 65, "OK /mnt: no data since 2027-01-15T08:02:00Z;");
-}
-
-TEST(a_slow_group_gets_ten_intervals)
-{
-    begin_with(DISK, ENDS_VANISHED, 0);
-    EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
-    EXPECT(ROOT, 19, "");
-    EXPECT(ROOT FULL, 1, "");
-    EXPECT(ROOT, 200, "");
-    EXPECT(ROOT, 45, "OK a/mnt: no data since 2027-01-15T08:20:00Z;");
-}
-
-TEST(groups_that_do_not_vanish)
+TEST(the_alert_of_a_silent_group_stays_open_while_its_host_reports)
 {
     static const struct {
         const char *script, *later;
-        bool follow_hosts;
     } cases[] = {
-        { FROM("'host', 'path'") LIMIT TAIL("x"), ROOT, false },
-        { FROM("'host', 'path'") ".rare()" LIMIT TAIL("x"), ROOT, true },
-        { FROM("'host', 'path'") "|deadman(0.0, 2m)" TAIL("x"), ROOT, true },
-        { FROM("'host', 'path'") "|changeDetect('v')" LIMIT TAIL("x"), ROOT FULL, true },
-        { FROM("'host', 'path'") ".where(lambda: \"v\" > 0)" LIMIT TAIL("x"), ROOT "m,host=a,path=/mnt u=1", true },
+        { FROM("'host', 'path'") LIMIT TAIL("x"), ROOT },
+        { FROM("'host', 'path'") ".rare()" LIMIT TAIL("x"), ROOT },
+        { FROM("'host', 'path'") "|deadman(0.0, 2m)" TAIL("x"), ROOT },
+        { FROM("'host', 'path'") "|changeDetect('v')" LIMIT TAIL("x"), ROOT FULL },
+        { FROM("'host', 'path'") ".where(lambda: \"v\" > 0)" LIMIT TAIL("x"), ROOT "m,host=a,path=/mnt u=1" },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
-        begin_with(cases[i].script, cases[i].follow_hosts ? ENDS_VANISHED : PLAIN, 0);
+        begin(cases[i].script);
         (void)report(ROOT FULL, 3);
         (void)report(cases[i].later, 90);
         assert_int_equal(get_level("x"), KAP_LEVEL_CRITICAL);
@@ -222,7 +192,7 @@ TEST(groups_that_do_not_vanish)
 
 TEST(a_retired_host_pages_nobody_until_it_writes_again)
 {
-    begin_with(FROM("'host'") DEADMAN, false, 0);
+    begin(FROM("'host'") DEADMAN);
     EXPECT(HOST_A, 5, "");
     retire("a", 10 * KAP_MINUTE);
     EXPECT(HOST_A, 3, "");
@@ -239,23 +209,21 @@ TEST(a_retired_host_pages_nobody_until_it_writes_again)
 
 TEST(a_barrier_ends_the_alert_of_a_deadman)
 {
-    begin_with(FROM("'host'") "|barrier().idle(10m).delete(TRUE)" DEADMAN, false, 0);
+    begin(FROM("'host'") "|barrier().idle(10m).delete(TRUE)" DEADMAN);
     EXPECT(HOST_A HOST_B, 5, "");
     EXPECT(HOST_B, 15, "CRITICAL a;OK a: its group was deleted;");
 }
 
 TEST(a_silent_host_is_forgotten_in_time)
 {
-    for (int follows = 0; follows < 2; follows++) {
-        begin_with(FROM("'host'") DEADMAN, follows, 80 * KAP_MINUTE);
-        EXPECT(HOST_A HOST_B, 5, "");
-        EXPECT(HOST_B, 78, "CRITICAL a;");
-        EXPECT(HOST_B, 12, follows ? "OK a: no data since 2027-01-15T08:04:00Z;" : "");
-    }
-    begin_with(DISK, false, 80 * KAP_MINUTE);
+    begin_with(FROM("'host'") DEADMAN, 80 * KAP_MINUTE);
+    EXPECT(HOST_A HOST_B, 5, "");
+    EXPECT(HOST_B, 78, "CRITICAL a;");
+    EXPECT(HOST_B, 12, "OK a: no data since 2027-01-15T08:04:00Z;");
+    begin_with(DISK, 80 * KAP_MINUTE);
     EXPECT(FULL, 5, "CRITICAL a/mnt;");
     EXPECT("", 78, "");
-    EXPECT("", 12, "OK a/mnt: its group was deleted;");
+    EXPECT("", 12, "OK a/mnt: no data since 2027-01-15T08:04:00Z;");
 }
 
 /* Returns the minute since which the alert is listed without data, or -1 if it has data. */
@@ -336,14 +304,6 @@ TEST(an_earlier_outage_does_not_hide_the_next_one)
 
 #define CHANGES FROM("'host', 'path'") "|changeDetect('v')"
 
-TEST(change_detect_passes_the_same_bad_state_after_its_alert_has_vanished)
-{
-    begin_with(CHANGES LIMIT TAIL("x"), ENDS_VANISHED, 0);
-    EXPECT(ROOT FULL, 3, "CRITICAL x;");
-    assert_non_null(strstr(report(ROOT, 90), "OK x: no data since"));
-    EXPECT(ROOT FULL, 3, "CRITICAL x;");
-}
-
 TEST(change_detect_remembers_the_value_of_a_silent_group_without_an_alert)
 {
     begin(CHANGES "|stateCount(lambda: TRUE)|eval(lambda: \"state_count\" * 50).as('v')" LIMIT TAIL("x"));
@@ -414,9 +374,9 @@ TEST(an_acknowledgement_of_silent_series_covers_no_new_failure)
     assert_false(is_acknowledged("a"));
 }
 
-TEST(a_failed_nightly_job_neither_vanishes_nor_lacks_data_after_its_retries)
+TEST(a_failed_nightly_job_does_not_lack_data_after_its_retries)
 {
-    begin_with(DISK, ENDS_VANISHED, 0);
+    begin(DISK);
     EXPECT(ROOT FULL, 1, "CRITICAL a/mnt;");
     EXPECT(ROOT, 1440, "");
     EXPECT(ROOT FULL, 5, "CRITICAL a/mnt;");
@@ -424,9 +384,9 @@ TEST(a_failed_nightly_job_neither_vanishes_nor_lacks_data_after_its_retries)
     assert_int_equal(get_no_data_minute("a/mnt"), -1);
 }
 
-TEST(a_vanished_group_keeps_its_state)
+TEST(a_silent_group_keeps_its_state)
 {
-    begin_with(FROM("*") "|difference('v').as('v')" LIMIT TAIL("x"), ENDS_VANISHED, 0);
+    begin(FROM("*") "|difference('v').as('v')" LIMIT TAIL("x"));
     EXPECT(ROOT "m,host=a,path=/mnt v=1", 3, "");
     EXPECT(ROOT, 120, "");
     EXPECT(FULL, 1, "CRITICAL x;");
@@ -434,7 +394,7 @@ TEST(a_vanished_group_keeps_its_state)
 
 TEST(series_with_wrong_or_jumping_clocks_are_not_silent)
 {
-    begin_with(DISK, ENDS_VANISHED, 0);
+    begin(DISK);
     for (int minute = 0; minute < 120; minute++) {
         const long long now_ns = read_clock(NULL), behind_ns = minute < 90 ? 5 * KAP_HOUR : 0;
         KAP_AUTO_FREE char *lines = kap_asprintf(ROOT "m,host=a,path=/fast v=1 %lld\nm,host=a,path=/mnt v=99 %lld",
@@ -946,8 +906,8 @@ TEST(the_time_of_failed_queries_is_no_gap)
 TEST(groups_that_will_expire_are_not_counted_as_growth)
 {
     for (int kind = 0; kind < 3 && !restarts_often; kind++) {
-        const bool follows_hosts = kind > 0, has_alerts = kind == 2;
-        begin_with(FROM("'name'") LIMIT TAIL("{{ .Group }}"), follows_hosts, 0);
+        const bool has_rule = kind > 0, has_alerts = kind == 2;
+        begin(has_rule ? FROM("'name'") LIMIT TAIL("{{ .Group }}") : FROM("'name'") "|difference('v')|log()");
         struct kap_instance *instance = kap_runner_instance(w.runner);
         script_write(w.runner, "m,name=first v=1");
         kap_lifecycle_count_silent(instance, START_NS);
@@ -957,7 +917,7 @@ TEST(groups_that_will_expire_are_not_counted_as_growth)
         }
         wait_minutes(INT64_C(3) * 1440);
         kap_lifecycle_count_silent(instance, START_NS + KAP_HOUR);
-        assert_int_equal(kap_counter_get(&instance->silent_groups), !follows_hosts ? 1201 : has_alerts ? 1200 : 0);
+        assert_int_equal(kap_counter_get(&instance->silent_groups), !has_rule ? 1201 : has_alerts ? 1200 : 0);
     }
 }
 

@@ -1,4 +1,4 @@
-/* from().maxAge() and [task] max-point-age: points that are much older than the newest of their series. */
+/* from().maxAge() and its default: points that are much older than the newest of their series. */
 #include "stream/nodes/script.h"
 
 #include "base/time/duration.h"
@@ -95,7 +95,7 @@ TEST(the_times_survive_restarts)
     }
 }
 
-TEST(the_configuration_applies_to_what_serves_only_alerts)
+TEST(the_default_applies_to_what_serves_only_alerts)
 {
     static const struct {
         const char *script;
@@ -108,14 +108,12 @@ TEST(the_configuration_applies_to_what_serves_only_alerts)
         { "stream|from()|httpOut('o')", false },
         { "var s = stream|from()\ns" RULE "\ns|influxDBOut().database('d')", false },
     };
-    script_registry.defaults.max_point_age_ns = 100 * KAP_MS;
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         struct kap_runner *rig = script_rig(cases[i].script);
-        if (passed(rig, "m v=1 900000000\nm v=1 1000\n") != (cases[i].drops ? 1U : 2U))
+        if (passed(rig, "m v=1 0\nm v=1 -3600000000001\n") != (cases[i].drops ? 1U : 2U))
             fail_msg("%s", cases[i].script);
         kap_runner_free(rig);
     }
-    script_registry.defaults.max_point_age_ns = 0;
 }
 
 int main(void)
