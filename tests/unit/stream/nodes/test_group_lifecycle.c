@@ -573,7 +573,8 @@ TEST(a_silent_group_is_kept_for_eight_days_or_as_long_as_its_rule_looks_back)
 TEST(memory_levels_off_while_containers_are_replaced_for_a_month)
 {
     int64_t bytes[31] = { 0 };
-    begin(FROM("*") "|window().period(10m).every(10m)|mean('v').as('v')" LIMIT TAIL("{{ .Tags.name }}"));
+    /* The table of maxAge() has limits of its own (series_times.c). */
+    begin(FROM("*") ".maxAge(0s)|window().period(10m).every(10m)|mean('v').as('v')" LIMIT TAIL("{{ .Tags.name }}"));
     for (int hour = 0; hour < 31 * 24; hour++) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
         KAP_AUTO_FREE char *name = kap_asprintf("c%d", hour);
@@ -745,7 +746,14 @@ TEST(a_series_that_returns_with_a_reset_clock_notifies_again)
     begin(DISK);
     EXPECT(FULL, 15, "CRITICAL a/mnt;");
     EXPECT("", 90, "");
-    assert_string_equal(deliver_late("m,host=a,path=/mnt v=99", 9000, 8998), "CRITICAL a/mnt;");
+    for (int reports = 1; reports <= 3; reports++) {
+        KAP_AUTO_FREE char *line = kap_asprintf("m,host=a,path=/mnt v=99 %lld",
+                                                (long long)(read_clock(NULL) - 9000 * KAP_MINUTE));
+        kap_buf_reset(&w.events);
+        script_write(w.runner, line);
+        wait_minutes(1);
+        assert_string_equal(w.events.n ? w.events.p : "", reports < 3 ? "" : "CRITICAL a/mnt;");
+    }
 }
 
 TEST(an_irregular_series_notifies_once)
