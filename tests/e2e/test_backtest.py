@@ -117,12 +117,14 @@ class Backtests(SharedServers):
             mock.stop()
 
     def test_points_without_the_field_are_found_among_many(self):
-        """After 100,000 points only the needed field is asked for. A later point without it is still found, and ends the alert."""
+        """After 100,000 points only the needed field is asked for. A later point without it is still found, and with
+        keepLevelOnError(FALSE) ends the alert."""
         self.influx.query('CREATE DATABASE many')
         lines = [f'cpu,host=h{host} busy=2i,other=1 {START + second}' for second in range(3600) for host in range(28)]
         lines += [f'cpu,host=h0 busy=200i,other=1 {START + 60 * minute}' for minute in range(60, 300)]
         self.influx.write(lines + [f'cpu,host=h0 other=1 {START + 250 * 60 + 30}'], 'many')
-        script = self.file('many.tick', 'dbrp "many"."autogen"\nstream|from().measurement(\'cpu\').groupBy(\'host\')|alert().crit(lambda: "busy" > 100)')
+        script = self.file('many.tick', 'dbrp "many"."autogen"\nstream|from().measurement(\'cpu\').groupBy(\'host\')|alert().crit(lambda: "busy" > 100)'
+                           '.keepLevelOnError(FALSE)')
         found = self.backtest(script, '-json', '-from', FROM, '-to', TO)
         self.assertEqual((found['points'], [a['duration'] for a in found['alerts']]), (len(lines) + 1, ['3h10m30s', '5h49m0s']),
                          'a point without the field')
