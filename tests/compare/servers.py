@@ -37,6 +37,7 @@ boltdb = "{folder}/data/kapacitor.db"
 dir = "{folder}/data/replay"
 [task]
 dir = "{folder}/data/tasks"
+fill = false  # The reference starts its tasks without past data.
 [udf.functions.scale]
 socket = "{functions}/scale"
 timeout = "30s"
