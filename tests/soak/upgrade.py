@@ -287,6 +287,19 @@ class Upgrade(unittest.TestCase):
         site.check_states()
         site.end_alerts_and_check_notifications()
 
+    def test_members_with_equal_files_do_not_differ_in_their_settings(self):
+        """The releases have different defaults. A key that is really different shows that the members have been compared."""
+        self.begin()
+        old, new = self.cluster.members[0], self.cluster.members[-1]
+        new.stop()
+        new.build = BUILD
+        new.write_config('[task]\nforget-groups-after = "24h"\n')
+        new.start()
+        for member in old, new:
+            def list_differences(member=member):
+                return re.findall(r'in (\[\w+\] [\w, -]+): give all', member.client('kapacitor-ctl', 'status', check=False)[1])
+            wait_equal('the keys that differ', list_differences, ['[task] forget-groups-after'], 60)
+
     def test_the_way_back_from_half_way(self):
         """The cluster keeps running, and keeps what has happened since the copies were made."""
         site = self.begin_site()

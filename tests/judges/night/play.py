@@ -34,7 +34,9 @@ GROUPING = {'group': {'by': ['alertname'], 'wait': '500ms', 'interval': '1s'},
             'title': '{{ range .Alerts }}{{ if eq .Status "firing" }}{{ .Labels.severity | toUpper }} {{ .Annotations.summary }}'
                      '{{ else }}OK {{ .Labels.id }}{{ end }};{{ end }}'}
 RESPONSE_WITHIN = 25  # seconds
-CONFIG = '''[[influxdb]]
+CONFIG = '''[alert]
+single-messages = 0  # The judge follows each alert through Slack.
+[[influxdb]]
 enabled = true
 default = true
 name = "db"
