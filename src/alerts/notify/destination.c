@@ -149,6 +149,15 @@ void kap_destination_set(struct kap_handler *h, const json_t *given)
     free(text);
 }
 
+struct kap_destination kap_destination_pin(const struct kap_handler *h, const json_t *given)
+{
+    const struct kap_handler without_rules = { .type = h->type };
+    char *text = write_definition(&without_rules, json_is_object(given) ? json_deep_copy(given) : options_to_json(h));
+    const struct kap_destination to = { h->destination.address, text ? kap_sym_c(text) : NULL };
+    free(text);
+    return to;
+}
+
 /* Returns a rendered key as a JSON string in which "{{" is escaped. The key is stored among options that are rendered
  * again. It may come from a tag, so it must not act as a template. */
 static json_t *make_literal_json(struct kap_str s)

@@ -14,6 +14,8 @@
 /* Sets the handler's `destination` and `version`. `given` is the object "options" of its definition, or NULL for a
  * handler in a script. */
 void kap_destination_set(struct kap_handler *h, const json_t *given);
+/* Returns the handler's destination for single alerts as a pinned one, whatever its kind and rules are. */
+struct kap_destination kap_destination_pin(const struct kap_handler *h, const json_t *given);
 /* Returns the destination of one event. It differs from the handler's if a routing key is a template. */
 struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
                                           const struct kap_handler_env *env);

@@ -9,6 +9,7 @@ sources += files(
     'escalation/handovers.c',
     'escalation/pages.c',
     'escalation/repetitions.c',
+    'escalation/stand_ins.c',
     'escalation/storms.c',
     'events/changes.c',
     'events/details.c',

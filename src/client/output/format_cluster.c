@@ -154,6 +154,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
                  (long long)json_integer_value(json_object_get(status, "events-pending")));
     if (json_object_get(status, "refuses-writes"))
         add_line(out, "Refuses writes", kap_json_get_cstr(status, "refuses-writes"));
+    if (json_object_get(status, "problems-go-to"))
+        add_line(out, "Critical problems go to", kap_json_get_cstr(status, "problems-go-to"));
     struct kap_text_table *t = kap_text_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;

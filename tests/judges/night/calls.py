@@ -49,6 +49,8 @@ class CallNight:
         for path, body in (
                 *(('oncall/people', {'id': name, 'contacts': [{'kind': 'twilio', 'options': {'to': to, 'call': True}}]}) for name, to in PHONES.items()),
                 ('oncall/schedules', {'id': 'team', 'rotations': [{'people': ['ann']}], 'steps': [{'notify': 'on-call'}, {'notify': 'ben', 'after': '8s'}]}),
+                # Without a handler, the server's own problems would ring the phones too.
+                ('alerts/topics/kapacitor/handlers', {'id': 'drop', 'kind': 'publish', 'options': {'topics': []}}),
                 ('alerts/topics/ops/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'team'}}),
                 ('tasks', {'id': 'm', 'dbrps': [{'db': 'd', 'rp': 'autogen'}], 'script': SCRIPT, 'status': 'enabled'})):
             status, text = self.cluster.members[0].call('POST', f'{API}/{path}', body)

@@ -416,6 +416,8 @@ class Night:
     def set_up(self) -> None:
         self.cluster.form(CONFIG.format(url=self.services.url))
         first = self.members[0]
+        # Without a handler, the server's own problems would go to the receivers that are judged.
+        ask(first, 'POST', 'alerts/topics/kapacitor/handlers', {'id': 'drop', 'kind': 'publish', 'options': {'topics': []}})
         for name in PEOPLE:
             contacts = [{'kind': 'post', 'options': {'url': f'{self.services.url}person/{name}'}}]
             if name == 'ben' and 'failing-contact' in self.has:  # his second contact must follow at once

@@ -22,11 +22,13 @@ def format_time(seconds: float) -> str:
 
 
 def define_receivers(member: Member, url: str) -> None:
-    """The topic has a handler that gets each event, and a schedule that notifies ann and then ben."""
+    """The topic has a handler that gets each event, and a schedule that notifies ann and then ben. The server's own problems
+    are dropped, because they would go to that schedule too."""
     schedule = {'id': SCHEDULE, 'rotations': [{'people': ['ann'], 'change': '09:00', 'from': '2020-01-06'}],
                 'steps': [{'notify': 'on-call'}, {'notify': ['ben'], 'after': f'{ESCALATION}s'}]}
     handlers = f'/alerts/topics/{TOPIC}/handlers'
-    for path, body in [*(('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': f'{url}/{name}'}}]})
+    for path, body in [('/alerts/topics/kapacitor/handlers', {'id': 'drop', 'kind': 'publish', 'options': {'topics': []}}),
+                       *(('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': f'{url}/{name}'}}]})
                          for name in ('ann', 'ben')),
                        ('/oncall/schedules', schedule),
                        (handlers, {'id': 'log', 'kind': 'post', 'options': {'url': f'{url}/{TOPIC}'}}),

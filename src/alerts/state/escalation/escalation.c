@@ -18,6 +18,7 @@
 #include "alerts/notify/destination.h"
 #include "alerts/state/escalation/handovers.h"
 #include "alerts/state/events/identity.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "base/memory/mem.h"
 #include "base/time/duration.h"
 
@@ -550,11 +551,14 @@ static struct handler_settings *find_or_add_schedule(struct row_schedules *all, 
 }
 
 /* Combines the settings of the topic's handlers for each schedule, in one pass over the handlers. Of several for one
- * schedule, it prefers one that matches and is within its hours. */
+ * schedule, it prefers one that matches and is within its hours. A schedule that stands in needs no handler. */
 static void collect_schedules(struct kap_reconcile *v, struct row_schedules *ret)
 {
     struct kap_handler *h;
     ret->n = ret->nnew = 0;
+    for (size_t i = 0; i < v->alert->nescalations && kap_row_needs_stand_in(v->alert); i++)
+        ret->v[ret->n++] = (struct row_schedule){ kap_sym_str(v->alert->escalations[i].schedule),
+                                                  { .matches = true, .is_on = true } };
     for (size_t i = 0; (h = kap_topic_handler_at(v->alert->topic, i)); i++) {
         const struct kap_str name = kap_handler_get_schedule(h);
         if (name.n == 0 || kap_reconcile_get_latest(v)->is_internal_only)
@@ -584,7 +588,7 @@ void kap_escalation_reconcile(struct kap_reconcile *v)
         return;
     /* An escalation whose handler was removed is kept, and continues if the handler returns. */
     for (struct kap_escalation *e = o->escalations; e && e < o->escalations + o->nescalations; e++)
-        if (!has_handler(o->topic, e->schedule))
+        if (!has_handler(o->topic, e->schedule) && !kap_row_needs_stand_in(o))
             e->reached_nobody = e->is_exhausted = false;
     collect_schedules(v, &schedules);
     for (const struct row_schedule *s = schedules.v; s < schedules.v + schedules.n; s++) {

@@ -4,6 +4,7 @@
 #include "alerts/state/table/due_notifications.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/retirements.h"
 
@@ -197,7 +198,8 @@ void kap_due_finish_event(struct kap_new_event *e)
     struct kap_active_alert *o = e->alert;
     if (o->level != KAP_LEVEL_OK) {
         mark_orphans_out_of_date(o);
-        e->needs_reconcile |= e->has_changed && (o->nescalations || o->sources[0].expires_ns);
+        e->needs_reconcile |= e->has_changed &&
+                              (o->nescalations || o->sources[0].expires_ns || kap_row_needs_stand_in(o));
         return;
     }
     for (size_t i = 0; i < o->nflog_count; i++) {

@@ -211,3 +211,11 @@ void kap_due_send(struct kap_reconcile *v, struct kap_nflog_entry *r, struct kap
     e->handler = kap_sym_str(r->handler);
     e->internal = h && h->type->internal ? kap_handler_ref(h) : NULL;
 }
+
+void kap_due_send_to_former(struct kap_reconcile *v, struct kap_nflog_entry *r, enum kap_level previous)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_due_send(v, r, NULL, previous);
+    kap_alert_table_add_former(v->ts, r, &name);
+    v->effects->v[v->effects->n - 1].handler = kap_arena_str(v->effects->arena, kap_buf_str(&name));
+}

@@ -60,6 +60,8 @@ struct kap_event *kap_due_get_event_to_send(struct kap_reconcile *v, struct kap_
 /* Returns whether a refusal still holds the destination back (rule 4), and sets the row's timer for its next reminder.
  * `h` is NULL for a former destination, which gets none. */
 bool kap_due_waits_after_refusal(struct kap_reconcile *v, const struct kap_nflog_entry *r, const struct kap_handler *h);
+/* Sends the row's level to a pinned destination that no handler of its topic has. */
+void kap_due_send_to_former(struct kap_reconcile *v, struct kap_nflog_entry *r, enum kap_level previous);
 /* Records that the new event was queued for the handler. */
 void kap_due_record_event(const struct kap_new_event *e, struct kap_nflog_entry *r, const struct kap_handler *h);
 

@@ -182,12 +182,8 @@ static bool has_got_recovery(const struct kap_active_alert *o, const struct kap_
  * could overtake a pending notification of the alert. It therefore waits until none is pending. */
 static void send_former_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)
 {
-    KAP_AUTO_BUF struct kap_buf name = { 0 };
-    if (kap_nflog_is_pending(r))
-        return;
-    kap_due_send(v, r, NULL, r->level);
-    kap_alert_table_add_former(v->ts, r, &name);
-    v->effects->v[v->effects->n - 1].handler = kap_arena_str(v->effects->arena, kap_buf_str(&name));
+    if (!kap_nflog_is_pending(r))
+        kap_due_send_to_former(v, r, r->level);
 }
 
 void kap_due_reconcile_recovery(struct kap_reconcile *v, struct kap_nflog_entry *r)

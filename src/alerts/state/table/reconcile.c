@@ -9,6 +9,7 @@
 
 #include "alerts/state/escalation/announcements.h"
 #include "alerts/state/escalation/brief_alerts.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/grouping/groups.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/lifecycle/no_data.h"
@@ -251,6 +252,7 @@ static void reconcile_row(struct kap_reconcile *v)
     if (v->alert->is_nflog_assumed)
         kap_due_assume_nflog(v);
     kap_due_reconcile(v);
+    kap_stand_ins_reconcile(v);
     kap_escalation_reconcile(v);
     kap_storm_reconcile(v, v->effects->n > 0);
     kap_acknowledgement_reconcile(v);
@@ -268,9 +270,9 @@ static bool is_escalating(const struct kap_active_alert *o)
     return o->nescalations && o->level != KAP_LEVEL_OK;
 }
 
-/* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, and its
- * storm. The lock is released for that, so `v->alert` is looked up again, and is NULL if the row was deleted
- * meanwhile. */
+/* Gets what only the driver knows about the row: its inline handlers, the earlier alerts of its incident, its
+ * storm, and the topics of the task that its problem is about. The lock is released for that, so `v->alert` is looked
+ * up again, and is NULL if the row was deleted meanwhile. */
 static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
                          struct kap_row_name earlier[EARLIER_ALERTS_MAX])
 {
@@ -281,7 +283,9 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
     const bool needs_incident = d->find_earlier_alerts && kap_escalation_needs_incident(v->alert, v->now_ns);
     const bool needs_storm = d->find_storm && (is_escalating(v->alert) || v->alert->storm_key);
     const bool holds_page = v->alert->storm_key != 0;
-    if (!needs_inlines && !needs_incident && !needs_storm)
+    const struct kap_str task = kap_row_needs_stand_in(v->alert) ? kap_stand_ins_get_task(ts, v->alert, arena)
+                                                                 : KAP_STR("");
+    if (!needs_inlines && !needs_incident && !needs_storm && task.n == 0)
         return;
     struct kap_listed_alert alert;
     const struct kap_sym *const topic = v->alert->topic->name;
@@ -296,6 +300,8 @@ static void query_driver(struct kap_reconcile *v, struct kap_arena *arena,
                                         : 0;
     if (needs_storm)
         v->storm = d->find_storm(d->ctx, &alert, holds_page);
+    if (task.n)
+        v->task_topics = kap_stand_ins_list_task_topics(ts, task, arena);
     kap_lock(&ts->lock);
     v->alert = kap_row_find(ts, kap_sym_str(topic), alert.id);
 }

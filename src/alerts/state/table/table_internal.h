@@ -61,6 +61,8 @@ struct kap_reconcile {
     /* Open alerts that began earlier in the same incident, if the driver was asked for them. */
     const struct kap_row_name *earlier_alerts;
     size_t nearlier_alerts;
+    /* The topics of the task that the row's problem is about, if it needs a stand-in (stand_ins.h). */
+    struct kap_strings task_topics;
     /* The storm that the row belongs to, according to the driver. */
     struct kap_storm storm;
     /* The alert is about to end (brief_alerts.h), so its pages cannot wait for a storm to form. */

@@ -6,6 +6,7 @@
 #include "alerts/notify/content/event_template.h"
 #include "alerts/notify/content/group_texts.h"
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/topics/routing.h"
 #include "base/daemon/quarantine.h"
 #include "base/logging/log.h"
@@ -243,10 +244,18 @@ struct kap_handler *kap_topics_find_contact(struct kap_topics *ts, struct kap_st
 }
 
 /* Returns a new reference to the handler for a former destination, whose ID is "HANDLER@ADDRESS", or NULL. Such a
- * handler only delivers recoveries, and is created on first use from the stored options. The caller holds the lock. */
+ * handler delivers recoveries, or is a stand-in (stand_ins.h). It is created on first use from the stored options. That
+ * of a stand-in has the name of its entry in the notification log, by which links and calls find their alerts. The
+ * caller holds the lock. */
 static struct kap_handler *get_former_handler(struct kap_topics *ts, struct kap_str id)
 {
     struct kap_former_destination *f = kap_map_get(ts->table.former_destinations, id);
+    const struct kap_str stand_in = f ? kap_stand_in_get_name(id) : KAP_STR("");
+    const struct kap_sym *present = kap_stand_in_get_present_options(ts, stand_in);
+    if (f && present && present != f->options) {
+        kap_handler_unref(KAP_STEAL(f->handler));
+        f->options = present;
+    }
     if (!f || f->handler)
         return f ? kap_handler_ref(f->handler) : NULL;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -256,7 +265,7 @@ static struct kap_handler *get_former_handler(struct kap_topics *ts, struct kap_
     if (!type)
         return NULL;
     kap_topics_get_env(ts, type, &env);
-    if (kap_destination_open(f->options, type, id, &env, &f->handler, &err) == KAP_OK)
+    if (kap_destination_open(f->options, type, stand_in.n ? stand_in : id, &env, &f->handler, &err) == KAP_OK)
         return kap_handler_ref(f->handler);
     kap_log_often(KAP_LOG_ERROR, "alert", "cannot send the end of an alert to a former destination",
                   kap_kv_n("handler", id), kap_kv_s("err", err.msg));

@@ -8,6 +8,7 @@
  *   POST /cluster/gossip-key/rotate  Responds with 204 once the rotation has begun. */
 #include "api/v1/resource.h"
 
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/topics/topics.h"
 #include "api/v1/forwarding/merged_list.h"
 #include "api/v1/health/problems.h"
@@ -196,6 +197,7 @@ static void show_status(void *ctx, struct kap_request *rq)
     static const struct kap_stats_form form = { stat_begin, stat_value, stat_end };
     const struct kap_api *api = ctx;
     struct pending_count pending = { false, 0 };
+    KAP_AUTO_BUF struct kap_buf stand_in = { 0 };
     struct kap_json j;
     json_t *problems = kap_problems_gather(api, rq);
     if (kap_request_is_from_member(rq)) {
@@ -212,6 +214,8 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_cluster_write_status(api->cluster, &j);
     kap_json_member_i64(&j, "events-pending", pending.events);
     write_refusal(api, &j);
+    if (kap_topics_describe_stand_in(api->topics, &stand_in))
+        kap_json_member_str(&j, "problems-go-to", kap_buf_str(&stand_in));
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
     write_json(&j, "certificates", json_object_get(problems, "certificates"));

@@ -7,6 +7,7 @@
 #include "api/v1/health/problem_checks.h"
 
 #include "alerts/notify/destination.h"
+#include "alerts/state/escalation/stand_ins.h"
 #include "alerts/state/lifecycle/forwarded.h"
 #include "alerts/state/lifecycle/heartbeats.h"
 #include "alerts/state/table/table.h"
@@ -45,6 +46,8 @@ struct failures {
     size_t n;
     /* The number of handlers that the validation has found unable to send. */
     size_t nunusable;
+    /* Whether anybody is sent the alerts about problems. */
+    bool is_monitored;
 };
 
 static const char *make_subject(const struct failures *all, struct kap_str topic, struct kap_str name)
@@ -97,9 +100,7 @@ static void on_unreached_alerts(void *ctx, const struct kap_unreached_alerts *u)
         /* If other handlers have got the alerts, an alert about the problem is only of use if somebody is sent it.
          * If all contacts have failed, NobodyReached alerts already. */
         const struct failures *all = ctx;
-        const bool needs_alert = u->has_reached_nobody
-                                     ? !kap_is_contact(u->name)
-                                     : kap_topics_has_handlers(all->api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC));
+        const bool needs_alert = u->has_reached_nobody ? !kap_is_contact(u->name) : all->is_monitored;
         add_failure(ctx, u->topic, u->name,
                     (struct failure){ .text = text.p, .cause = "", .needs_alert = needs_alert });
         return;
@@ -192,7 +193,10 @@ static void raise_silent_cell(void *ctx, const struct kap_silent_cell *cell)
 void kap_problems_check_handlers(const struct kap_api *api)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    KAP_AUTO_BUF struct kap_buf stand_in = { 0 };
     struct failures all = { api, arena };
+    all.is_monitored = kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) ||
+                       kap_topics_describe_stand_in(api->topics, &stand_in);
     const struct kap_validation_site site = kap_api_get_validation_site(api);
     kap_validate_stored_handlers(&site, raise_unusable_handler, &all);
     kap_alerts_each_stuck_handler(api->alerts, on_stuck_handler, &all);
@@ -206,8 +210,7 @@ void kap_problems_check_handlers(const struct kap_api *api)
             end++;
         raise_failure_group(all.v + first, end - first);
     }
-    if (!kap_topics_has_handlers(api->topics, KAP_STR(KAP_TASK_ALERTS_TOPIC)) &&
-        (kap_tasks_count(api->tasks).enabled || kap_topics_count_heartbeats(api->topics)))
+    if (!all.is_monitored && (kap_tasks_count(api->tasks).enabled || kap_topics_count_heartbeats(api->topics)))
         kap_problem_raise(
             KAP_PROBLEM_NOT_MONITORED, KAP_STR(""),
             "topic " KAP_TASK_ALERTS_TOPIC
