@@ -150,19 +150,26 @@ class Changes(Site):
         self.server.write('m v=0')
         self.expect('team problem', 'team recovery')
 
-    def test_a_correction_reaches_the_problem_that_waits_and_a_restart_keeps_it(self):
+    def make_a_problem_wait(self):
         self.start()
         self.statuses['team'] = 503
         self.add_handler('db', 'team', match='level=warning')
         self.refuse_a_page()
         wait_for('the problem waits', lambda: 'db:team' in self.server.log.read_text(), 30)
+
+    def test_a_problem_that_waits_outlasts_a_restart(self):
+        self.make_a_problem_wait()
         self.server.stop()
+        self.statuses['team'] = 200
         self.server.start()
+        self.expect('team problem')
+
+    def test_a_problem_that_waits_follows_the_correction_of_its_handler(self):
+        self.make_a_problem_wait()
         status, _ = self.server.request('PUT', '/kapacitor/v1/alerts/topics/db/handlers/team',
                                         {'id': 'team', 'kind': 'slack', 'match': 'level=warning', 'options': {'channel': 'right'}})
         self.assertEqual(status, 200)
         self.expect('right problem')
-        wait_for('the new process has found the problem', lambda: self.server.log.read_text().count('a problem has begun') == 2, 30)
         self.server.write('m v=0')
         self.expect('right problem', 'right recovery')
 
