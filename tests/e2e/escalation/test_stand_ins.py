@@ -79,7 +79,7 @@ class Choice(Site):
         self.add_handler('db', 'team', match='level=warning', group={'by': ['host'], 'wait': '1h'})
         self.add_handler('db', 'team2', match='level=warning')
         status = self.server.client('kapacitor', 'status')[1]
-        self.assertIn('Critical problems go to: the handler chat00 of the topic a00\n', status)
+        self.assertIn('Critical problems go to: the handler a00/chat00\n', status)
         self.refuse_a_page()
         self.expect('team problem')
         self.assertIn('The handler db/pager is failing', self.received[0][2])
@@ -101,6 +101,7 @@ class Choice(Site):
     def test_programs_get_nothing_and_the_first_person_hears_of_a_standing_problem(self):
         self.start()
         self.add_handler('a', 'program', 'post')
+        self.add_handler('a', 'not-enabled', 'smtp', options={'to': ['ann@example.org']})
         self.add_handler('db', 'missing', 'oncall')
         self.server.define('t', RULE + ".topic('db')")
         self.server.write('m v=2')

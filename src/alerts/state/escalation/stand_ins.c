@@ -17,6 +17,9 @@
 #define POLL_NS (5 * KAP_S)
 /* A stand-in counts as failed when its attempts have failed for this long. */
 #define FAILING_NS (20 * KAP_S)
+/* How long a new leader waits before it chooses for an earlier problem. After a start, the tasks and the load directory
+ * have yet to add their handlers. */
+#define LOADING_NS (10 * KAP_S)
 /* The most stand-ins of one problem. A service that returns after an outage gets all messages that have waited. */
 enum { STAND_INS_MAX = 3 };
 
@@ -149,9 +152,19 @@ static bool can_page_schedule(const struct search *s, struct kap_str schedule)
            s->ts->schedules.steps && kap_escalation_get_steps(s->ts, schedule, s->now_ns);
 }
 
+static bool is_service_enabled(struct kap_topics *ts, const struct kap_handler *h)
+{
+    struct kap_handler_env env;
+    struct kap_error ignored;
+    kap_topics_get_env(ts, h->type, &env);
+    return kap_service_choose(h->type, h->options, &env, &ignored) == KAP_OK;
+}
+
 static void offer_candidate(struct search *s, const struct candidate *c)
 {
-    if ((s->has_best && compare_candidates(c, &s->best) >= 0) || (c->schedule.n && !can_page_schedule(s, c->schedule)))
+    if (s->has_best && compare_candidates(c, &s->best) >= 0)
+        return;
+    if (c->handler && c->schedule.n == 0 ? !is_service_enabled(s->ts, c->handler) : !can_page_schedule(s, c->schedule))
         return;
     s->best = *c;
     s->has_best = true;
@@ -250,7 +263,7 @@ bool kap_topics_describe_stand_in(struct kap_topics *ts, struct kap_buf *out)
     if (has_one && s.best.schedule.n)
         kap_buf_addf(out, "the schedule %.*s", KAP_STR_ARG(s.best.schedule));
     else if (has_one)
-        kap_buf_addf(out, "the handler %s of the topic %s", s.best.handler->name->s, s.best.topic->name->s);
+        kap_buf_addf(out, "the handler %s/%s", s.best.topic->name->s, s.best.handler->name->s);
     kap_unlock(&ts->lock);
     return has_one;
 }
@@ -380,7 +393,10 @@ void kap_stand_ins_reconcile(struct kap_reconcile *v)
         nfailed += o->escalations[i].reached_nobody;
         nworking += !o->escalations[i].reached_nobody;
     }
-    if (!is_muted && nworking == 0 && nfailed < STAND_INS_MAX)
+    const int64_t leads_since_ns = v->ts->table.inherited_until_ns;
+    const bool is_loading = kap_alert_timestamps_latest(&o->timestamps) < leads_since_ns &&
+                            v->now_ns < leads_since_ns + LOADING_NS;
+    if (!is_muted && !is_loading && nworking == 0 && nfailed < STAND_INS_MAX)
         add_stand_in(v);
     if (!has_arrived)
         kap_reconcile_again(v, v->now_ns + POLL_NS);

@@ -35,7 +35,7 @@ struct kap_str kap_stand_in_get_name(struct kap_str id);
  * problems that wait for it. Returns NULL if the handler is gone, or must close its incidents where it opened them. */
 const struct kap_sym *kap_stand_in_get_present_options(struct kap_topics *ts, struct kap_str name);
 
-/* Appends the stand-in for problems that concern no topic or task, as in "the handler chat of the topic db". Returns
+/* Appends the stand-in for problems that concern no topic or task, as in "the handler db/chat". Returns
  * false if there is none, or if the topic of the problems has handlers. Any thread may call it, without the lock. */
 bool kap_topics_describe_stand_in(struct kap_topics *ts, struct kap_buf *out);
 
