@@ -172,8 +172,17 @@ class Sample:
             logins[f'Token {self.facts["token"]}'] = 200
         self.assertEqual({login: server.request('GET', '/kapacitor/v1/tasks', headers={'Authorization': login})[0] for login in logins}, logins)
 
+    def drop_own_problems(self):
+        """The samples have an open HandlerFails. Without a handler of its topic, it would go to the people whose pages are counted."""
+        for member in self.site.members:
+            (member.folder / 'load/handlers').mkdir(parents=True)
+            (member.folder / 'load/handlers/drop.yaml').write_text('{topic: kapacitor, id: drop, kind: publish, options: {topics: []}}')
+            section = f'[load]\n  enabled = true\n  dir = "{member.folder}/load"'
+            member.config.write_text(member.config.read_text().replace('[load]\n  enabled = false', section))
+
     def check_site(self, kind):
         members = self.open_site(kind)
+        self.drop_own_problems()
         self.start()
         self.assertEqual([member.member_id for member in members], self.facts['ids'])
         self.site.cluster.wait_alive()
