@@ -53,6 +53,8 @@ class WithTwilio(unittest.TestCase):
         cluster.start()
         if names[1:]:
             wait_one_view(cluster.join().members)
+        # Without a handler, the server's own problems would ring the phones too.
+        self.server.post('/alerts/topics/kapacitor/handlers', {'id': 'drop', 'kind': 'publish', 'options': {'topics': []}})
         for name, contacts in people.items():
             self.server.post('/oncall/people', {'id': name, 'contacts': contacts})
         if people:

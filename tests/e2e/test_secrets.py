@@ -221,7 +221,7 @@ class Secrets(unittest.TestCase):
         wait_for('each handler has failed', have_all_failed, 60)
         for name in 'query', 'prom', 'post':
             wait_for(f'the task {name} has failed', lambda n=name: REFUSAL in str(self.read(f'/explain/{n}')), 60)
-        for line in f'service=influxdb .*{REFUSAL}', *(f'discoverer={name} .*HTTP status 400' for name in DISCOVERERS):
+        for line in f'service=influxdb .*{REFUSAL}', *(f'discoverer={name} .*(HTTP status|answered) 400' for name in DISCOVERERS):
             wait_for(f'the log has {line}', lambda pattern=line: re.search(pattern, self.server.log.read_text()), 60)
         # Without OAuth, the mail server gets the password.
         self.post('/config/smtp/', {'set': {'oauth-client-id': '', 'oauth-client-secret': '', 'oauth-token-url': ''}})
