@@ -3156,6 +3156,7 @@ paths:
       operationId: defineOnCall
       tags: [on call]
       summary: Define a person or a schedule, or replace the one with the same ID.
+      description: 'The `repeat` of a schedule is a duration or `never`. Default: `30m`.'
       parameters:
       - {$ref: '#/components/parameters/ifVersion'}
       requestBody:

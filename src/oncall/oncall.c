@@ -385,6 +385,15 @@ static void make_key(enum kap_oncall_kind kind, struct kap_str id, struct kap_bu
     kap_buf_addf(ret, "%s/%.*s", kind_names[kind], KAP_STR_ARG(id));
 }
 
+/* Returns a stored definition as the API shows it, or NULL if it is no JSON. The caller owns the result. */
+static json_t *decode_stored(struct kap_str text)
+{
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    kap_on_call_normalize_keys(json);
+    kap_schedule_decode_stored(json);
+    return json;
+}
+
 /* The registry's callback that parses a stored definition into a struct parsed. Values that only earlier releases
  * accepted keep their meaning, and are logged. */
 static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_str text, void **ret,
@@ -394,8 +403,7 @@ static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_st
     struct kap_str id;
     if (!split_key(key, &kind, &id))
         return kap_fail(err, KAP_EINVAL, "this version does not know the kind of a definition");
-    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
-    kap_on_call_normalize_keys(json);
+    json_t *json = decode_stored(text);
     json_t *problems = kap_on_call_migrate(json);
     for (size_t i = 0; i < json_array_size(problems); i++)
         kap_log(KAP_LOG_WARN, "oncall", "a stored definition must be corrected", kap_kv_n("id", key),
@@ -495,6 +503,8 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
         st = kap_wrap(err, "schedule: \"calendar\"");
     if (st == KAP_OK)
         st = check_host_access(&p, access, err);
+    if (p.schedule)
+        kap_schedule_encode_stored(json);
     if (st == KAP_OK)
         st = store_definition(o, kind, get_parsed_id(&p), json, err);
     if (st == KAP_OK && ret_id)
@@ -520,9 +530,7 @@ json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
     make_key(kind, id, &key);
     if (kap_definitions_get(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) != KAP_OK)
         return NULL;
-    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
-    kap_on_call_normalize_keys(json);
-    return json;
+    return decode_stored(kap_buf_str(&text));
 }
 
 static bool is_among(const struct kap_oncall *o, struct kap_people people, const struct person *person)

@@ -9,6 +9,8 @@
 
 #include <stdio.h>
 
+#define DEFAULT_REPEAT_NS (30 * KAP_MINUTE)
+
 /* --- Rotations --- */
 
 /* Reads one ID, or a list of 1 to `max_people` IDs. */
@@ -173,10 +175,20 @@ static enum kap_status read_rotations(struct kap_schedule *s, const json_t *list
     return KAP_OK;
 }
 
+static bool says_never(const json_t *repeat)
+{
+    return kap_str_is(kap_on_call_get_text(repeat), "never");
+}
+
 static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, struct kap_error *err)
 {
-    if (v && (kap_on_call_read_after(v, &s->repeat_ns, err) != KAP_OK || s->repeat_ns < KAP_S))
-        return KAP_FAIL_AT_KEY(err, "repeat", "\"repeat\" must be a duration like \"30m\", of one second at least");
+    if (!v)
+        s->repeat_ns = DEFAULT_REPEAT_NS;
+    else if (says_never(v))
+        s->repeat_ns = 0;
+    else if (kap_on_call_read_after(v, &s->repeat_ns, err) != KAP_OK || s->repeat_ns < KAP_S)
+        return KAP_FAIL_AT_KEY(err, "repeat",
+                               "\"repeat\" must be \"never\" or a duration like \"30m\", of one second at least");
     return KAP_OK;
 }
 
@@ -209,6 +221,22 @@ enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret,
     }
     *ret = s;
     return KAP_OK;
+}
+
+void kap_schedule_encode_stored(json_t *definition)
+{
+    if (!says_never(json_object_get(definition, "repeat")))
+        return;
+    json_object_set_new(definition, "about", json_pack("{s:s}", "repeat", "never"));
+    json_object_del(definition, "repeat");
+}
+
+void kap_schedule_decode_stored(json_t *definition)
+{
+    if (!says_never(json_object_get(json_object_get(definition, "about"), "repeat")))
+        return;
+    json_object_set_new(definition, "repeat", json_string("never"));
+    json_object_del(definition, "about");
 }
 
 void kap_schedule_free(struct kap_schedule *s)

@@ -5,9 +5,10 @@
  *                    {"people": ["dan"], "hours": "mon-fri 09:00-17:00"}],
  *      "steps": [{"notify": "on-call"}, {"notify": ["eva"], "after": "5m"}, {"notify": "everybody", "after": "15m"}]}
  *
- * Further keys are "repeat", the delay after the last step until the steps begin again, and "user-agent", for requests
- * for the calendar. "notify" may also be "next", for those on call next, or {"schedule": ID}, for another schedule. The
- * default steps notify "on-call" at once, "next" at 5 minutes, and "everybody" at 10 minutes.
+ * "repeat" is the delay after the last step until the steps begin again, by default 30 minutes, or "never".
+ * "user-agent" is for requests for the calendar. "notify" may also be "next", for those on call next, or {"schedule":
+ * ID}, for another schedule. The default steps notify "on-call" at once, "next" at 5 minutes, and "everybody" at 10
+ * minutes.
  *
  * An override, which puts a person on call for a limited time, has precedence. Then comes an entry of the calendar, and
  * then the last rotation that applies. A round is one pass through the steps for an alert.
@@ -91,6 +92,11 @@ struct kap_duties {
 /* Parses a schedule in the format above, in which the key "schedule" may replace "id". The caller frees the result. */
 enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret, struct kap_error *err);
 void kap_schedule_free(struct kap_schedule *s); /* Accepts NULL. */
+/* These convert a definition, in place, to its stored form and back. "repeat": "never" is stored within the member
+ * "about". A member of release 0.7.0 would refuse that value, and so lose the schedule with all its pages. It skips
+ * "about", and does not repeat a schedule without "repeat". */
+void kap_schedule_encode_stored(json_t *definition);
+void kap_schedule_decode_stored(json_t *definition);
 
 /* Stores in `ret` the people who are on call at `time_ns`, and returns their number, which may be 0. Among overlapping
  * `overrides` the last in the list wins. The duties of `calendar` must be sorted by time, and any two must have the

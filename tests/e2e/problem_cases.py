@@ -619,7 +619,8 @@ def page_an_unknown_schedule(scene):
 def sleep_through_all_steps(scene):
     scene.start()
     scene.first.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'post', 'options': {'url': scene.open_sink().url}}]})
-    scene.first.post('/oncall/schedules', {'id': 'db', 'steps': [{'notify': 'on-call'}, {'notify': 'everybody', 'after': '1s'}], 'rotations': [{'people': ['ann']}]})
+    scene.first.post('/oncall/schedules', {'id': 'db', 'steps': [{'notify': 'on-call'}, {'notify': 'everybody', 'after': '1s'}], 'rotations': [{'people': ['ann']}],
+                                           'repeat': 'never'})
     scene.first.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
     scene.define('t', RULE)
     scene.first.write('m v=2')

@@ -266,8 +266,8 @@ KIND(NOBODY_REACHED, "NobodyReached", "of/schedule", CLUSTER, CRITICAL, 0, VARIE
 KIND(NOBODY_ANSWERED, "NobodyAnswered", "of/schedule", CLUSTER, WARNING, 0, NEVER, POLLED,
      "A critical alert of {subject} [has/had] run out of steps",
      "All steps of the [escalation](../guides/oncall.md#escalation) were taken, and nobody has acknowledged the alert. "
-     "Its schedule has no `repeat`, so nobody is paged again.",
-     "Attend to the alert, and acknowledge it. Add `repeat: 30m` to the schedule.")
+     "Its schedule says `repeat: never`, so nobody is paged again.",
+     "Attend to the alert, and acknowledge it. Remove `repeat: never` from the schedule.")
 KIND(ALERTS_FILTERED, "AlertsFiltered", "of", CLUSTER, WARNING, 0, NEVER, POLLED,
      "No handler of the topic {subject} [matches/matched] an alert",
      "The `match` of every handler is false for an open alert.",

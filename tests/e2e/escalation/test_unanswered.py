@@ -100,11 +100,11 @@ class Unanswered(unittest.TestCase):
 
     def test_everybody_is_paged_and_the_end_of_the_steps_is_reported(self):
         self.start()
-        self.set_schedule(('next', '3s'), ('everybody', '6s'))
+        self.set_schedule(('next', '3s'), ('everybody', '6s'), repeat='never')
         self.server.write('disk,host=db-1 used=97')
         wait_equal('all steps', lambda: sorted(self.list_paged()), ['ann', 'ann', 'ben', 'ben'])
         wait_for('the warning', lambda: self.list_problems() == ['NobodyAnswered'])
-        self.assertIn('warning: the schedule db has no further step and no `repeat`', self.server.client('kapacitor', 'oncall', 'check')[1])
+        self.assertIn('warning: the schedule db has no further step and `repeat: never`', self.server.client('kapacitor', 'oncall', 'check')[1])
         report = self.server.get('/alerts/report')
         self.assertEqual((report['open'][0]['pages'], report['pages'], sum(r['pages'] for r in report['receivers'])), (4, 4, 4))
         self.set_schedule(('next', '1h'), ('everybody', '2h'), repeat='1s')

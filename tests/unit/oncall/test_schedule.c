@@ -186,15 +186,39 @@ TEST(keys_are_not_case_sensitive)
     struct kap_error err;
     json_t *json;
     OK(kap_on_call_read_file(KAP_STR("Zone: Asia/Tokyo\nROTATIONS: [{People: 007, Hours: '09:00-17:00'}]\n"
-                                     "Steps: [{Notify: next, After: 1m}]\nRepeat: 30m\n"),
+                                     "Steps: [{Notify: next, After: 1m}]\nRepeat: 20m\n"),
                              KAP_STR("db"), &json, &err),
        &err);
     OK(kap_schedule_read(json, &s, &err), &err);
     assert_string_equal(who(s, "2027-01-06T00:00:00Z"), "007");
     assert_int_equal(s->steps[0].after_ns, KAP_MINUTE);
-    assert_int_equal(s->repeat_ns, 30 * KAP_MINUTE);
+    assert_int_equal(s->repeat_ns, 20 * KAP_MINUTE);
     kap_schedule_free(s);
     json_decref(json);
+}
+
+static int64_t read_repeat(const json_t *json)
+{
+    struct kap_schedule *s;
+    struct kap_error err;
+    OK(kap_schedule_read(json, &s, &err), &err);
+    const int64_t repeat_ns = s->repeat_ns;
+    kap_schedule_free(s);
+    return repeat_ns;
+}
+
+TEST(steps_repeat_unless_the_schedule_says_never)
+{
+    json_auto_t *json = json_pack("{s:s, s:[{s:s}]}", "id", "db", "rotations", "people", "ann");
+    assert_int_equal(read_repeat(json), 30 * KAP_MINUTE);
+    json_object_set_new(json, "repeat", json_string("never"));
+    assert_int_equal(read_repeat(json), 0);
+
+    json_auto_t *stored = json_deep_copy(json);
+    kap_schedule_encode_stored(stored);
+    assert_null(json_object_get(stored, "repeat")); /* Release 0.7.0 would refuse the schedule. */
+    kap_schedule_decode_stored(stored);
+    assert_true(json_equal(stored, json));
 }
 
 TEST(mistakes_are_named)

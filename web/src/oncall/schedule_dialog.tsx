@@ -41,7 +41,7 @@ const toDurationChoices = (none: string, minutes: number[]): Choice[] => [
   ...minutes.map((n): Choice => [`${n}m`, `${n} minute${n > 1 ? 's' : ''}`])
 ]
 const STEP_DELAYS = toDurationChoices('At once', [1, 2, 5, 10, 15, 20, 30, 45, 60])
-const REPEAT_DELAYS = toDurationChoices('Never', [5, 10, 15, 30, 60])
+const REPEAT_DELAYS: Choice[] = [...toDurationChoices('30 minutes (default)', [5, 10, 15, 60]), ['never', 'Never']]
 
 /* Browsers do not list UTC, nor every name that a stored schedule may have. */
 const listZones = (current: string): Choice[] =>
@@ -264,7 +264,7 @@ export function ScheduleDialog({
         <PresetField
           {...getFieldProps(scheduleFields, 'repeat')}
           label="Repeat the steps after"
-          help="It counts from the last step. Without it, an alert that nobody answers stops paging."
+          help="It counts from the last step. With “Never”, an alert that nobody answers stops paging."
           choices={REPEAT_DELAYS}
         />
       </Collapsible>

@@ -7,12 +7,10 @@ export type ScheduleDraft = Options & { rotations?: Options[]; steps?: Options[]
 
 export const STEP_NAMES: Record<string, string> = { 'on-call': 'Who is on call', next: 'Who is next', everybody: 'Everybody' }
 
-/* Returns a schedule that repeats its steps, so that an unanswered alert keeps paging. */
 export const createFirstSchedule = (people: string[]): ScheduleDraft => ({
   id: 'ops',
   zone: getBrowserZone(),
-  rotations: [{ people }],
-  repeat: '30m'
+  rotations: [{ people }]
 })
 
 export const splitNames = (value: unknown): string[] =>

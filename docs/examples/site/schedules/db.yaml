@@ -1,4 +1,3 @@
 zone: Europe/Berlin
 rotations:
   - {people: [ann, ben], change: 'mon 09:00', from: 2020-01-06}
-repeat: 30m

@@ -387,7 +387,7 @@ void kap_unreached_write_text(const struct kap_unreached_alerts *u, struct kap_b
     else if (u->why == KAP_UNREACHED_HANDOVER)
         kap_buf_adds(out, "nobody was reached to take over or help with ");
     else if (u->why == KAP_UNREACHED_EXHAUSTED)
-        kap_buf_addf(out, "the schedule %.*s has no further step and no `repeat`, and nobody has acknowledged ",
+        kap_buf_addf(out, "the schedule %.*s has no further step and `repeat: never`, and nobody has acknowledged ",
                      KAP_STR_ARG(u->name));
     else if (u->why == KAP_UNREACHED_PEOPLE)
         kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
