@@ -115,7 +115,6 @@ MISTAKES = [
     (query(rest='.period(10m).every(1m)') + LASTING.format('"v"'), 'each batch of 1 point'),
     (MEMORY + '|window().periodCount(3).everyCount(1)|stateCount(lambda: "used_percent" > 90)' + alert('"state_count" > 4'), 'of 3 points'),
     (MEMORY + WINDOW + "|count('used_percent')" + alert('"count" < 1'), '|barrier().idle(1m)'),
-    (select('errors') + '.rare()' + WINDOW + "|count('v')" + alert('"count" > 100'), '|barrier().idle(1m)'),
     (MEMORY + alert() + '|barrier().idle(5m).delete(TRUE)', 'put it above'),
     (query('used AS v') + '.fill(0)' + HIGH, 'fill() has no effect'),
     (query() + ".groupBy('used')" + HIGH, 'takes only tags'),
@@ -208,6 +207,7 @@ SCRIPT_MISTAKES = [
 SOUND_RULES = [
     query('used AS v', '.period(10m).every(1m)') + LASTING.format('"v"'),
     query(rest='.period(10m).every(1m)') + LASTING.format('"v"').replace('.unit', '.acrossBatches().unit'),
+    select('errors') + '.rare()' + WINDOW + "|count('v')" + alert('"count" > 100'),
     MEMORY + '|barrier().idle(1m)' + WINDOW + "|count('used_percent')" + alert('"count" < 1'),
     MEMORY + WINDOW + "|count('used_percent')" + alert('"count" < 3'),
     query('sum(n) AS v') + '.groupBy(time(1m)).fill(0).align()' + HIGH,

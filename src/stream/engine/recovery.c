@@ -221,8 +221,8 @@ static bool is_running(const struct kap_task *t)
 }
 
 /* Fires the task's timers up to `until_ns` during the replay, if the task's input is known to be complete. Only stats()
- * nodes have timers in the past. Timers after the task's start must not fire, although a position can lie in the future
- * after a clock was set back. */
+ * and window() nodes have timers in the past. Timers after the task's start must not fire, although a position can lie
+ * in the future after a clock was set back. */
 static void replay_timers(const struct kap_lagging_task *b, int64_t until_ns)
 {
     struct kap_task *t = b->task;

@@ -225,6 +225,9 @@ struct kap_instance {
     bool hides_errors;
     /* The instance only builds state from past points. It cannot end alerts, so it must not declare groups gone. */
     bool is_backfilling;
+    /* The current message stems from a window that the silence of its series has cut short. It may raise the level of
+     * an alert, but does not lower it: the low count of a host that has died is no recovery. */
+    bool is_cut_short;
     /* The path of the current message. It is recorded only on the slow path. */
     const struct kap_message_cause *cause;
     /* The trace that follows a sample of the messages, or NULL. */

@@ -29,9 +29,9 @@ static void check_state_limit(struct review *r, const struct timing *batch)
                                        : review_format_duration(r, batch->period_ns));
 }
 
-/* --- Windows that only a point can close --- */
+/* --- Windows without points --- */
 
-static bool needs_point_to_close(struct review *r, const struct kap_graph_node *node)
+static bool skips_empty_windows(struct review *r, const struct kap_graph_node *node)
 {
     return node->type == &kap_node_window && review_get_number(node, "period") > 0 &&
            !review_has_above(r, node, &kap_node_barrier);
@@ -42,15 +42,6 @@ static const char *suggest_barrier(struct review *r, const struct kap_graph_node
     const int64_t every_ns = review_get_number(window, "every");
     return kap_arena_printf(r->arena, "add |barrier().idle(%s) above the window",
                             review_format_duration(r, every_ns > 0 ? every_ns : review_get_number(window, "period")));
-}
-
-static void check_rare_window(struct review *r, const struct flow *input)
-{
-    if (input->is_rare && needs_point_to_close(r, r->node) && review_get_number(r->node, "every") > 0 &&
-        review_has_below(r, r->node, &kap_node_alert))
-        review_add_hint(r, NULL, "intervals",
-                        "the last points of a burst wait in the window until the next rare point arrives; %s",
-                        suggest_barrier(r, r->node));
 }
 
 /* Returns whether the condition is true for no count but 0. */
@@ -70,7 +61,7 @@ static void check_zero_count(struct review *r)
 {
     static const char *const levels[] = { "info", "warn", "crit" };
     const struct kap_graph_node *count = r->node->parents[0];
-    if (count->type != &kap_node_count_field || !needs_point_to_close(r, count->parents[0]))
+    if (count->type != &kap_node_count_field || !skips_empty_windows(r, count->parents[0]))
         return;
     for (size_t i = 0; i < KAP_COUNT(levels); i++) {
         const struct kap_expr *condition = *(const struct kap_expr *const *)review_get_property(r, levels[i]);
@@ -96,8 +87,6 @@ void review_check_batches(struct review *r, const struct flow *input)
     const struct kap_node_type *type = r->node->type;
     if (type == &kap_node_state_duration || type == &kap_node_state_count)
         check_state_limit(r, &input->timing);
-    else if (type == &kap_node_window)
-        check_rare_window(r, input);
     else if (type == &kap_node_alert)
         check_zero_count(r);
     else if (type == &kap_node_barrier)

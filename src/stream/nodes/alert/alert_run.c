@@ -70,7 +70,7 @@ static void send_event(struct kap_node *n, struct state *s, struct group *g, con
         alert_collect(n, s, g, ev);
 }
 
-/* Returns true if the verdict must be ignored because a window above the node is not full yet, or because its group is
+/* Returns true if the verdict must be ignored because a window above the node is not full, or because its group is
  * retired. */
 static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
                                const struct kap_alert_verdict *v, int64_t end_ns)
@@ -78,7 +78,8 @@ static bool is_verdict_ignored(struct kap_node *n, struct state *s, struct group
     const bool is_ignored = (s->count_warmup.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
                             (s->period_warmup.span_ns && alert_lacks_points(n, s, g, v, end_ns)) ||
                             (v->level < alert_current_level(g) &&
-                             kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns)) ||
+                             (n->instance->is_cut_short ||
+                              kap_succession_is_warming_up(n, kg, g->alerted->first_ns, end_ns))) ||
                             (v->level != KAP_LEVEL_OK && kap_lifecycle_is_retired(n->instance, kg));
     if (is_ignored && g->kind == ALERTED) /* The alert still has data. */
         alert_note_data(n, s, g, kg, end_ns, g->event_level);

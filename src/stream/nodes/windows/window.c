@@ -11,6 +11,10 @@
  * *Progress* is a message which says that the time of the data has advanced although no point has arrived. It may emit
  * a window early.
  *
+ * A window that feeds only alerts is also emitted once its group is *silent*, so that the last burst of a series does
+ * not wait for a point that may never come. Points that still arrive for such a window are added to it, and it is
+ * emitted again. One timer of the node checks all groups, by the arrival times that the runtime records anyway.
+ *
  * Two kinds of points are dropped as errors: those from long before the window (is_imported()), and those from a host
  * whose clock is ahead, which would close the window for other hosts (is_premature()). "Ahead" means by more than
  * KAP_AHEAD_NS, ten minutes. Both tests depend only on the group's state and on kap_node_now(), so all replicas of the
@@ -23,13 +27,30 @@
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/aggregates/reduce.h"
 #include "stream/engine/control_entries.h"
+#include "stream/runtime/group_lifecycle/group_lifecycle.h"
+#include "stream/runtime/group_lifecycle/time_limits.h"
 #include "stream/runtime/instance.h"
+#include "stream/runtime/plan.h"
 #include "stream/runtime/window_ring.h"
 #include "stream/runtime/rows.h"
+
+#include <assert.h>
 
 /* Older versions are still read. Version 1 stored points one by one, 2 lacked `was_emitted_early`, and 3 lacked
  * `keeps_late_points`. */
 enum { SNAPSHOT_VERSION = 4 };
+
+/* Snapshots have these flags in the upper half of `emitted_points`, which release 0.7.0 ignores. */
+#define SAVED_SILENT (UINT64_C(1) << 32)
+#define SAVED_FOLLOWS_SILENCE (UINT64_C(1) << 33)
+
+/* How long a silent window waits for late points after its end, and after the task could not get input. */
+#define GRACE_NS (30 * KAP_S)
+/* Silence does not emit a window that had ended this long before it was loaded. A snapshot may have the last windows of
+ * hosts that were removed months ago, and these must not page. */
+#define STALE_NS (24 * KAP_HOUR)
+/* The shortest time between two checks for silent groups. */
+#define CHECK_STEP_MIN_NS (5 * KAP_S)
 
 /* A reason for dropped points, which is shown to users who ask why a node emits nothing. */
 #define BETWEEN_WINDOWS "it lies between two windows, as they are shorter than their interval"
@@ -60,6 +81,10 @@ struct state {
     uint64_t back_ns;
     /* A point at least this far after the end may come from a clock that is ahead. */
     uint64_t jump_ns;
+    /* A group is silent after this time without data. It is 0 if silence closes no window of this node. */
+    int64_t silence_ns;
+    /* The time of the next check for silent groups, or 0 if none is scheduled. */
+    int64_t check_ns;
     /* The interned tag name "host". */
     const struct kap_sym *host;
     /* A window has left out fields, so snapshots must say which were kept. */
@@ -70,13 +95,21 @@ struct state {
     bool is_shifted;
 };
 
+enum __attribute__((packed)) phase {
+    PHASE_NEW,    /* The group has had no point or barrier. */
+    PHASE_OPEN,   /* It has a window. */
+    PHASE_SILENT, /* The group has fallen silent, and needs no check until its next point. */
+};
+
 /* The window of one group. */
 struct group {
-    /* The group has had a point or a barrier. */
-    bool is_started;
-    /* The window has already been emitted because of progress, although no point after its end has arrived yet. */
+    enum phase phase;
+    /* Progress or silence has emitted the window, although no point after its end has arrived yet. */
     bool was_emitted_early;
-    /* The previous window was emitted by progress or a barrier, and had `emitted_points` points. Those after them in
+    /* Silence has closed the previous window. So the series comes in bursts, and a further silence cuts nothing short.
+     */
+    bool follows_silence;
+    /* The previous window was emitted early or by a barrier, and had `emitted_points` points. Those after them in
      * the ring have arrived since, and stay for the next window even if they are too old for it. */
     bool keeps_late_points;
     uint32_t emitted_points;
@@ -120,6 +153,41 @@ static enum kap_status precheck_config(const struct kap_graph_node *node, struct
     return check_period(c, err);
 }
 
+/* Returns for each node index whether that node is `from` or below it. The caller frees the array. */
+static bool *find_nodes_below(const struct kap_graph_node *from)
+{
+    const struct kap_graph *graph = from->graph;
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(from->graph);
+    bool *is_below = KAP_ARRAY(bool, graph->n);
+    is_below[from->index] = true;
+    for (size_t i = 0; i < graph->n; i++)
+        for (size_t k = 0; k < sorted[i]->nparents; k++)
+            is_below[sorted[i]->index] |= is_below[sorted[i]->parents[k]->index];
+    return is_below;
+}
+
+/* Returns whether the node's windows are emitted when their group is silent. Data that are written elsewhere keep their
+ * times, and a barrier above says itself when windows close. Nodes that merge groups or streams have gone on without
+ * the silent group, and would take its late window for the result of all. */
+static bool closes_when_silent(const struct kap_graph_node *node)
+{
+    const struct config *c = node->config;
+    if (c->period_ns <= 0 || c->every_ns <= 0 || c->every_ns > GAP_MAX_NS || !kap_serves_only_alerts(node))
+        return false;
+    for (const struct kap_graph_node *above = node; above->nparents; above = above->parents[0])
+        if (above->type->run && above->type->run->emits_without_data)
+            return false;
+    KAP_AUTO_FREE bool *is_below = find_nodes_below(node);
+    bool has_alert = false;
+    for (size_t i = 0; i < node->graph->n; i++) {
+        const struct kap_node_type *type = node->graph->nodes[i]->type;
+        if (is_below[i] && (type == &kap_node_union || (type->run && type->run->grouping)))
+            return false;
+        has_alert |= is_below[i] && type->has_handlers;
+    }
+    return has_alert;
+}
+
 static enum kap_status open_window(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
@@ -134,6 +202,8 @@ static enum kap_status open_window(struct kap_node *n, void *state, struct kap_e
     s->late_ns = (uint64_t)KAP_MAX(s->cfg->period_ns, s->max_wait_ns);
     s->jump_ns = s->cfg->every_ns < KAP_AHEAD_NS ? (uint64_t)KAP_AHEAD_NS - (uint64_t)s->cfg->every_ns : 0;
     s->back_ns = KAP_MIN(s->late_ns, (uint64_t)s->max_wait_ns + (uint64_t)KAP_AHEAD_NS);
+    if (closes_when_silent(kap_node_graph(n)))
+        s->silence_ns = KAP_MAX(MISSED_REPORTS * s->cfg->every_ns, GRACE_NS);
     s->host = kap_sym_c("host");
     s->has_gaps = s->cfg->every_ns > s->cfg->period_ns;
     const struct kap_graph *graph = kap_node_graph(n)->graph;
@@ -174,11 +244,40 @@ static int64_t add_saturating(int64_t t_ns, int64_t d_ns)
     return !__builtin_add_overflow(t_ns, d_ns, &sum_ns) ? sum_ns : d_ns < 0 ? INT64_MIN : INT64_MAX;
 }
 
-/* Starts the first window of a group, whose first message has the time `t_ns`, and computes when it is due. */
-static void start_window(const struct kap_node *n, const struct config *c, struct group *g, const struct kap_sym *name,
-                         int64_t t_ns)
+/* Returns the first moment for a check for silent groups from `due_ns` on. Checks happen at multiples of a step, so all
+ * replicas close a window at the same moment, whenever they have started. Adding the node's index gives the windows of
+ * a task a fixed order. */
+static int64_t round_to_check(const struct kap_node *n, const struct state *s, int64_t due_ns)
 {
-    g->is_started = true;
+    const int64_t step_ns = KAP_MAX(s->cfg->every_ns / 4, CHECK_STEP_MIN_NS);
+    const int64_t steps = (clamp_time(due_ns, TIME_MAX_NS) + step_ns - 1) / step_ns;
+    return steps * step_ns + (int64_t)kap_node_graph(n)->index;
+}
+
+/* Schedules a check at `due_ns` or soon after, unless an earlier one is scheduled. */
+static void request_check(struct kap_node *n, struct state *s, int64_t due_ns)
+{
+    const int64_t at_ns = round_to_check(n, s, due_ns);
+    if (s->check_ns && s->check_ns <= at_ns)
+        return;
+    s->check_ns = at_ns;
+    kap_node_set_timer(n, 1, at_ns);
+}
+
+/* Schedules the check for a group that gets its first message, or the first after a silence. */
+static void watch_for_silence(struct kap_node *n, struct state *s)
+{
+    const uint32_t arrival_s = n->instance->arrival_s;
+    if (s->silence_ns)
+        request_check(n, s, (arrival_s ? arrival_s * KAP_S : kap_node_now(n)) + s->silence_ns);
+}
+
+/* Starts the first window of a group, whose first message has the time `t_ns`, and computes when it is due. */
+static void start_window(struct kap_node *n, struct state *s, struct group *g, const struct kap_sym *name, int64_t t_ns)
+{
+    const struct config *c = s->cfg;
+    watch_for_silence(n, s);
+    g->phase = PHASE_OPEN;
     g->name = name;
     if (c->period_ns)
         g->runs_ahead = kap_node_is_far_ahead(n, t_ns);
@@ -251,8 +350,18 @@ static inline void emit_due(struct kap_node *n, struct state *s, struct group *g
     emit_window(n, s, g, kg, g->next_emit_ns);
 }
 
-/* Advances a window by time to `t_ns`. If it is due, emits it (unless progress has already done so), and starts the
- * next one. */
+/* Emits the open window before a point after its end has arrived. */
+static void emit_early(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+{
+    g->was_emitted_early = true;
+    emit_due(n, s, g, kg);
+    g->keeps_late_points = true;
+    g->emitted_points = (uint32_t)g->ring.n;
+    update_charge(n, s, g);
+}
+
+/* Advances a window by time to `t_ns`. If it is due, emits it (unless it was emitted early), and starts the next
+ * one. */
 static void advance_time(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t t_ns)
 {
     const struct config *c = s->cfg;
@@ -260,6 +369,7 @@ static void advance_time(struct kap_node *n, struct state *s, struct group *g, s
         return;
     const bool was_emitted_early = g->was_emitted_early;
     g->was_emitted_early = false;
+    g->follows_silence &= was_emitted_early;
     if (c->every_ns == 0) {
         kap_ring_pop_before(&g->ring, add_saturating(t_ns, 1 - c->period_ns));
         emit_window(n, s, g, kg, t_ns);
@@ -399,6 +509,122 @@ static __attribute__((noinline)) bool admit_unusual_point(struct kap_node *n, st
     return true;
 }
 
+/* --- Silent groups --- */
+
+/* Returns the time of the window's last point, or of its end if it is empty. */
+static int64_t get_last_time(const struct group *g)
+{
+    return clamp_time(g->ring.n ? kap_ring_last_time(&g->ring) : g->next_emit_ns, TIME_MAX_NS);
+}
+
+/* Returns when silence closes the open window of a group whose data last arrived in the second `arrival_s`. The
+ * window's end is counted from that arrival, because the clock of the sender may be wrong. */
+static int64_t compute_closing_time(const struct state *s, const struct group *g, int64_t arrival_s)
+{
+    assert(g->phase == PHASE_OPEN);
+    const int64_t rest_ns = clamp_time(g->next_emit_ns, TIME_MAX_NS) - get_last_time(g);
+    const int64_t wait_ns = clamp_time(KAP_MIN(rest_ns, s->max_wait_ns), GAP_MAX_NS) + GRACE_NS;
+    return arrival_s * KAP_S + KAP_MAX(s->silence_ns, wait_ns);
+}
+
+/* Marks the group as silent, and emits its window unless that is empty or has been emitted. */
+static void close_silent_window(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg)
+{
+    g->phase = PHASE_SILENT;
+    if (g->was_emitted_early || !g->ring.n ||
+        kap_ring_newest_time(&g->ring) < add_saturating(g->next_emit_ns, -s->cfg->period_ns))
+        return;
+    const bool was_cut_short = n->instance->is_cut_short;
+    n->instance->is_cut_short |= !g->follows_silence;
+    emit_early(n, s, g, kg);
+    n->instance->is_cut_short = was_cut_short;
+}
+
+/* Returns whether silence would have closed the window before the time `t_ns`, had the data arrived on time. Such a gap
+ * in a backlog counts as silence, so that late data give the same events as punctual ones, and as a backtest. */
+static inline bool is_after_gap(const struct kap_node *n, const struct state *s, const struct group *g, int64_t t_ns)
+{
+    return s->silence_ns && is_later_by(t_ns, g->next_emit_ns, GRACE_NS - KAP_S) && g->phase == PHASE_OPEN &&
+           !g->was_emitted_early && t_ns >= round_to_check(n, s, compute_closing_time(s, g, get_last_time(g) / KAP_S));
+}
+
+/* Closes the group's window if that is due. Returns when to check the group again, or INT64_MAX. */
+static int64_t check_group(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t now_ns)
+{
+    if (g->phase != PHASE_OPEN)
+        return INT64_MAX;
+    if (n->arrivals_s[kg->index] * KAP_S > now_ns + GRACE_NS) { /* The clock was set back. */
+        kap_node_prepare_change(n, kg);
+        n->arrivals_s[kg->index] = (uint32_t)(now_ns / KAP_S);
+    }
+    const int64_t silent_ns = n->arrivals_s[kg->index] * KAP_S + s->silence_ns;
+    if (silent_ns > now_ns)
+        return silent_ns;
+    const int64_t closing_ns = compute_closing_time(s, g, n->arrivals_s[kg->index]);
+    if (closing_ns > now_ns)
+        return closing_ns;
+    kap_node_prepare_change(n, kg);
+    n->instance->arrival_s = n->arrivals_s[kg->index]; /* The window is no newer than its last point. */
+    close_silent_window(n, s, g, kg);
+    kap_arena_reset(kap_node_scratch(n));
+    return INT64_MAX;
+}
+
+/* Returns whether senders may still hold points that the task could not take: the server was down or paused when the
+ * check was due at `due_ns`, has refused writes, or is behind in Kafka. */
+static bool may_lack_input(const struct kap_node *n, int64_t due_ns, int64_t now_ns)
+{
+    const int64_t blocked_ns = KAP_MAX(kap_node_find_refused_write(n, now_ns), kap_node_find_input_lag(n, now_ns));
+    return now_ns - due_ns > CHECK_STEP_MIN_NS || (blocked_ns && now_ns - blocked_ns < GRACE_NS);
+}
+
+/* Closes the windows of silent groups, and schedules the next check unless all are closed. A backfill closes none,
+ * because its alert nodes would not see them. */
+static void on_timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+{
+    struct state *s = state;
+    const int64_t due_ns = s->check_ns;
+    s->check_ns = 0;
+    if (n->instance->is_backfilling || now_ns >= TIME_MAX_NS)
+        return;
+    if (may_lack_input(n, due_ns, now_ns)) {
+        request_check(n, s, now_ns + GRACE_NS);
+        return;
+    }
+    int64_t next_ns = INT64_MAX;
+    struct kap_group *kg;
+    void *gs;
+    for (uint32_t i = 0; !kap_instance_has_failed(n->instance) && kap_node_next_group(n, &i, &kg, &gs);) {
+        const int64_t again_ns = check_group(n, s, gs, kg, now_ns);
+        next_ns = KAP_MIN(next_ns, again_ns);
+    }
+    if (next_ns < INT64_MAX)
+        request_check(n, s, next_ns);
+}
+
+/* Ends the silence of a group, before it gets a point with the time `t_ns`. If that belongs to the closed window, the
+ * window is open again, so that an agent which has buffered a part of a burst still has the whole burst counted. */
+static __attribute__((noinline)) void end_silence(struct kap_node *n, struct state *s, struct group *g, int64_t t_ns)
+{
+    g->phase = PHASE_OPEN;
+    if (t_ns >= g->next_emit_ns)
+        g->follows_silence = true;
+    else if (g->was_emitted_early)
+        g->was_emitted_early = g->keeps_late_points = false;
+    watch_for_silence(n, s);
+}
+
+/* Keeps silence from emitting the last window of a series that has changed a tag, as its new group takes over the
+ * alert. That window would open the alert again in the former group, where no later point can end it. */
+static void settle_succession(struct kap_node *n, void *state, struct kap_group *former, struct kap_group *successor)
+{
+    struct group *g = former && ((const struct state *)state)->silence_ns ? kap_node_find_state(n, former) : NULL;
+    if (!g || g->phase != PHASE_OPEN || !kap_lifecycle_has_open_alert(n->instance, former))
+        return;
+    kap_node_prepare_change(n, former);
+    g->phase = PHASE_SILENT;
+}
+
 /* --- Handling messages --- */
 
 /* Adds a point to a window by count, removes the oldest one if the window is full, and emits the window if it is
@@ -421,8 +647,8 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
 {
     struct state *s = state;
     struct group *g = gs;
-    if (!g->is_started)
-        start_window(n, s->cfg, g, p->name, p->time_ns);
+    if (g->phase == PHASE_NEW)
+        start_window(n, s, g, p->name, p->time_ns);
     else if (g->name == s->placeholder_name)
         g->name = p->name;
     if (s->cfg->period_ns && is_unusual(s, g, p->time_ns) && !admit_unusual_point(n, s, g, p))
@@ -433,6 +659,10 @@ static void on_point(struct kap_node *n, void *state, void *gs, const struct kap
         kap_ring_push(&g->ring, p, &s->keep);
         advance_time(n, s, g, p->group, p->time_ns);
     } else {
+        if (is_after_gap(n, s, g, p->time_ns))
+            close_silent_window(n, s, g, p->group);
+        if (g->phase == PHASE_SILENT)
+            end_silence(n, s, g, p->time_ns);
         advance_time(n, s, g, p->group, p->time_ns);
         kap_ring_push(&g->ring, p, &s->keep);
     }
@@ -477,7 +707,7 @@ static inline void prefetch_after(void *const *gs, uint32_t k, uint32_t n)
 }
 
 /* The fast path for several points at once, for a window by time that keeps a single numeric field. Returns how many
- * points it has processed. It stops at a point that needs admit_unusual_point(), which is left to on_point(). */
+ * points it has processed. It leaves a point that needs admit_unusual_point() or end_silence() to on_point(). */
 static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
@@ -496,10 +726,13 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         prefetch_after(gs, k, r->n);
         const uint8_t i = r->at[k];
         const int64_t time_ns = r->points->time_ns[i];
-        if (!g->is_started)
-            start_window(n, s->cfg, g, name, time_ns);
-        else if (g->name == s->placeholder_name)
+        if (g->phase != PHASE_OPEN) {
+            if (g->phase == PHASE_SILENT)
+                break;
+            start_window(n, s, g, name, time_ns);
+        } else if (g->name == s->placeholder_name) {
             g->name = name;
+        }
         if (is_unusual(s, g, time_ns)) {
             if (time_ns >= g->next_emit_ns || is_far_back(s, g, time_ns))
                 break;
@@ -507,6 +740,8 @@ static uint32_t on_rows(struct kap_node *n, void *state, void *const *gs, const 
         }
         windows.k = k;
         if (time_ns >= g->next_emit_ns) {
+            if (is_after_gap(n, s, g, time_ns))
+                break;
             kap_rows_set_current(r, k);
             advance_time(n, s, g, r->points->groups[i], time_ns);
             has_failed = kap_rows_has_task_failed(r);
@@ -534,10 +769,10 @@ static void on_barrier(struct kap_node *n, void *state, void *gs, const struct k
         kap_emit_barrier(n, b);
         return;
     }
-    const bool opens_window = g->is_started ? b->time_ns >= g->next_emit_ns && !g->was_emitted_early
-                                            : !s->cfg->fill_period;
-    if (!g->is_started)
-        start_window(n, s->cfg, g, b->group->dims->name ? b->group->dims->name : s->placeholder_name, b->time_ns);
+    const bool opens_window = g->phase != PHASE_NEW ? b->time_ns >= g->next_emit_ns && !g->was_emitted_early
+                                                    : !s->cfg->fill_period;
+    if (g->phase == PHASE_NEW)
+        start_window(n, s, g, b->group->dims->name ? b->group->dims->name : s->placeholder_name, b->time_ns);
     advance_time(n, s, g, b->group, b->time_ns);
     /* Points older than the barrier may still arrive, and must count in the next window. */
     if (opens_window && s->cfg->every_ns && !s->has_gaps) {
@@ -581,16 +816,17 @@ static void apply_progress(struct kap_node *n, void *state, void *gs, struct kap
 {
     struct state *s = state;
     struct group *g = gs;
-    if (!g->is_started || s->cfg->period_ns == 0 || s->cfg->every_ns == 0)
+    if (g->phase == PHASE_NEW || s->cfg->period_ns == 0 || s->cfg->every_ns == 0)
         return;
     const int64_t due_ns = g->next_emit_ns;
     if (time_ns >= due_ns && !g->was_emitted_early &&
         !(is_unusual(s, g, time_ns) && is_premature(n, s, g, kg, NULL, time_ns))) {
-        g->was_emitted_early = true;
-        emit_due(n, s, g, kg);
-        g->keeps_late_points = true;
-        g->emitted_points = (uint32_t)g->ring.n;
-        update_charge(n, s, g);
+        if (is_after_gap(n, s, g, time_ns)) {
+            close_silent_window(n, s, g, kg);
+        } else {
+            g->follows_silence = false;
+            emit_early(n, s, g, kg);
+        }
     }
     /* The batch that is due has the time `due_ns` itself, so progress stops just before that until it has been
      * emitted. */
@@ -649,6 +885,13 @@ static void get_lookback(const struct kap_graph_node *node, struct kap_node_look
     ret->points = c->fill_period ? add_saturating(c->period_count, c->every_count) : c->period_count;
 }
 
+/* The timer only brings forward a batch that the next point would emit, so a replay without timers ends with the same
+ * points in the windows. Its moment differs between replicas only if the input waits for responses. */
+static bool emits_async(const struct kap_graph_node *node)
+{
+    return kap_plan(node->parents[0])->is_delayed && closes_when_silent(node);
+}
+
 static int64_t get_latest_ns(const void *state, const void *gs)
 {
     return kap_ring_newest_time(&((const struct group *)gs)->ring);
@@ -666,7 +909,7 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     const struct group *g = gs;
     if (!kg && s->lacks_fields)
         kap_columns_save(&s->keep, out);
-    if (!kg || !g->is_started)
+    if (!kg || g->phase == PHASE_NEW)
         return;
     struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
     kap_snap_sym(&w, g->name);
@@ -675,7 +918,8 @@ static void save_state(struct kap_node *n, void *state, void *gs, struct kap_gro
     kap_snap_i64(&w, g->next_emit_count);
     kap_snap_byte(&w, g->was_emitted_early);
     kap_snap_byte(&w, g->keeps_late_points);
-    kap_snap_u64(&w, g->emitted_points);
+    kap_snap_u64(&w, g->emitted_points | (g->phase == PHASE_SILENT ? SAVED_SILENT : 0) |
+                         (g->follows_silence ? SAVED_FOLLOWS_SILENCE : 0));
     kap_ring_save(&g->ring, &w);
 }
 
@@ -705,9 +949,16 @@ static enum kap_status load_state(struct kap_node *n, void *state, void *gs, str
     g->next_emit_count = kap_snap_get_i64(&r);
     g->was_emitted_early = r.version > 2 && kap_snap_get_byte(&r);
     g->keeps_late_points = r.version > 3 && kap_snap_get_byte(&r);
-    g->emitted_points = r.version > 3 ? (uint32_t)kap_snap_get_u64(&r) : 0;
+    const uint64_t emitted = r.version > 3 ? kap_snap_get_u64(&r) : 0;
+    g->emitted_points = (uint32_t)emitted;
+    g->follows_silence = emitted & SAVED_FOLLOWS_SILENCE;
     kap_ring_load(&g->ring, &r, &s->keep);
-    g->is_started = g->name != NULL;
+    g->phase = !g->name ? PHASE_NEW : emitted & SAVED_SILENT ? PHASE_SILENT : PHASE_OPEN;
+    if (s->silence_ns && g->phase == PHASE_OPEN &&
+        is_later_by(kap_node_now(n), add_saturating(g->next_emit_ns, s->silence_ns), STALE_NS))
+        g->phase = PHASE_SILENT;
+    if (s->silence_ns && g->phase == PHASE_OPEN)
+        request_check(n, s, compute_closing_time(s, g, n->arrivals_s[kg->index]));
     update_charge(n, s, g);
     return kap_snap_end(&r, err);
 }
@@ -739,10 +990,12 @@ static enum kap_status parse_args(void *config, struct kap_graph_node *node, str
 static const struct kap_prop props[] = {
     KAP_PROP_AT(DURATION, struct config, period_ns, "period", NULL,
                 "The time range that a window covers. Exclusive with periodCount; one of the two is needed."),
-    KAP_PROP_AT(DURATION, struct config, every_ns, "every", NULL,
-                "How often the window is emitted, by the times of the data. If it is less than period, windows "
-                "overlap; if it is more, there are gaps. 0s, the default, emits at every point. A window is emitted "
-                "when a point or barrier after its end arrives."),
+    KAP_PROP_AT(
+        DURATION, struct config, every_ns, "every", NULL,
+        "How often the window is emitted, by the times of the data. If it is less than period, windows "
+        "overlap; if it is more, there are gaps. 0s, the default, emits at every point. A window is emitted "
+        "when a point or barrier after its end arrives. One that feeds only alerts is also emitted when its group "
+        "has had no data for three times this duration, and at least 30 s after its end."),
     KAP_PROP_AT(FLAG, struct config, align, "align", NULL,
                 "Aligns the ends of windows to multiples of every (10:00, 10:05, ..). Without it they count from the "
                 "first point of the group."),
@@ -768,6 +1021,9 @@ static const struct kap_node_run run = {
     .prefetch = prefetch_ring,
     .barrier = on_barrier,
     .progress = on_progress,
+    .timer = on_timer,
+    .settle_succession = settle_succession,
+    .emits_async = emits_async,
     .delete_group = on_delete_group,
     .interval_ns = get_interval_ns,
     .span_ns = get_span_ns,

@@ -569,7 +569,7 @@ TEST(a_silent_group_is_kept_for_eight_days_or_as_long_as_its_rule_looks_back)
     }
 }
 
-/* Each container lives for an hour. Every tenth dies with an open alert, which a user ends. */
+/* Each container lives for an hour. Every tenth dies with an open alert, which a user ends an hour later. */
 TEST(memory_levels_off_while_containers_are_replaced_for_a_month)
 {
     int64_t bytes[31] = { 0 };
@@ -577,8 +577,8 @@ TEST(memory_levels_off_while_containers_are_replaced_for_a_month)
     begin(FROM("*") ".maxAge(0s)|window().period(10m).every(10m)|mean('v').as('v')" LIMIT TAIL("{{ .Tags.name }}"));
     for (int hour = 0; hour < 31 * 24; hour++) {
         KAP_AUTO_BUF struct kap_buf command = { 0 };
-        KAP_AUTO_FREE char *name = kap_asprintf("c%d", hour);
-        KAP_AUTO_FREE char *line = kap_asprintf("m,host=a,name=%s v=%d", name, hour % 10 ? 1 : 99);
+        KAP_AUTO_FREE char *name = kap_asprintf("c%d", hour - 1);
+        KAP_AUTO_FREE char *line = kap_asprintf("m,host=a,name=c%d v=%d", hour, hour % 10 ? 1 : 99);
         for (int i = 0; i < 6; i++) {
             script_write(w.runner, line);
             wait_minutes(10);

@@ -1,5 +1,9 @@
 #include "stream/nodes/script.h"
 
+#include "alerts/state/events/event.h"
+#include "base/time/duration.h"
+#include "stream/runtime/instance.h"
+
 #define READ "|log().level('DEBUG')"
 
 TEST(counts_decide_when_they_are_given)
@@ -176,6 +180,202 @@ TEST(points_come_out_as_they_went_in)
     assert_string_equal(out.p, expected.p);
     kap_runner_free(plain);
     kap_runner_free(window);
+}
+
+/* --- Windows of silent groups --- */
+
+#define START_S INT64_C(1800000000)
+#define BY_HOST "stream|from().measurement('m').groupBy('host')"
+#define COUNT "|window().period(1m).every(1m).align()|count('v')"
+#define LIMITS "|alert().topic('t').id('{{ .Tags.host }}').warn(lambda: \"count\" > 5).crit(lambda: \"count\" > 20)"
+#define ERRORS BY_HOST COUNT LIMITS
+
+/* A running task. Times in these tests are seconds since START_S. */
+static struct {
+    struct kap_runner *runner;
+    struct kap_services services;
+    struct kap_buf events;
+} task;
+
+static void note_event(void *ctx, struct kap_event *ev)
+{
+    kap_buf_addf(&task.events, "%s %.*s at %d;", kap_level_name(ev->level), KAP_STR_ARG(ev->id),
+                 (int)(kap_runner_now(task.runner) / KAP_S - START_S));
+}
+
+static void stop_task(void)
+{
+    kap_runner_free(KAP_STEAL(task.runner));
+    kap_buf_done(&task.events);
+}
+
+/* Starts the script, with the state of the running task if there is one. */
+static void start_task(const char *script, int64_t at_s)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    if (task.runner)
+        kap_runner_save(task.runner, &state);
+    stop_task();
+    task.services = kap_services_none;
+    task.services.alert_collect = note_event;
+    struct kap_runner *compiled = script_rig(script);
+    const struct kap_runner_options options = { .services = &task.services, .now_ns = (START_S + at_s) * KAP_S };
+    assert_int_equal(kap_runner_new(kap_runner_instance(compiled)->graph, &options, &task.runner, NULL), KAP_OK);
+    kap_runner_free(compiled);
+    if (state.n)
+        assert_int_equal(kap_runner_load(task.runner, kap_buf_str(&state), NULL), KAP_OK);
+}
+
+/* Lets `count` points of the host, with the time `time_s`, arrive at `at_s`. */
+static void send_points(int64_t at_s, const char *host, int count, int64_t time_s)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    kap_runner_advance(task.runner, (START_S + at_s) * KAP_S);
+    for (int i = 0; i < count; i++)
+        kap_buf_addf(&lines, "m,host=%s v=1 %lld\n", host, (long long)((START_S + time_s) * KAP_S + i));
+    script_write(task.runner, lines.p);
+}
+
+static void assert_events_until(int64_t at_s, const char *expected)
+{
+    kap_runner_advance(task.runner, (START_S + at_s) * KAP_S);
+    assert_string_equal(task.events.p ? task.events.p : "", expected);
+    kap_buf_done(&task.events);
+}
+
+TEST(silence_closes_a_window_once_after_three_intervals)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 50, 10);
+    assert_events_until(3600, "CRITICAL a at 195;");
+    send_points(3610, "a", 50, 3610);
+    assert_events_until(7200, "CRITICAL a at 3795;");
+    stop_task();
+}
+
+TEST(a_short_window_waits_30_seconds_whatever_the_clock_of_its_host_says)
+{
+    start_task(BY_HOST "|window().period(2s).every(2s)|count('v')" LIMITS, 0);
+    send_points(0, "right", 50, 0);
+    send_points(0, "behind", 50, -7200);
+    send_points(0, "ahead", 50, 7200);
+    assert_events_until(600, "CRITICAL right at 35;CRITICAL behind at 35;CRITICAL ahead at 35;");
+    stop_task();
+}
+
+TEST(a_burst_that_an_agent_sends_in_two_parts_is_counted_whole)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 3, 10);
+    send_points(10, "b", 3, 10);
+    send_points(400, "a", 3, 20);
+    send_points(400, "b", 3, 20);
+    send_points(400, "b", 1, 400);
+    assert_events_until(599, "WARNING b at 400;WARNING a at 585;");
+    stop_task();
+}
+
+TEST(the_last_window_of_a_dead_host_may_raise_its_level_but_not_lower_it)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 10, 10);
+    send_points(10, "b", 10, 10);
+    send_points(70, "a", 1, 70);
+    send_points(70, "b", 50, 70);
+    assert_events_until(1200, "WARNING a at 70;WARNING b at 70;CRITICAL b at 255;");
+    stop_task();
+}
+
+TEST(a_gap_in_a_backlog_counts_as_silence)
+{
+    start_task(ERRORS, 0);
+    send_points(900, "a", 10, 10);
+    send_points(900, "a", 1, 70);
+    send_points(900, "a", 1, 850);
+    assert_events_until(901, "WARNING a at 900;");
+    send_points(910, "a", 1, 910);
+    assert_events_until(1800, "OK a at 910;");
+    stop_task();
+}
+
+TEST(a_small_burst_between_two_silences_is_a_recovery)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 50, 10);
+    assert_events_until(600, "CRITICAL a at 195;");
+    send_points(610, "a", 1, 610);
+    start_task(ERRORS, 620);
+    assert_events_until(1200, "OK a at 795;");
+
+    /* A host that has returned and reports regularly is cut short again. */
+    send_points(1210, "a", 50, 1210);
+    send_points(1270, "a", 1, 1270);
+    assert_events_until(2400, "CRITICAL a at 1270;");
+    stop_task();
+}
+
+TEST(a_loaded_window_closes_at_the_same_moment_and_only_once)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 50, 10);
+    start_task(ERRORS, 107);
+    assert_events_until(300, "CRITICAL a at 195;");
+    start_task(ERRORS, 301);
+    assert_events_until(600, "");
+    send_points(610, "a", 1, 20);
+    assert_events_until(1200, "CRITICAL a at 795;");
+    stop_task();
+}
+
+TEST(agents_get_time_to_send_after_the_server_was_down)
+{
+    start_task(ERRORS, 0);
+    send_points(10, "a", 50, 10);
+    start_task(ERRORS, 900);
+    assert_events_until(1200, "CRITICAL a at 930;");
+    send_points(1210, "removed", 50, 1210);
+    start_task(ERRORS, 30 * 86400);
+    assert_events_until(31 * 86400, "");
+    stop_task();
+}
+
+static int64_t find_input_lag(void *ctx, int64_t until_ns)
+{
+    return KAP_MIN(until_ns, (START_S + 500) * KAP_S);
+}
+
+TEST(a_window_stays_open_while_points_wait_in_kafka)
+{
+    start_task(ERRORS, 0);
+    kap_runner_instance(task.runner)->find_input_lag = find_input_lag;
+    send_points(10, "a", 50, 10);
+    assert_events_until(1200, "CRITICAL a at 555;");
+    stop_task();
+}
+
+TEST(a_group_whose_window_was_closed_by_progress_is_watched_again)
+{
+    start_task(BY_HOST "|where(lambda: \"v\" > 0)" COUNT LIMITS, 0);
+    send_points(10, "a", 1, 10);
+    script_write(task.runner, "m,host=a v=0 1800000070000000000");
+    send_points(610, "a", 50, 610);
+    assert_events_until(1200, "CRITICAL a at 795;");
+    stop_task();
+}
+
+TEST(silence_closes_no_window_that_is_written_merged_or_empty)
+{
+    static const char *const scripts[] = {
+        "var w = " BY_HOST COUNT "\nw|influxDBOut().database('d')\nw" LIMITS,
+        BY_HOST COUNT "|groupBy()" LIMITS,
+        BY_HOST "|window().period(10s).every(1m).align()|count('v')|alert().topic('t').crit(lambda: TRUE)",
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        start_task(scripts[i], 0);
+        send_points(10, "a", 50, 10);
+        assert_events_until(1200, "");
+        stop_task();
+    }
 }
 
 int main(void)

@@ -245,8 +245,8 @@ now
       ...notificationFields
     ],
     combinesSeries: true,
-    // Only a later point or a barrier closes a window. So points that do not match are counted as 0 instead of being dropped, and
-    // barrier() closes the window if no points arrive at all.
+    // A window without points is not emitted, so the alert could not end. Points that do not match are therefore counted as 0
+    // instead of being dropped, and barrier() emits the windows if no points arrive at all.
     script: `${DBRP_STATEMENT}// Critical when there are more than
 var crit = 5
 
