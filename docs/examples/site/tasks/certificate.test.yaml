@@ -1,6 +1,7 @@
 script: certificate.tick
 
 cases:
+# The first pause of 12 hours counts as an outage, after which the warning is sent anew.
 - name: it warns daily, becomes critical, and ends with the renewal
   start: 2027-01-04T09:00:00Z
   data: |
@@ -14,7 +15,8 @@ cases:
   expect:
     alerts: |
       2027-01-04T09:05:00Z WARNING test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is WARNING
-      2027-01-05T09:05:00Z WARNING test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is WARNING
+      2027-01-04T21:05:00Z WARNING test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is WARNING
+      2027-01-05T21:05:00Z WARNING test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is WARNING
       2027-01-06T09:05:00Z CRITICAL test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is CRITICAL
       2027-01-06T21:05:00Z OK test:db1:tcp://db1:443:db1.example.org: test:db1:tcp://db1:443:db1.example.org is OK
 
