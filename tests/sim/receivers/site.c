@@ -26,6 +26,8 @@ static const struct kap_config *get_config(void)
                                        "KAPACITOR_PAGERDUTY2_ROUTING_KEY=single",
                                        "KAPACITOR_SLACK_0_ENABLED=true",
                                        "KAPACITOR_SLACK_0_URL=http://chat.invalid/",
+                                       /* The pauses of a storm would delay recoveries for minutes. */
+                                       "KAPACITOR_ALERT_SINGLE_MESSAGES=0",
                                        "KAPACITOR_TWILIO_ENABLED=true",
                                        "KAPACITOR_TWILIO_URL=http://phone.invalid",
                                        "KAPACITOR_TWILIO_ACCOUNT_SID=AC1",

@@ -312,6 +312,21 @@ static int64_t mono(void *ctx)
 }
 static const struct kap_clock clock_of_test = { wall, mono, NULL };
 
+/* The nodes' clock shows this second, unless it is 0. */
+static _Atomic int64_t held_s;
+
+static int64_t get_time_of_nodes(void *ctx)
+{
+    const int64_t s = held_s;
+    return s ? s * KAP_S : kap_clock_wall(&kap_clock_system);
+}
+
+static int64_t get_system_mono(void *ctx)
+{
+    return kap_clock_mono(&kap_clock_system);
+}
+static const struct kap_clock clock_of_nodes = { get_time_of_nodes, get_system_mono, NULL };
+
 static void store_outputs(void *server)
 {
     struct server *s = server;
@@ -323,7 +338,7 @@ static void open_tasks(struct server *s)
 {
     struct kap_error err;
     s->services = (struct kap_services){ .ctx = s,
-                                         .clock = &kap_clock_system,
+                                         .clock = &clock_of_nodes,
                                          .hostname = KAP_STR("h"),
                                          .server_id = KAP_STR("s"),
                                          .cluster_id = KAP_STR("c"),
@@ -438,20 +453,32 @@ TEST_WITH(a_restart_goes_on_where_it_stopped, setup, teardown)
 }
 
 /* The checkpoint has the present state. */
-static bool is_saved(struct server *s)
+/* Returns whether the checkpoint has the present state. A state contains the second in which it was saved, so each
+ * second from `since_s` on is tried. */
+static bool is_saved(struct server *s, int64_t since_s)
 {
-    KAP_AUTO_BUF struct kap_buf present = { 0 }, saved = { 0 };
+    KAP_AUTO_BUF struct kap_buf saved = { 0 };
     struct kap_error err;
-    OK(kap_engine_task_save(s->engine, KAP_STR("a"), &present, &err), &err);
-    return kap_checkpoint_read(dir, KAP_STR("a"), 0, &saved, &changed, &err) == KAP_OK &&
-           kap_str_eq(kap_buf_str(&saved), kap_buf_str(&present));
+    bool is_equal = false;
+    if (kap_checkpoint_read(dir, KAP_STR("a"), 0, &saved, &changed, &err) != KAP_OK)
+        return false;
+    for (int64_t at_s = since_s; !is_equal && at_s <= kap_clock_wall(&kap_clock_system) / KAP_S; at_s++) {
+        KAP_AUTO_BUF struct kap_buf present = { 0 };
+        held_s = at_s;
+        const enum kap_status st = kap_engine_task_save(s->engine, KAP_STR("a"), &present, &err);
+        held_s = 0;
+        OK(st, &err);
+        is_equal = kap_str_eq(kap_buf_str(&saved), kap_buf_str(&present));
+    }
+    return is_equal;
 }
 
 static void await_checkpoint(struct server *s)
 {
-    for (int i = 0; i < 10000 && !is_saved(s); i++)
+    const int64_t since_s = kap_clock_wall(&kap_clock_system) / KAP_S - 20;
+    for (int i = 0; i < 10000 && !is_saved(s, since_s); i++)
         usleep(1000);
-    assert_true(is_saved(s));
+    assert_true(is_saved(s, since_s));
 }
 
 TEST_WITH(a_crash_goes_on_from_the_last_checkpoint, setup, teardown)

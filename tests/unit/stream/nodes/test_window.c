@@ -271,7 +271,7 @@ TEST(a_burst_that_an_agent_sends_in_two_parts_is_counted_whole)
     send_points(400, "a", 3, 20);
     send_points(400, "b", 3, 20);
     send_points(400, "b", 1, 400);
-    assert_events_until(599, "WARNING b at 400;WARNING a at 585;");
+    assert_events_until(599, "WARNING b at 400;WARNING a at 585;OK b at 585;");
     stop_task();
 }
 
