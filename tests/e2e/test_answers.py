@@ -76,7 +76,7 @@ class Answers(unittest.TestCase):
     def setUpClass(cls):
         cls.phone = Endpoint()
         cls.addClassCleanup(cls.phone.server.shutdown)
-        cls.cluster = Cluster(BUILD, ['serverA', 'serverB'], f'[ntfy]\n  enabled = true\n  url = "{cls.phone.url}"\n')
+        cls.cluster = Cluster(BUILD, ['serverA', 'serverB'], f'[alert]\n  single-messages = 0\n[ntfy]\n  enabled = true\n  url = "{cls.phone.url}"\n')
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.a, cls.b = cls.cluster.members
         configure(cls.cluster.members)

@@ -43,7 +43,7 @@ class History(unittest.TestCase):
             wait_one_view(self.cluster.join().members)
         for team, person in ('db', 'ann'), ('web', 'ben'):
             self.server.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
-            self.server.post('/oncall/schedules', {'id': team, 'rotations': [{'people': person}], 'steps': [{'notify': 'on-call'}]})
+            self.server.post('/oncall/schedules', {'id': team, 'rotations': [{'people': person}], 'steps': [{'notify': 'on-call'}], 'repeat': 'never'})
             for topic in 'disk', 'cpu':
                 self.server.post(f'/alerts/topics/{topic}/handlers', {'id': team, 'kind': 'oncall', 'match': f'"team" == \'{team}\'', 'options': {'schedule': team}})
         for name in 'disk', 'cpu':

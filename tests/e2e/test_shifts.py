@@ -130,7 +130,7 @@ class Changes(Team):
         self.start()
         self.define_team(ann=[make_phone(ANN, call=True)], ben=[make_phone(BEN), make_phone(BEN, call=True)])
         text = self.server.client('kapacitor', 'oncall', 'override', '-tell', '-to', in_days(1), 'db', 'ben')[1]
-        self.assertRegex(text, r'ben is on call for db from .*remove override \S+\nben/twilio: sent\nwarning: ann could not be told\n')
+        self.assertRegex(text, r'ben is on call for db from .*delete override \S+\nben/twilio: sent\nwarning: ann could not be told\n')
         self.assertRegex(self.server.client('kapacitor', 'oncall', 'people')[1], r'^Person +Contacts *\nann +ann/twilio *\nben +ben/twilio, ben/twilio-2 *\neva ')
 
 

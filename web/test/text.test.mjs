@@ -86,17 +86,14 @@ test('a text from data means itself, whatever is in it', () => {
 })
 
 test('silences are described by what they hit', () => {
-  assert.equal(describeSilence({ topic: 'disk', tags: { host: 'db-*' } }), 'topic=disk, host=db-*')
-  assert.equal(describeSilence({ matchers: [{ name: 'host', value: 'a|b', isRegex: true, isEqual: false }] }), 'host!~a|b')
+  // The server makes the terms: see tests/unit/alerts/silences/test_terms.c.
+  assert.equal(describeSilence({ topic: 'disk', tags: { host: 'db-*' }, terms: ['topic=disk', 'host=db-*'] }), 'topic=disk, host=db-*')
   assert.equal(describeSilence({ alerts: ['a', 'b', 'c', 'd'].map((event) => ({ topic: 't', event })) }), 'a, b, c, 1 more')
-  const matching = (name, value, isEqual = true) => describeSilence({ matchers: [{ name, value, isRegex: true, isEqual }] })
-  assert.equal(matching('host', '(?i)db-06'), 'host=db-06')
-  assert.equal(matching('host', '(?i)db.\\.ams.*', false), 'host!=db?.ams*')
-  assert.equal(matching('host', '(?i)a|b'), 'host=~(?i)a|b')
-  assert.equal(matching('kapacitor_id', 'Lag\\{db="a"\\}|b'), 'Lag (a), b')
-  assert.equal(matching('kapacitor_id', 'a.*|b'), 'event=~a.*|b')
+  const matching = (value) => describeSilence({ matchers: [{ name: 'kapacitor_id', value, isRegex: true }], terms: [`event=~${value}`] })
+  assert.equal(matching('Lag\\{db="a"\\}|b'), 'Lag (a), b')
+  assert.equal(matching('a.*|b'), 'event=~a.*|b')
   assert.equal(describeSilence({ topic: 't', event: 'Lag{db="a"}', 'alert-names': ['Lag on a'] }), 'Lag on a')
-  assert.equal(describeSilence({ topic: 't', event: 'db-*', 'alert-names': ['Lag on a'] }), 'topic=t, event=db-*')
+  assert.equal(describeSilence({ event: 'db-*', 'alert-names': ['Lag on a'], terms: ['event=db-*'] }), 'event=db-*')
 })
 
 test('times', () => {

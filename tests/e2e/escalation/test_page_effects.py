@@ -24,7 +24,7 @@ class PageEffects(unittest.TestCase):
     """The alerts disk:pg7 (ended), load and opsgenie:orders have paged the team db. disk:web1 has only reached the chat."""
 
     def setUp(self):
-        self.server, = self.enterContext(Cluster(BUILD, ('a',))).start().members
+        self.server, = self.enterContext(Cluster(BUILD, ('a',), '[alert]\nsingle-messages = 0\n')).start().members
         self.received = set()
         endpoint = Endpoint(lambda r: self.received.add((r.path, json.loads(r.body)['id'])) or 200)
         self.addCleanup(endpoint.close)

@@ -38,6 +38,7 @@ CONFIG = '''http = {{log-enabled = false}}
 logging = {{level = "INFO"}}
 cluster = {{task-redundancy = {case.redundancy}}}
 task = {{fill = {fill}}}
+alert = {{single-messages = 0}}  # The judge compares the messages of single alerts.
 [[influxdb]]
   enabled = true
   default = true
