@@ -127,7 +127,8 @@ class Groups(Case):
         self.assertEqual(self.wait_for_message(hook, 1)['message'], 'CRITICAL: alertmanager (2 alerts)')
         wait_for_result(' sent')
         call(self.a.url, 'alerts', [make_end(alerts[0])])
-        second = self.wait_for_message(hook, 2)
+        # The group's next interval tries the refused message again, and may coincide with the replay.
+        second, = wait_for('the second message', lambda: [d.event for d in hook.all() if d.event['message'] != 'CRITICAL: alertmanager (2 alerts)'])
         self.assertEqual(second['message'], 'CRITICAL: alertmanager (1 firing, 1 resolved)')
         self.assertEqual(second['details'], 'CRITICAL: Down <!channel> é b\nResolved: Down <!channel> é a')
 
