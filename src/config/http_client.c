@@ -5,6 +5,7 @@
 #include "base/encoding/json_member.h"
 #include "base/encoding/json_repair.h"
 #include "base/memory/mem.h"
+#include "base/network/blocked_addresses.h"
 #include "base/text/redact.h"
 #include "net/http/client.h"
 
@@ -62,6 +63,7 @@ bool kap_input_request_begin(struct kap_input_request *r, const char *url, const
                                               .skip_verify = tls->insecure_skip_verify });
     if (tls->server_name.n)
         set_tls_server_name(r, url, &tls->server_name);
+    kap_blocked_allow_link_local(h); /* Service discovery gets its credentials from the cloud's metadata service. */
     return true;
 }
 

@@ -39,7 +39,8 @@ static const struct kap_prop root_props[] = {
         "See docs/start/migration.md."),
     KEY(STRINGS, struct kap_config_root, blacklist_cidrs, "blacklist-cidrs",
         "Networks that HTTP requests of this server must not reach, such as \"10.0.0.0/8\". \"private\" stands for all "
-        "private networks and this machine."),
+        "private networks and this machine. An entry such as \"!169.254.1.2/32\" allows its addresses, also link-local "
+        "ones, which URLs in definitions cannot reach otherwise."),
     END,
 };
 static const struct kap_section root_section = { .name = "",

@@ -20,6 +20,7 @@
 #include "server/routes.h"
 #include "server/mentions_conversion.h"
 #include "alerts/handlers/handlers.h"
+#include "alerts/handlers/mail/smtp_session.h"
 #include "server/import/shadow.h"
 #include "storage/damage.h"
 #include "storage/restore.h"
@@ -52,6 +53,8 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->root = kap_config_section(d->config, "");
     d->data_dir = kap_strdup(d->root->data_dir.n ? d->root->data_dir.p : DATA_DIR_DEFAULT);
     kap_damage_begin(d->data_dir);
+    KAP_AUTO_FREE char *id_path = kap_asprintf("%s/server.id", d->data_dir);
+    d->has_existed = access(id_path, F_OK) == 0;
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
     d->is_identity_open = true;
     kap_checkpoint_sweep(d->data_dir, NULL, NULL);
@@ -142,6 +145,7 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
     };
     kap_daemon_register_part(d, KAP_PART_OVERRIDES);
     KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
+    kap_daemon_allow_configured_urls(kap_overrides_config(d->overrides));
     kap_alerts_set_overrides(d->alerts, d->overrides);
     kap_daemon_note_service_settings(d->alerts, kap_overrides_config(d->overrides));
     /* The alerts use the cluster and the overrides from here on, so they must end first. */
@@ -538,13 +542,15 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Has the SMTP handler keep mails that its mail server defers in DATA_DIR/mail, so that they survive a restart. */
+/* Has the SMTP handler keep mails that its mail server defers in DATA_DIR/mail, so that they survive a restart. The
+ * mail server of an existing site is recorded, so that an upgrade loses no mail if it offers no TLS. */
 static void set_mail_directory(const struct kap_daemon *d)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("mail") });
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/mail", d->data_dir);
     struct kap_handler_env env;
     kap_topics_get_env(kap_alerts_topics(d->alerts), &kap_handler_smtp, &env);
+    kap_smtp_record_host(d->data_dir, d->has_existed, &env);
     kap_mail_open_spool(folder, &env);
 }
 
@@ -693,6 +699,7 @@ static enum kap_status apply_restrictions(const struct kap_config *config, struc
     }
     if (kap_blocked_set(root->blacklist_cidrs.v, root->blacklist_cidrs.n, err) != KAP_OK)
         return kap_wrap(err, "blacklist-cidrs");
+    kap_daemon_allow_configured_urls(config);
     if (root->shadow)
         kap_shadow_begin();
     return KAP_OK;

@@ -152,6 +152,8 @@ struct kap_daemon {
     /* The IDs of this server and its cluster. While the identity is open, the data directory is locked. */
     struct kap_identity identity;
     bool is_identity_open;
+    /* The data directory was in use before this start. */
+    bool has_existed;
     /* The server has lost the key or ID by which the other members know it. Set by kap_cluster_recover(). */
     bool has_lost_identity;
     /* Ends the process if a thread hangs. */
@@ -290,6 +292,8 @@ void kap_daemon_wire_tasks(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* Callback of the overrides: passes a changed configuration to the InfluxDB client and the inputs. Here and below,
  * `ctx` is the struct kap_daemon. May be called on other threads. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
+/* Lets requests reach those link-local addresses that URLs of the configuration name, and no others. */
+void kap_daemon_allow_configured_urls(const struct kap_config *config);
 /* Returns the callbacks for the history. */
 struct kap_history_listener kap_daemon_history_listener(struct kap_daemon *d);
 /* Callback for kap_crashes_connect(): updates definitions, tasks and alerts after work has entered or left the

@@ -6,6 +6,7 @@
  * and a run is one start of a task, identified by its time `run_ns`. */
 #include "config/section_sso.h"
 #include "server/daemon_impl.h"
+#include "base/network/blocked_addresses.h"
 #include "base/threads/pool.h"
 #include "base/threads/thread.h"
 #include "inputs/listeners/subscriptions/subscriptions.h"
@@ -37,9 +38,17 @@ static void wake_inputs(struct kap_daemon *d)
         kap_inputs_wake(in);
 }
 
+void kap_daemon_allow_configured_urls(const struct kap_config *config)
+{
+    KAP_AUTO_BUF struct kap_buf toml = { 0 };
+    kap_config_print(config, &toml);
+    kap_blocked_set_configured_urls(kap_buf_str(&toml));
+}
+
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config)
 {
     struct kap_daemon *d = ctx;
+    kap_daemon_allow_configured_urls(config);
     if (d->influxdb)
         kap_daemon_influxdb_reconfigure(d->influxdb, config);
     kap_daemon_note_service_settings(d->alerts, config);

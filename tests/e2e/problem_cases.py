@@ -22,6 +22,8 @@ from cluster import ROOT, make_random, requires, self_signed, wait_for
 from endpoint import Endpoint
 from kafka import Topic
 from kafka_broker import Broker, Partition
+from mailbox_server import LoginMailbox
+from own_network import add_address
 from problem_scene import case, edit_config, restart
 
 RULE = """stream|from().measurement('m')|alert().crit(lambda: "v" > 1).stateChangesOnly().topic('t')"""
@@ -861,6 +863,19 @@ def use_a_token(scene, duration):
 
 case('TokenExpires')(lambda scene: use_a_token(scene, '30s'))
 case('TokenRefused')(lambda scene: use_a_token(scene, '1s'))
+
+
+@case('MailPasswordExposed')
+@requires('namespaces')
+def upgrade_with_a_mail_server_without_tls(scene):
+    scene.first.write_config(scene.enter_context(LoginMailbox(add_address('192.0.2.25'))).config)
+    scene.start()
+    (scene.first.folder / 'data/plain-login-host').unlink()
+    restart(scene.first)
+    scene.first.post('/service-tests/smtp', {})
+    yield {}
+    scene.first.post('/config/smtp/', {'set': {'plain-login-host': '192.0.2.25'}})
+    scene.first.post('/service-tests/smtp', {})
 
 
 @case('PasswordRefused')

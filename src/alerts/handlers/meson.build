@@ -41,6 +41,7 @@ sources += files(
     'mail/report_mail.c',
     'mail/smtp.c',
     'mail/smtp_deferred.c',
+    'mail/smtp_plain_login.c',
     'mail/smtp_session.c',
     'mail/smtp_spool.c',
     'mail/smtp_token.c',

@@ -351,6 +351,12 @@ KIND(CERTIFICATE_EXPIRED, "CertificateExpired", "key", MEMBER, CRITICAL, 0, 0, P
      "The certificate {subject} of {host} [has/had] expired",
      "Peers that verify the certificate refuse new connections.",
      "[Replace the certificate](repair.md#keys), and send the server SIGHUP.")
+KIND(MAIL_PASSWORD_EXPOSED, "MailPasswordExposed", "", CLUSTER, WARNING, 0, 0, 0,
+     "The mail password [crosses/crossed] the network as plain text",
+     "The mail server offers no TLS. Members that had this server before their upgrade still log in, but a new member "
+     "would not. The problem ends with a member's first mail after the correction, or at its restart.",
+     "Use a port with TLS, and change the password. To accept the risk instead, set `[smtp] plain-login-host` to the "
+     "server's name on all members.")
 KIND(TOKEN_EXPIRES, "TokenExpires", "user/token", CLUSTER, WARNING, 0, VARIES, POLLED,
      "The token {subject} [is/was] about to expire",
      "A token that is in use expires within 14 days. The alert waits until half of the token's lifetime has passed.",

@@ -105,6 +105,8 @@ static const char *const order[] = {
     "silences",
     "oncall",
     "records",
+    "handlers/smtp_plain_login",
+    "network/blocked_addresses",
     "base/activity",
     "base/log:subscribers",
     "v1/logs",

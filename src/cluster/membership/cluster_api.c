@@ -180,7 +180,7 @@ static void suggest_rpc_port(struct kap_str address, struct kap_error *err)
     struct kap_http_reply reply;
     if (!parts.has_port)
         return;
-    kap_http_client_request(&rq, &reply, arena);
+    kap_http_client_ask_member(&rq, &reply, arena);
     json_auto_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
     const json_int_t port = json_integer_value(json_object_get(health, "rpc-port"));
     const char *port_name = json_string_value(json_object_get(health, "port"));

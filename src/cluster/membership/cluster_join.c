@@ -111,7 +111,7 @@ static void check_address(struct kap_str address, struct kap_observer_check *o)
                                              kap_arena_printf(arena, "http://%.*s/health", KAP_STR_ARG(address))),
                                          .timeout_ns = CHECK_TIMEOUT_NS / 2 };
     struct kap_http_reply reply;
-    kap_http_client_request(&rq, &reply, arena);
+    kap_http_client_ask_member(&rq, &reply, arena);
     json_auto_t *health = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
     const char *name = json_string_value(json_object_get(health, "name"));
     const char *id = json_string_value(json_object_get(health, "member-id"));

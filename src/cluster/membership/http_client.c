@@ -3,6 +3,7 @@
 #include "cluster/membership/http_client.h"
 #include "base/time/duration.h"
 #include "base/memory/mem.h"
+#include "base/network/blocked_addresses.h"
 #include "base/text/redact.h"
 #include "base/version.h"
 #include "net/http/client.h"
@@ -62,7 +63,8 @@ static void watch_connection(CURL *h)
     curl_easy_setopt(h, CURLOPT_CLOSESOCKETFUNCTION, close_connection);
 }
 
-void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+static void send_request(const struct kap_http_request *req, bool allows_link_local, struct kap_http_reply *ret,
+                         struct kap_arena *arena)
 {
     *ret = (struct kap_http_reply){ 0 };
     CURL *h = kap_http_take_handle(&pool);
@@ -74,6 +76,8 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     struct curl_slist *headers = make_header_list(req->headers);
     const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_NODE_HTTP_TIMEOUT_NS;
     kap_http_url(h, req->url);
+    if (allows_link_local)
+        kap_blocked_allow_link_local(h);
     kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
     kap_http_follow(h);
     watch_connection(h);
@@ -102,6 +106,16 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     ret->is_unreached = call.code != CURLE_OK && !ret->is_cancelled && !may_have_arrived;
     ret->body = kap_arena_str(arena, kap_buf_str(&body));
     kap_http_release_handle(&pool, h);
+}
+
+void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    send_request(req, false, ret, arena);
+}
+
+void kap_http_client_ask_member(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    send_request(req, true, ret, arena);
 }
 
 bool kap_http_client_can_connect(const struct kap_http_request *req)

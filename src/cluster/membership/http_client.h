@@ -17,6 +17,9 @@
  * of the body is kept. The timeout is 10 s unless `req` sets one. If no response arrives, `ret->status` is 0 and
  * `ret->error` says why. */
 void kap_http_client_request(const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
+/* Does the same for an address of the cluster, which may be link-local. */
+void kap_http_client_ask_member(const struct kap_http_request *req, struct kap_http_reply *ret,
+                                struct kap_arena *arena);
 /* Returns true if a connection to the URL of `req` can be opened. It sends no request. */
 bool kap_http_client_can_connect(const struct kap_http_request *req);
 

@@ -191,6 +191,7 @@ static void begin_request(struct calendars *c, struct source *s)
     }
     kap_input_request_add_header(&s->request, "User-Agent", kap_str_trim(s->user_agent));
     CURL *h = s->request.easy;
+    kap_blocked_guard(h); /* The URL is from a definition, so unlike an input it must not reach link-local addresses. */
     s->body = (struct kap_buf){ .max = KAP_CALENDAR_BYTES };
     s->curl_error[0] = '\0';
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);

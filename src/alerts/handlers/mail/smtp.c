@@ -15,6 +15,7 @@
 #include "alerts/handlers/mail/report_mail.h"
 #include "alerts/handlers/transport/lookup.h"
 #include "alerts/handlers/mail/mail.h"
+#include "alerts/handlers/mail/smtp_plain_login.h"
 #include "alerts/handlers/mail/smtp_session.h"
 #include "alerts/handlers/util.h"
 #include "base/encoding/percent.h"
@@ -33,7 +34,7 @@ struct options {
 /* The [smtp] section of the configuration. The table `config_props` describes its keys. */
 struct config {
     bool enabled, no_verify, requires_tls, global, state_changes_only;
-    struct kap_str host, username, password, from;
+    struct kap_str host, username, password, from, plain_login_host;
     struct kap_oauth_client oauth;
     int64_t port, idle_timeout_ns;
     struct kap_strings to, to_templates;
@@ -76,6 +77,9 @@ static const struct kap_prop config_props[] = {
       .set = kap_pairs_add_text,
       .doc = "Additional parameters of token requests." },
     KAP_CONFIG(BOOL, requires_tls, "require-tls", "Send nothing to a server that does not offer TLS."),
+    KAP_CONFIG(STRING, plain_login_host, "plain-login-host",
+               "If this equals host, that server gets the password even without TLS. Anybody on the network can then "
+               "read it."),
     KAP_CONFIG(BOOL, no_verify, "no-verify", "Do not verify the certificate of the server."),
     KAP_CONFIG(DURATION, idle_timeout_ns, "idle-timeout", "Not used: each message has its own connection."),
     KAP_CONFIG(STRING, from, "from", "Sender."),
@@ -232,12 +236,14 @@ static struct kap_smtp_server make_server_settings(const struct config *c, const
     return (struct kap_smtp_server){
         .url = kap_str(kap_arena_printf(arena, "%s://" KAP_HOST_FORMAT ":%d/%.*s", c->port == 465 ? "smtps" : "smtp",
                                         KAP_HOST_ARG(c->host), (int)c->port, KAP_STR_ARG(kap_buf_str(&name)))),
+        .host = c->host,
         .username = c->oauth.id.n ? kap_or(c->username, kap_mail_get_address(c->from)) : c->username,
         .oauth = make_token_request(c->oauth, arena),
         .password = c->password,
         .from = kap_mail_get_address(c->from),
         .no_verify = c->no_verify,
         .requires_tls = c->requires_tls,
+        .allows_plain_login = kap_str_eq(c->plain_login_host, c->host),
     };
 }
 
@@ -326,6 +332,12 @@ void kap_mail_open_spool(const char *folder, const struct kap_handler_env *env)
     const struct kap_smtp_server server = c && c->enabled ? make_server_settings(c, env, arena)
                                                           : (struct kap_smtp_server){ .url = KAP_STR("") };
     kap_smtp_open_spool(folder, server.url.n ? &server : NULL);
+}
+
+void kap_smtp_record_host(const char *data_dir, bool has_existed, const struct kap_handler_env *env)
+{
+    const struct config *c = env->nconfigs ? env->config : NULL;
+    kap_plain_login_open_record(data_dir, has_existed && c && c->enabled ? c->host : KAP_STR(""));
 }
 
 /* The parameters of the test notification (API /service-tests). Each entry has a name, the option or ".field" of the

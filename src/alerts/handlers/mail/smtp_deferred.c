@@ -138,11 +138,13 @@ static int64_t send_due_mails(void *unused)
 static void copy_server(struct deferred_mail *l, const struct kap_smtp_server *server)
 {
     l->server = (struct kap_smtp_server){ .url = kap_arena_str(l->arena, server->url),
+                                          .host = kap_arena_str(l->arena, server->host),
                                           .username = kap_arena_str(l->arena, server->username),
                                           .password = kap_arena_str(l->arena, server->password),
                                           .from = kap_arena_str(l->arena, server->from),
                                           .no_verify = server->no_verify,
-                                          .requires_tls = server->requires_tls };
+                                          .requires_tls = server->requires_tls,
+                                          .allows_plain_login = server->allows_plain_login };
     if (server->oauth.url.n)
         l->server.oauth = kap_oauth_copy_request(&server->oauth, l->arena);
 }

@@ -3,7 +3,9 @@
  * ("deferred"), which logins the server offers, and whether it refused STARTTLS. */
 #include "alerts/handlers/mail/smtp_session.h"
 
+#include "alerts/handlers/mail/smtp_plain_login.h"
 #include "alerts/handlers/mail/smtp_token.h"
+#include "base/daemon/problems.h"
 #include "base/daemon/stopping.h"
 #include "base/memory/mem.h"
 #include "base/network/http.h"
@@ -24,7 +26,12 @@ enum starttls_state { TLS_NOT_OFFERED, TLS_OFFERED, TLS_REQUESTED, TLS_REFUSED }
 /* The state of one connection, which libcurl's callbacks share. */
 struct session {
     const struct kap_handler_env *env;
+    CURL *handle;
     enum starttls_state tls;
+    /* A plain login (smtp_plain_login.h) is allowed, and the session has come to one. */
+    bool allows_plain_login, is_plain_login;
+    /* The session has come to a login over TLS. */
+    bool is_encrypted_login;
     /* The login would send a password or a token. */
     bool has_credentials;
     /* The access token, or NULL if the login is not by XOAUTH2. */
@@ -102,6 +109,30 @@ static void record_login_offer(struct session *s, struct kap_str offer)
     }
 }
 
+static bool is_encrypted(const struct session *s)
+{
+    struct curl_tlssessioninfo *tls = NULL;
+    return curl_easy_getinfo(s->handle, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK && tls && tls->internals;
+}
+
+/* Returns whether the mail server is at a loopback address. */
+static bool is_local(const struct session *s)
+{
+    char *peer = NULL;
+    curl_easy_getinfo(s->handle, CURLINFO_PRIMARY_IP, &peer);
+    return peer && (strncmp(peer, "127.", strlen("127.")) == 0 || strcmp(peer, "::1") == 0);
+}
+
+/* Notes how the credentials would travel, if the complete `reply` lets the login begin or asks for them (334). libcurl
+ * sends them only after the latter, so a server cannot get them by confusing the state of STARTTLS. */
+static void track_login(struct session *s, int64_t reply)
+{
+    if (!s->has_credentials || (reply != 334 && (reply != 250 || !s->offers_login || s->tls == TLS_REQUESTED)))
+        return;
+    s->is_encrypted_login = is_encrypted(s);
+    s->is_plain_login = !s->is_encrypted_login && !is_local(s);
+}
+
 /* Stores one line of an error reply in `error_reply`. The first line of a reply replaces the previous reply. */
 static void record_error_line(struct session *s, struct kap_str line, bool has_more_lines)
 {
@@ -129,7 +160,9 @@ static size_t on_reply_line(char *line, size_t size, size_t n, void *ctx)
         record_login_offer(s, kap_strn(line + 4, size * n - 4));
     if (reply >= 400) /* Keep only errors, because the reply to QUIT may follow them. */
         record_error_line(s, kap_strn(line, size * n), has_more_lines);
-    if (s->tls == TLS_REFUSED && s->has_credentials)
+    if (!has_more_lines)
+        track_login(s, reply);
+    if ((s->tls == TLS_REFUSED && s->has_credentials) || (s->is_plain_login && !s->allows_plain_login))
         return 0; /* Abort, so that the credentials are not sent without TLS. */
     if (s->has_data_begun || has_more_lines)
         return size * n;
@@ -169,6 +202,12 @@ static enum kap_verdict evaluate_session(const struct session *s, CURLcode code,
         return KAP_SENT;
     if (s->tls == TLS_REFUSED && s->has_credentials) {
         kap_fail(err, KAP_EIO, "smtp: the server offers TLS and refuses it: no password is sent without");
+        return KAP_RETRY;
+    }
+    if (s->is_plain_login && !s->allows_plain_login) {
+        kap_fail(err, KAP_EIO,
+                 "smtp: the server offers no TLS, so the password is not sent: use a port with TLS, or name the host "
+                 "in [smtp] plain-login-host");
         return KAP_RETRY;
     }
     if (code == CURLE_USE_SSL_FAILED) {
@@ -241,12 +280,13 @@ static void run_session(const struct kap_smtp_server *server, struct session *s,
     CURL *e = curl_easy_init();
     if (!e)
         return;
+    s->handle = e;
     set_curl_options(e, server, s, to, arena);
     curl_easy_setopt(e, CURLOPT_LOGIN_OPTIONS, mechanisms);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, ret->error);
     ret->code = curl_easy_perform(e);
     curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &ret->reply);
-    curl_easy_cleanup(e);
+    curl_easy_cleanup(KAP_STEAL(s->handle));
 }
 
 static struct session new_session(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
@@ -254,10 +294,25 @@ static struct session new_session(const struct kap_smtp_server *server, const st
 {
     return (struct session){ .env = env,
                              .has_credentials = server->username.n > 0,
+                             .allows_plain_login = server->allows_plain_login ||
+                                                   kap_plain_login_is_recorded(server->host),
                              .mail = mail,
                              .replies = replies,
                              .nslots = mail->to.n + 1,
                              .error_reply = { .max = 400 } };
+}
+
+/* Raises or ends the problem of a password that the recorded host gets without TLS. */
+static void report_login(const struct kap_smtp_server *server, const struct session *s, bool is_sent)
+{
+    if (s->is_plain_login && s->allows_plain_login && !server->allows_plain_login)
+        kap_problem_raise(KAP_PROBLEM_MAIL_PASSWORD_EXPOSED, KAP_STR(""),
+                          "the mail server %.*s offers no TLS, so its password crosses the network as plain text",
+                          KAP_STR_ARG(server->host));
+    else if (is_sent)
+        kap_problem_end(KAP_PROBLEM_MAIL_PASSWORD_EXPOSED, KAP_STR(""));
+    if (is_sent && s->is_encrypted_login)
+        kap_plain_login_forget_host(server->host);
 }
 
 enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
@@ -284,6 +339,7 @@ enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struc
         s = new_session(server, mail, env, replies);
         run_session(server, &s, OTHER_MECHANISMS, to, arena, &attempt);
     }
+    report_login(server, &s, attempt.code == CURLE_OK);
     reply->code = attempt.reply;
     if (attempt.code == CURLE_OK)
         find_deferred(&s, arena, &reply->deferred);

@@ -14,6 +14,8 @@
 struct kap_smtp_server {
     /* The URL "smtp://host:port/NAME" or "smtps://..", in which NAME is this machine's name for EHLO. */
     struct kap_str url;
+    /* The host in that URL, as the configuration spells it. */
+    struct kap_str host;
     /* With an empty user name, there is no login. */
     struct kap_str username, password;
     /* The token request for a login by XOAUTH2. If its URL is empty, the password is used. */
@@ -22,6 +24,8 @@ struct kap_smtp_server {
     struct kap_str from;
     /* Whether any certificate is accepted, and whether a server without TLS is refused. */
     bool no_verify, requires_tls;
+    /* The configuration lets this host get a password without TLS (smtp_plain_login.h). */
+    bool allows_plain_login;
 };
 
 struct kap_smtp_mail {
@@ -51,5 +55,9 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
 /* Sets the folder in which deferred mails are stored from here on, so that they survive a restart. Mails that are
  * already there are queued for `server`. If `server` is NULL, because none is configured, they stay in the folder. */
 void kap_smtp_open_spool(const char *folder, const struct kap_smtp_server *server);
+/* Opens the record of the mail server that may get a password without TLS (smtp_plain_login.h). The configured one is
+ * recorded only if the site existed before this start. `env` is the environment of the `smtp` handler. The server
+ * calls this before it sends any mail. */
+void kap_smtp_record_host(const char *data_dir, bool has_existed, const struct kap_handler_env *env);
 
 #endif

@@ -13,7 +13,6 @@
 #include "alerts/state/table/table.h"
 #include "base/encoding/json_repair.h"
 #include "base/network/address.h"
-#include "base/network/blocked_addresses.h"
 #include "base/time/clock.h"
 #include "base/network/http.h"
 #include "base/time/duration.h"
@@ -59,10 +58,8 @@ static struct {
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
 {
     struct kap_http_send *s = ctx;
-    if (kap_blocked_has(&a->addr)) {
-        kap_blocked_explain(&a->addr, s->blocked, sizeof s->blocked);
+    if (kap_blocked_refuses(s->easy, &a->addr, s->blocked))
         return CURL_SOCKET_BAD;
-    }
     const int fd = socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
     s->has_tried_to_connect = s->is_connecting = true;
     kap_lock(&sockets.lock);

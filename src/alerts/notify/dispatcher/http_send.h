@@ -7,6 +7,7 @@
 #define KAP_ALERTS_NOTIFY_HTTP_SEND_H
 
 #include "alerts/notify/handler.h"
+#include "base/network/blocked_addresses.h"
 
 #include <curl/curl.h>
 
@@ -37,7 +38,7 @@ struct kap_http_send {
     char error[CURL_ERROR_SIZE];
     /* Describes an address that the configuration forbids to connect to (base/network/blocked_addresses.h). Empty if
      * none was met. */
-    char blocked[96];
+    char blocked[KAP_BLOCKED_REASON_BYTES];
     /* A connection to an address that is not blocked was attempted. */
     bool has_tried_to_connect;
     /* Socket of the connection, or -1 if it is unknown. */
